@@ -69,7 +69,7 @@ pub enum OpenMode {
 
 /// A file system. All data that Holdfast must not lose passes through this trait.
 ///
-/// Every method is one system call, so that a test can cut the power between any two of them.
+/// Every required method is one system call, so that a test can cut the power between any two.
 pub trait Disk: fmt::Debug + Send + Sync {
     /// Creates a directory with mode 0700, or does nothing if it exists. Its parent must exist.
     fn create_dir(&self, path: &Path) -> Result<(), DiskError>;
@@ -85,6 +85,11 @@ pub trait Disk: fmt::Debug + Send + Sync {
 
     /// Removes a file.
     fn remove(&self, path: &Path) -> Result<(), DiskError>;
+
+    /// Removes a large file that nobody reads, without delaying the syncs of other files for long.
+    fn remove_in_steps(&self, path: &Path) -> Result<(), DiskError> {
+        self.remove(path)
+    }
 
     /// Syncs a directory: makes the names in it durable.
     fn sync_dir(&self, dir: &Path) -> Result<(), DiskError>;

@@ -4,7 +4,7 @@ mod direct;
 
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{fdatasync, fsync};
@@ -16,6 +16,10 @@ use crate::{DirLock, Disk, DiskFile, OpenMode};
 /// File whose lock is the lock of its directory. It is not removed on unlock: otherwise two
 /// processes could hold locks on two different files with this name.
 const LOCK_NAME: &str = "LOCK";
+
+/// Bytes of a large file that are freed at once. A file system that is mounted with `discard` makes
+/// the syncs of all files wait while the device frees them.
+const FREED_BYTES: u64 = 4 << 20;
 
 /// The real file system of this machine.
 #[derive(Clone, Copy, Debug)]
@@ -102,6 +106,27 @@ impl Disk for RealDisk {
 
     fn remove(&self, path: &Path) -> Result<(), DiskError> {
         failed(fs::remove_file(path), || Action::Remove, path)
+    }
+
+    fn remove_in_steps(&self, path: &Path) -> Result<(), DiskError> {
+        let file = OpenOptions::new().write(true).open(path);
+        self.remove(path)?;
+        let (Ok(file), Some(dir)) = (file, path.parent()) else { return Ok(()) };
+        // A file that has another name is somebody's copy.
+        let unnamed = file.metadata().ok().filter(|metadata| metadata.nlink() == 0);
+        let steps = unnamed.map_or(0, |metadata| metadata.len() / FREED_BYTES);
+        if steps < 2 || !self.syncs {
+            return Ok(());
+        }
+        // Otherwise a power loss could bring the name back, with a part of the file.
+        self.sync_dir(dir)?;
+        for step in (1..steps).rev() {
+            if file.set_len(step * FREED_BYTES).is_err() || fdatasync(&file).is_err() {
+                // Closing the file frees the rest.
+                break;
+            }
+        }
+        Ok(())
     }
 
     fn sync_dir(&self, dir: &Path) -> Result<(), DiskError> {

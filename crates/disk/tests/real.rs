@@ -93,3 +93,22 @@ fn sectors_are_read_back_whichever_way_they_went() {
         assert!(found == expected, "{len} bytes at {at}");
     }
 }
+
+#[test]
+fn large_file_is_shortened_in_steps_only_after_its_last_name_is_removed() {
+    const BYTES: u64 = 20 << 20;
+    let (dir, disk) = (fresh("steps"), RealDisk::new());
+    let file = disk.open(&dir.join("a"), OpenMode::CreateNew).unwrap();
+    file.set_len(BYTES).unwrap();
+    std::fs::hard_link(dir.join("a"), dir.join("copy")).unwrap();
+    std::os::unix::fs::symlink("copy", dir.join("link")).unwrap();
+    for name in ["a", "link"] {
+        disk.remove_in_steps(&dir.join(name)).unwrap();
+        assert_eq!(file.size().unwrap(), BYTES, "the copy is whole without {name}");
+    }
+    disk.remove_in_steps(&dir.join("copy")).unwrap();
+    assert!(file.size().unwrap() < BYTES / 2, "little is left to free at once");
+    assert!(disk.list(&dir).unwrap().is_empty(), "all names are gone");
+    let error = disk.remove_in_steps(&dir.join("a")).expect_err("it does not exist");
+    assert!(matches!(error.cause(), Cause::NotFound), "{error}");
+}

@@ -50,7 +50,7 @@ impl Job {
             Job::Snapshot(job) => Finished::Snapshot(job.run()),
             Job::Segment(preparation) => Finished::Segment(preparation.run().map_err(Fault::Wal)),
             Job::Execution(job) => Finished::Execution(job.run()),
-            Job::Removal(store, name) => Finished::Removal(store.remove(&name)),
+            Job::Removal(store, name) => Finished::Removal(store.remove_in_steps(&name)),
             Job::Hash(hash) => {
                 hash.compute();
                 Finished::Hash

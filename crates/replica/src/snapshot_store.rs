@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use bytes::Bytes;
-use disk::{Cause, Disk};
+use disk::{Cause, Disk, DiskError};
 use raft::{Body, MemberId, Message, SnapshotMeta};
 use store::{SnapshotLoader, StateMachine};
 
@@ -155,12 +155,12 @@ impl SnapshotStore {
 
     /// Removes a file if it exists. After a temporary error, the next start removes it.
     pub(crate) fn remove(&self, name: &str) -> Result<(), Fault> {
-        match self.disk.remove(&self.dir.join(name)) {
-            Err(error) if error.is_temporary() || matches!(error.cause(), Cause::NotFound) => {
-                Ok(())
-            }
-            removed => Ok(removed?),
-        }
+        after_removal(self.disk.remove(&self.dir.join(name)))
+    }
+
+    /// Like [`Self::remove`], but takes longer and hardly delays the log.
+    pub(crate) fn remove_in_steps(&self, name: &str) -> Result<(), Fault> {
+        after_removal(self.disk.remove_in_steps(&self.dir.join(name)))
     }
 
     /// Takes the snapshot that was received in this file, if it is complete.
@@ -171,6 +171,13 @@ impl SnapshotStore {
     fn lock(&self) -> MutexGuard<'_, Inbox> {
         // The data is consistent even if a thread has panicked.
         self.inbox.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn after_removal(removed: Result<(), DiskError>) -> Result<(), Fault> {
+    match removed {
+        Err(error) if error.is_temporary() || matches!(error.cause(), Cause::NotFound) => Ok(()),
+        removed => Ok(removed?),
     }
 }
 
