@@ -211,6 +211,12 @@ pub(super) const CASES: &[Case] = &[
         "100,000 nodes for an hour",
         Work::Kubernetes { nodes: 100_000, seconds: 3600 },
     )),
+    named(tls(case(
+        "nodes-alone-hour",
+        "100,000 nodes for an hour, 1 member",
+        1,
+        Work::Kubernetes { nodes: 100_000, seconds: 3600 },
+    ))),
     hard("feed", "5 M keys", Work::Feed { keys: 5_000_000 }),
     case("events", "1000 watchers of a key, own generator", 1, Work::Events { puts: 5000 }),
     backed_up(tls(tool("backup-put", "TLS, put with backups", 3, 100, PUT, 300_000))),
