@@ -103,6 +103,8 @@ groups:
       - alert: HoldfastBackupLate
         expr: |-
           time() - max by (namespace, cluster) (holdfast_backup_until_timestamp_seconds) > 300
+          unless on (namespace, cluster) label_replace(
+            holdfast_cluster_condition{type="BackupReady"} == 1, "cluster", "$1", "name", "(.*)")
         for: 2m
         labels:
           severity: critical
