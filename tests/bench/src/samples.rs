@@ -70,10 +70,11 @@ impl Samples {
 
     /// Adds a sample. It replaces an earlier sample of the same case, side and round.
     pub(super) fn add(&mut self, sample: Sample) {
-        self.samples.retain(|old| {
-            (&old.case, &old.side, old.round) != (&sample.case, &sample.side, sample.round)
-        });
-        self.samples.push(sample);
+        let run = (&sample.case, &sample.side, sample.round);
+        match self.samples.iter().position(|old| (&old.case, &old.side, old.round) == run) {
+            Some(at) => self.samples[at] = sample,
+            None => self.samples.push(sample),
+        }
     }
 
     /// Appends a sample to the file at `path`.
@@ -159,6 +160,15 @@ pub(super) mod tests {
             samples.add(sample("put", "ours", round, &[("rate", b)]));
         }
         samples
+    }
+
+    #[test]
+    fn sides_keep_their_order_when_a_case_runs_again() {
+        let mut samples = Samples::default();
+        for (case, side) in [("a", "etcd"), ("a", "ours"), ("b", "ours"), ("a", "etcd")] {
+            samples.add(sample(case, side, 1, &[]));
+        }
+        assert_eq!(samples.sides(), ["etcd", "ours"]);
     }
 
     #[test]

@@ -54,12 +54,11 @@ impl Bench {
         });
         put(&mut values, "peak_rss_mb", course.peak());
         put(&mut values, "out_of_memory", f64::from(course.is_killed));
-        if course.is_killed {
-            // A virtual machine is slow while it returns all its memory to the host.
+        if course.is_killed || 10_000.0 < course.peak() {
+            // A virtual machine is slow while it returns so much memory to the host.
             std::thread::sleep(40 * SETTLE_TIME);
-            return Ok(values);
         }
-        done.map(|()| values)
+        if course.is_killed { Ok(values) } else { done.map(|()| values) }
     }
 
     fn pour(&self, leader: SocketAddr, flood: Flood) -> Result<Summary> {
