@@ -112,13 +112,13 @@ impl Disk for RealDisk {
         let file = OpenOptions::new().write(true).open(path);
         self.remove(path)?;
         let (Ok(file), Some(dir)) = (file, path.parent()) else { return Ok(()) };
-        // A file that has another name is somebody's copy.
+        // Truncating a file that still has a hard link would destroy that copy.
         let unnamed = file.metadata().ok().filter(|metadata| metadata.nlink() == 0);
         let steps = unnamed.map_or(0, |metadata| metadata.len() / FREED_BYTES);
         if steps < 2 || !self.syncs {
             return Ok(());
         }
-        // Otherwise a power loss could bring the name back, with a part of the file.
+        // Otherwise a power loss could bring the file back, truncated.
         self.sync_dir(dir)?;
         for step in (1..steps).rev() {
             if file.set_len(step * FREED_BYTES).is_err() || fdatasync(&file).is_err() {

@@ -155,12 +155,12 @@ impl SnapshotStore {
 
     /// Removes a file if it exists. After a temporary error, the next start removes it.
     pub(crate) fn remove(&self, name: &str) -> Result<(), Fault> {
-        after_removal(self.disk.remove(&self.dir.join(name)))
+        ignore_missing_or_temporary(self.disk.remove(&self.dir.join(name)))
     }
 
     /// Like [`Self::remove`], but takes longer and hardly delays the log.
     pub(crate) fn remove_in_steps(&self, name: &str) -> Result<(), Fault> {
-        after_removal(self.disk.remove_in_steps(&self.dir.join(name)))
+        ignore_missing_or_temporary(self.disk.remove_in_steps(&self.dir.join(name)))
     }
 
     /// Takes the snapshot that was received in this file, if it is complete.
@@ -174,7 +174,7 @@ impl SnapshotStore {
     }
 }
 
-fn after_removal(removed: Result<(), DiskError>) -> Result<(), Fault> {
+fn ignore_missing_or_temporary(removed: Result<(), DiskError>) -> Result<(), Fault> {
     match removed {
         Err(error) if error.is_temporary() || matches!(error.cause(), Cause::NotFound) => Ok(()),
         removed => Ok(removed?),

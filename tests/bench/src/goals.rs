@@ -58,7 +58,7 @@ pub(super) const GOALS: &[Goal] = &[
     limit("100,000 nodes, 1 member: renewals, p99", "nodes-alone", metric::P99, 10.0),
     limit("100,000 nodes: renewals, p99", "nodes-100k", metric::P99, 10.0),
     limit("100,000 nodes for an hour: renewals, p99", "nodes-hour", metric::P99, 10.0),
-    limit("the same with 1 member", "nodes-alone-hour", metric::P99, 10.0),
+    limit("100,000 nodes for an hour, 1 member: p99", "nodes-alone-hour", metric::P99, 10.0),
     // Keys and values have 1.44 GB, and the goal is 1 GB/s.
     limit("5 M keys: start", "feed", "restart_s", 1.44),
     limit("5 M keys: snapshot to a member", "feed", "feed_s", 1.44),

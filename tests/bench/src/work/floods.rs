@@ -1,6 +1,7 @@
 //! Measures what a flood does to memory, and to the small requests of other clients.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
@@ -12,6 +13,11 @@ use crate::metric;
 use crate::samples::Values;
 
 const LISTED_KEYS: u64 = 300_000;
+
+/// After a run with a higher RSS, a virtual machine can stay slow for a while.
+const RECOVERY_RSS_MB: f64 = 10_000.0;
+/// Pause after such a run, so that it does not distort the next one.
+const RECOVERY_TIME: Duration = Duration::from_secs(40);
 
 /// Small requests beside the flood, by the metric for their 99th percentile.
 const PROBES: [(&str, &str); 3] = [
@@ -54,9 +60,8 @@ impl Bench {
         });
         put(&mut values, "peak_rss_mb", course.peak());
         put(&mut values, "out_of_memory", f64::from(course.is_killed));
-        if course.is_killed || 10_000.0 < course.peak() {
-            // A virtual machine is slow while it returns so much memory to the host.
-            std::thread::sleep(40 * SETTLE_TIME);
+        if course.is_killed || RECOVERY_RSS_MB < course.peak() {
+            std::thread::sleep(RECOVERY_TIME);
         }
         if course.is_killed { Ok(values) } else { done.map(|()| values) }
     }
