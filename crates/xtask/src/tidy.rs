@@ -1,5 +1,5 @@
-//! `cargo xtask tidy`: checks the rules of `docs/CONTRIBUTING.md` and `docs/architecture.md` that a
-//! program can check.
+//! `cargo xtask tidy`: checks the rules of `docs/CONTRIBUTING.md` and
+//! `docs/internals/architecture.md` that a program can check.
 //!
 //! A rule is a function from the [`Tree`] to a list of findings. Each rule is tested on small
 //! strings that break it.

@@ -1,5 +1,5 @@
 //! Rules for dependencies between crates. The list here must match the table in
-//! `docs/architecture.md`.
+//! `docs/internals/architecture.md`.
 //!
 //! Only normal dependencies count, because dev-dependencies are not part of the product.
 
@@ -66,7 +66,7 @@ pub(super) fn edges(tree: &Tree) -> Vec<Finding> {
                 1,
                 "a crate of the table in tidy/dependencies.rs",
                 format!("`{name}`"),
-                "add it there and to docs/architecture.md, with what it may depend on",
+                "add it there and to docs/internals/architecture.md, with what it may depend on",
             ));
             continue;
         };
@@ -82,7 +82,7 @@ pub(super) fn edges(tree: &Tree) -> Vec<Finding> {
                     member,
                     dependency,
                     format!("`{name}` to depend on {may}"),
-                    "reverse the dependency; docs/architecture.md does not allow it",
+                    "reverse the dependency; docs/internals/architecture.md does not allow it",
                 ));
             }
         }

@@ -16,7 +16,7 @@ const TOP_LEVEL: &[&str] = &[
     "proto",
     "tests",
 ];
-const MAP: &str = "docs/architecture.md";
+const MAP: &str = "docs/internals/architecture.md";
 
 /// Checks that the top level has only the known entries.
 pub(super) fn top_level(tree: &Tree) -> Vec<Finding> {
@@ -115,10 +115,7 @@ mod tests {
         let mut tree = Tree::of(&[(MAP, map)]);
         tree.crates = vec![member("raft", &[]), member("sim", &[])];
         let findings = code_map(&tree);
-        assert_eq!(
-            places(&findings),
-            ["docs/architecture.md:1", "docs/architecture.md:4", "docs/architecture.md:7"]
-        );
+        assert_eq!(places(&findings), [1, 4, 7].map(|line| format!("{MAP}:{line}")));
         assert_eq!(findings[0].expected, "a row for `sim` in the table below `## Crates`");
         assert_eq!(findings[1].found, "`gone`");
         assert_eq!(findings[2].found, "`sim`");
