@@ -2,7 +2,7 @@
 //! published Go modules, into a cache.
 //!
 //! ```text
-//! CACHE/tools/etcd-3.7.1/            a set of tools, which share a `go.mod`
+//! CACHE/tools/etcd-3.7.5/            a set of tools, which share a `go.mod`
 //!                       lock         held by the run that is building, until it ends
 //!                       building-7/  build directory of the run with PID 7; removed by the next
 //!                                    run if that run was killed

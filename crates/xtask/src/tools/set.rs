@@ -75,16 +75,16 @@ macro_rules! crd_check {
 pub(super) const SETS: &[Set] = &[
     Set {
         name: "etcd",
-        version: "3.7.1",
+        version: "3.7.5",
         modules: &[
-            "go.etcd.io/etcd/v3",
             "go.etcd.io/etcd/server/v3",
             "go.etcd.io/etcd/etcdctl/v3",
             "go.etcd.io/etcd/etcdutl/v3",
         ],
-        others: &[],
+        // Only the source of `benchmark` comes from this module. Its client is that of the others.
+        others: &[("go.etcd.io/etcd/v3", "3.7.3")],
         replaces: Replaces::None,
-        linker_flags: "-X go.etcd.io/etcd/api/v3/version.GitSHA=v3.7.1",
+        linker_flags: "-X go.etcd.io/etcd/api/v3/version.GitSHA=v3.7.5",
         source: None,
         makes: Makes::Program,
         tools: &[
@@ -96,9 +96,14 @@ pub(super) const SETS: &[Set] = &[
     },
     Set {
         name: "etcd-tests",
-        version: "3.7.1",
+        version: "3.7.4",
         modules: &["go.etcd.io/etcd/tests/v3"],
-        others: &[],
+        // The versions of the set `etcd`, so that Go compiles their packages once.
+        others: &[
+            ("go.etcd.io/etcd/server/v3", "3.7.5"),
+            ("go.etcd.io/etcd/etcdctl/v3", "3.7.5"),
+            ("go.etcd.io/etcd/etcdutl/v3", "3.7.5"),
+        ],
         replaces: Replaces::None,
         linker_flags: "",
         source: None,
