@@ -75,11 +75,6 @@ impl Args {
         ensure!(names.is_empty(), "unexpected argument `{}`", names.join(" "));
         Ok(())
     }
-
-    /// Returns the remaining words, for another program.
-    pub(crate) fn into_words(self) -> Vec<String> {
-        self.words
-    }
 }
 
 #[cfg(test)]

@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
-use crate::args::Args;
 use crate::command::{CommandLine, exit_code};
 use crate::image::PROGRAMS;
 use crate::workspace::Workspace;
@@ -17,8 +16,7 @@ struct Step {
 }
 
 /// Runs all tests and passes `args` to `cargo test`.
-pub(crate) fn test(workspace: &Workspace, args: Args) -> Result<ExitCode> {
-    let args = args.into_words();
+pub(crate) fn test(workspace: &Workspace, args: Vec<String>) -> Result<ExitCode> {
     let mut command = CommandLine::new(["cargo", "test", "--workspace"]);
     // With arguments, cargo may leave out programs, or build them elsewhere.
     if args.is_empty() {
@@ -33,8 +31,7 @@ fn programs(workspace: &Workspace) -> String {
 }
 
 /// Runs every step, in order, until one fails.
-pub(crate) fn run(workspace: &Workspace, args: Args) -> Result<ExitCode> {
-    args.finish()?;
+pub(crate) fn run(workspace: &Workspace) -> Result<ExitCode> {
     let steps = steps(&programs(workspace));
     let began = Instant::now();
     for (at, Step { name, command }) in steps.iter().enumerate() {
@@ -76,12 +73,12 @@ fn steps(programs: &str) -> Vec<Step> {
         },
         Step {
             name: "etcd's own tests",
-            command: cargo(&["xtask", "suites", "common", "--quick", "--if-possible"])
+            command: cargo(&["xtask", "suites", "common", "--quick"])
                 .with_variable(PROGRAMS, programs),
         },
         Step {
             name: "etcd's own tests of users and JSON",
-            command: cargo(&["xtask", "suites", "e2e", "--quick", "--if-possible"])
+            command: cargo(&["xtask", "suites", "e2e", "--quick"])
                 .with_variable(PROGRAMS, programs),
         },
         Step {
@@ -96,12 +93,9 @@ fn steps(programs: &str) -> Vec<Step> {
             name: "planted bugs of the permission checks",
             command: cargo(&["xtask", "mutants", "--permissions"]),
         },
-        // Needs root and programs built from Go. Without them the step prints the reason and is
-        // skipped, like the tests that need them.
         Step {
             name: "Kubernetes",
-            command: cargo(&["xtask", "e2e", "--quick", "--if-possible"])
-                .with_variable(PROGRAMS, programs),
+            command: cargo(&["xtask", "e2e", "--quick"]).with_variable(PROGRAMS, programs),
         },
     ]
 }

@@ -21,25 +21,32 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-use crate::args::Args;
 use crate::command::{CommandLine, step};
 use crate::image::libraries::Library;
 use crate::image::tar::Archive;
 use crate::kubernetes::{self, PAUSE_IMAGE};
 use crate::workspace::Workspace;
 
-const HELP: &str = "\
-usage: cargo xtask image [NAME…] [OPTION…]
+/// Build container images of the server and the operator
+///
+/// Builds static binaries and writes an image of each to target/images/NAME.tar, for `docker load`,
+/// `kind load image-archive` and `ctr -n k8s.io images import`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Options {
+    /// holdfast or holdfast-operator (default: both)
+    names: Vec<String>,
+    /// Build in a third of the time, for a try; the binaries are slower, and come with the
+    /// libraries of this machine
+    #[arg(long)]
+    fast: bool,
+    /// Load the images on the nodes of the local Kubernetes
+    #[arg(long)]
+    load: bool,
+    /// Directory of the local Kubernetes (default CACHE/cluster)
+    #[arg(long, value_name = "DIRECTORY")]
+    state: Option<String>,
+}
 
-Builds static binaries and writes an image of each to target/images/NAME.tar, for `docker load`,
-`kind load image-archive` and `ctr -n k8s.io images import`. Names: holdfast, holdfast-operator
-(default: both).
-
-  --fast                build in a third of the time, for a try; the binaries are slower, and come
-                        with the libraries of this machine
-  --load                load the images on the nodes of the local Kubernetes
-  --state DIRECTORY     directory of the local Kubernetes (default CACHE/cluster)
-";
 /// Registry path of the images, without the binary's name.
 const REPOSITORY: &str = "ghcr.io/holdfast";
 /// Platform of the images.
@@ -60,15 +67,9 @@ const BINARIES: [Binary; 2] = [
 ];
 
 /// Builds the named images.
-pub(crate) fn run(workspace: &Workspace, mut args: Args) -> Result<ExitCode> {
-    if args.take_switch("--help") {
-        print!("{HELP}");
-        return Ok(ExitCode::SUCCESS);
-    }
-    let speed = if args.take_switch("--fast") { Speed::Fast } else { Speed::Release };
-    let load = args.take_switch("--load");
-    let state = args.take_text("--state")?;
-    let names = args.into_names()?;
+pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
+    let Options { names, fast, load, state } = options;
+    let speed = if fast { Speed::Fast } else { Speed::Release };
     let archives = build(workspace, &names, speed)?;
     for archive in &archives {
         println!("{}", archive.display());

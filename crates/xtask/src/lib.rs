@@ -20,77 +20,85 @@ pub mod workspace;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
+use clap::Parser;
 
-use crate::args::Args;
 use crate::command::CommandLine;
 use crate::workspace::Workspace;
 
-const HELP: &str = "\
-usage: cargo xtask COMMAND
+/// The program behind `cluster`, `demo` and `e2e`.
+const KUBERNETES: &str = "kubernetes-tests";
 
-  ci                    run all checks that a change must pass before it is published
-  test [ARGS…]          run all tests; ARGS are passed to `cargo test`
-  tidy                  check the rules of docs/CONTRIBUTING.md that a program can check
-  sim [ARGS…]           run the simulator with ARGS; without ARGS it prints its usage
-  mutants [NAME…]       apply each planted bug (or those named) to a copy of the sources, and
-                        check that the simulator finds it
-      --check             simulate without a bug first, then search from one start only, and
-                          change no file, as `ci` does
-      --starts N          search from N different starts (default 5)
-      --seeds-max N       give up after N seeds (default 20000)
-  mutants --build       only create and build the copy
-  mutants --planner     apply the operator's planted bugs, and check that its tests find them
-  mutants --permissions the same for the permission checks of the crate `store`
-  mutants --run NAME [ARGS…]
-                        run the simulator with the bug NAME applied; ARGS are passed to it
-  tools [NAME…]         build etcd, etcdctl, etcdutl and etcd's benchmark into a cache; see
-                        `cargo xtask tools --help`
-  cluster COMMAND       run a local Kubernetes: up, down, status, and node failures; see
-                        `cargo xtask cluster --help`
-  demo [OPTION…]        install the operator and a cluster, and show failover and scaling; see
-                        `cargo xtask demo --help`
-  e2e [OPTION…]         run the end-to-end tests on the local Kubernetes; see
-                        `cargo xtask e2e --help`
-  suites [NAME] [ARGS…] run etcd's own tests against holdfast; see
-                        `cargo xtask suites --help`
-  image [NAME…]         build container images of the server and the operator; see
-                        `cargo xtask image --help`
-  bench [OPTION…]       compare the performance of etcd and Holdfast; see
-                        `cargo xtask bench --help`
-  help                  print this help
-";
+/// Automation of the Holdfast repository.
+#[derive(Debug, Parser)]
+#[command(name = "cargo xtask", bin_name = "cargo xtask")]
+pub struct Task {
+    #[command(subcommand)]
+    command: Subcommand,
+}
 
-/// Runs the subcommand that the first word names, with the other words as its arguments.
-pub fn run(words: Vec<String>) -> Result<ExitCode> {
-    let mut words = words.into_iter();
-    let subcommand = words.next().unwrap_or_else(|| "help".to_owned());
-    let args = Args::new(words.collect());
-    match subcommand.as_str() {
-        "ci" => ci::run(&Workspace::find()?, args),
-        "test" => ci::test(&Workspace::find()?, args),
-        "tidy" => tidy::run(&Workspace::find()?, args),
-        "sim" => simulator::run(&Workspace::find()?, args),
-        "mutants" => mutants::run(&Workspace::find()?, args),
-        "tools" => tools::run(args),
-        "cluster" | "demo" | "e2e" => become_program("kubernetes-tests", Some(subcommand), args),
-        "suites" => suites::run(&Workspace::find()?, args),
-        "image" => image::run(&Workspace::find()?, args),
-        "bench" => become_program("bench", None, args),
-        "help" | "--help" | "-h" => {
-            print!("{HELP}");
-            Ok(ExitCode::SUCCESS)
+#[derive(Debug, clap::Subcommand)]
+enum Subcommand {
+    /// Run all checks that a change must pass before it is published
+    Ci,
+    /// Run all tests; ARGS are passed to `cargo test`
+    Test(Passed),
+    /// Check the rules of docs/CONTRIBUTING.md that a program can check
+    Tidy,
+    /// Run the simulator with ARGS; without ARGS it prints its usage
+    Sim(Passed),
+    Mutants(mutants::Options),
+    Tools(tools::Options),
+    /// Run a local Kubernetes: up, down, status, and node failures
+    Cluster(Passed),
+    /// Install the operator and a cluster, and show failover and scaling
+    Demo(Passed),
+    /// Run the end-to-end tests on the local Kubernetes
+    E2e(Passed),
+    Suites(suites::Options),
+    Image(image::Options),
+    /// Compare the performance of etcd and Holdfast
+    Bench(Passed),
+}
+
+// Arguments for another program, which also answers `--help`.
+#[derive(Debug, clap::Args)]
+#[command(disable_help_flag = true)]
+struct Passed {
+    #[arg(allow_hyphen_values = true, trailing_var_arg = true)]
+    args: Vec<String>,
+}
+
+impl Task {
+    /// Runs the subcommand.
+    pub fn run(self) -> Result<ExitCode> {
+        let workspace = Workspace::find;
+        match self.command {
+            Subcommand::Ci => ci::run(&workspace()?),
+            Subcommand::Test(_) => ci::test(&workspace()?, as_typed()),
+            Subcommand::Tidy => tidy::run(&workspace()?),
+            Subcommand::Sim(Passed { args }) => simulator::run(&workspace()?, args),
+            Subcommand::Mutants(options) => mutants::run(&workspace()?, options),
+            Subcommand::Tools(options) => tools::run(&options),
+            Subcommand::Cluster(passed) => become_program(KUBERNETES, Some("cluster"), passed),
+            Subcommand::Demo(passed) => become_program(KUBERNETES, Some("demo"), passed),
+            Subcommand::E2e(passed) => become_program(KUBERNETES, Some("e2e"), passed),
+            Subcommand::Suites(options) => suites::run(&workspace()?, options),
+            Subcommand::Image(options) => image::run(&workspace()?, options),
+            Subcommand::Bench(passed) => become_program("bench", None, passed),
         }
-        unknown => bail!(
-            "unknown command `{unknown}`; the commands are ci, test, tidy, sim, mutants, tools, \
-             cluster, demo, e2e, suites, image, bench, help (`cargo xtask help` describes them)"
-        ),
     }
+}
+
+/// Returns the words after the subcommand. Unlike clap, it keeps a leading `--`, after which
+/// `cargo test` expects the arguments of the test executables.
+fn as_typed() -> Vec<String> {
+    std::env::args().skip(2).collect()
 }
 
 /// Replaces this process by the program `name` of a package below `tests/`, and builds it first if
 /// necessary.
-fn become_program(name: &str, subcommand: Option<String>, args: Args) -> Result<ExitCode> {
+fn become_program(name: &str, subcommand: Option<&str>, passed: Passed) -> Result<ExitCode> {
     let workspace = Workspace::find()?;
     let program = workspace.target.join("debug").join(name);
     if !program.exists() {
@@ -101,7 +109,7 @@ fn become_program(name: &str, subcommand: Option<String>, args: Args) -> Result<
     let build = CommandLine::new(["cargo", "build", "--quiet", "--workspace", "--bin", name]);
     let status = build.status(&workspace.root)?;
     ensure!(status.success(), "`{build}` failed with {status}");
-    let error = Command::new(&program).args(subcommand).args(args.into_words()).exec();
+    let error = Command::new(&program).args(subcommand).args(passed.args).exec();
     Err(error).with_context(|| format!("cannot run {}", program.display()))
 }
 
@@ -109,14 +117,26 @@ fn become_program(name: &str, subcommand: Option<String>, args: Args) -> Result<
 mod tests {
     use super::*;
 
+    fn parse(line: &str) -> Result<Subcommand, clap::Error> {
+        Ok(Task::try_parse_from(line.split(' '))?.command)
+    }
+
     #[test]
-    fn unknown_command_is_refused_with_the_known_ones() {
-        let error = run(vec!["tidi".to_owned()]).expect_err("there is no such command");
-        let text = error.to_string();
-        assert!(text.contains("`tidi`"), "the error names the unknown command: {text}");
-        assert!(
-            text.contains("ci, test, tidy, sim, mutants"),
-            "the error lists the commands: {text}"
-        );
+    fn definition_of_the_commands_is_consistent() {
+        <Task as clap::CommandFactory>::command().debug_assert();
+    }
+
+    #[test]
+    fn unknown_command_is_refused_with_a_similar_one() {
+        let text = parse("xtask tidi").expect_err("there is no such command").to_string();
+        assert!(text.contains("'tidi'") && text.contains("'tidy'"), "{text}");
+    }
+
+    #[test]
+    fn options_of_other_programs_are_passed_on() {
+        let Ok(Subcommand::Sim(passed)) = parse("xtask sim --help --seed 7") else {
+            panic!("the simulator parses its own options");
+        };
+        assert_eq!(passed.args, ["--help", "--seed", "7"]);
     }
 }

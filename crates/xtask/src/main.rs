@@ -2,6 +2,8 @@
 
 use std::process::ExitCode;
 
+use clap::Parser as _;
+
 fn main() -> ExitCode {
-    xtask::command::conclude(xtask::run(std::env::args().skip(1).collect()))
+    xtask::command::conclude(xtask::Task::parse().run())
 }

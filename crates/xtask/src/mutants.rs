@@ -24,8 +24,8 @@ use std::collections::BTreeMap;
 use std::process::{Command, ExitCode};
 
 use anyhow::{Context, Result, bail, ensure};
+use clap::value_parser;
 
-use crate::args::Args;
 use crate::command::exit_code;
 use crate::mutants::by_tests::{PERMISSIONS, PLANNER};
 use crate::mutants::format::{Hunter, Mutant};
@@ -45,22 +45,49 @@ const SEEDS_SOUND: u64 = 200;
 /// Distance between two starts. A search never reaches the next start.
 const START_STRIDE: u64 = 1_000_000;
 
+/// Apply each planted bug to a copy of the sources, and check that the simulator finds it
+#[derive(Debug, clap::Args)]
+pub(crate) struct Options {
+    /// Planted bugs to search for (default: all)
+    names: Vec<String>,
+    /// Simulate without a bug first, then search from one start only, and change no file, as `ci`
+    /// does
+    #[arg(long)]
+    check: bool,
+    /// Search from N different starts (default 5)
+    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..))]
+    starts: Option<u64>,
+    /// Give up after N seeds
+    #[arg(long, value_name = "N", default_value_t = SEEDS_MAX)]
+    #[arg(value_parser = value_parser!(u64).range(1..=START_STRIDE))]
+    seeds_max: u64,
+    /// Only create and build the copy
+    #[arg(long)]
+    build: bool,
+    /// Apply the operator's planted bugs, and check that its tests find them
+    #[arg(long, conflicts_with_all = ["check", "starts", "seeds_max", "build", "permissions"])]
+    planner: bool,
+    /// The same for the permission checks of the crate `store`
+    #[arg(long, conflicts_with_all = ["check", "starts", "seeds_max", "build"])]
+    permissions: bool,
+    /// Run the simulator with the bug NAME applied; ARGS are passed to it
+    #[arg(long, value_names = ["NAME", "ARGS"], num_args = 1.., allow_hyphen_values = true)]
+    #[arg(exclusive = true)]
+    run: Option<Vec<String>>,
+}
+
 /// Applies all bugs, and searches for the named ones, or for all.
-pub(crate) fn run(workspace: &Workspace, mut args: Args) -> Result<ExitCode> {
-    if args.take_switch("--run") {
-        return run_one(workspace, args.into_words());
+pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
+    let Options { names, check, seeds_max, build: build_only, .. } = options;
+    if let Some(words) = options.run {
+        return run_one(workspace, words);
     }
-    for (switch, suite) in [("--planner", PLANNER), ("--permissions", PERMISSIONS)] {
-        if args.take_switch(switch) {
-            return suite.run(workspace, &args.into_names()?);
+    for (is_chosen, suite) in [(options.planner, PLANNER), (options.permissions, PERMISSIONS)] {
+        if is_chosen {
+            return suite.run(workspace, &names);
         }
     }
-    let build_only = args.take_switch("--build");
-    let check = args.take_switch("--check");
-    let starts = args.take_number("--starts")?.unwrap_or(if check { 1 } else { STARTS });
-    let seeds_max = args.take_number("--seeds-max")?.unwrap_or(SEEDS_MAX);
-    ensure!(seeds_max <= START_STRIDE, "--seeds-max is at most {START_STRIDE}");
-    let names = args.into_names()?;
+    let starts = options.starts.unwrap_or(if check { 1 } else { STARTS });
 
     let publish = names.is_empty() && !check && !build_only;
     if publish {

@@ -4,7 +4,6 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 
-use crate::args::Args;
 use crate::command::{CommandLine, exit_code};
 use crate::workspace::Workspace;
 
@@ -14,9 +13,9 @@ pub(crate) fn command_line() -> CommandLine {
 }
 
 /// Runs the simulator with the given arguments, and exits with its status.
-pub(crate) fn run(workspace: &Workspace, args: Args) -> Result<ExitCode> {
+pub(crate) fn run(workspace: &Workspace, args: Vec<String>) -> Result<ExitCode> {
     if !workspace.target.join("sim").join("sim").exists() {
         eprintln!("building the simulator; the first build takes about a minute");
     }
-    Ok(exit_code(command_line().with(args.into_words()).status(&std::env::current_dir()?)?))
+    Ok(exit_code(command_line().with(args).status(&std::env::current_dir()?)?))
 }

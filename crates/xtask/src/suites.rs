@@ -8,25 +8,29 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 
-use crate::args::Args;
 use crate::command::exit_code;
 use crate::workspace::Workspace;
 use crate::{image, tools};
 
-/// Help text.
-const HELP: &str = "\
-usage: cargo xtask suites [common|e2e] [--run REGEX] [--quick] [--if-possible]
-
-Runs etcd's own tests against holdfast: `common` (default) or `e2e`, which takes 15 minutes. Tests
-that cannot pass yet are listed with the reason, and are skipped unless --run selects them.
-
-  --run REGEX       run only matching tests, including those that are skipped by default
-  --quick           of `common`, leave out clusters whose certificates are made by the members;
-                    of `e2e`, run only what concerns users, JSON, locks and elections
-  --if-possible     succeed if the tests are not built yet, as `ci` does
-";
+/// Run etcd's own tests against holdfast
+///
+/// Tests that do not apply to Holdfast are listed with the reason, and are left out unless --run
+/// selects them.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Options {
+    /// The suite; `e2e` takes 15 minutes
+    #[arg(default_value = "common", value_parser = SUITES.map(|suite| suite.name))]
+    name: String,
+    /// Run only matching tests, including those that are left out by default
+    #[arg(long, value_name = "REGEX")]
+    run: Option<String>,
+    /// Of `common`, leave out clusters whose certificates are made by the members; of `e2e`, run
+    /// only what concerns users, JSON, locks and elections
+    #[arg(long, conflicts_with = "run")]
+    quick: bool,
+}
 
 /// A test suite. `exceptions` are the skipped tests, with the reason. Each part of a name between
 /// slashes is a regular expression of the whole part.
@@ -105,29 +109,9 @@ const SUITES: [Suite; 2] = [
 ];
 
 /// Runs one of the suites.
-pub(crate) fn run(workspace: &Workspace, mut args: Args) -> Result<ExitCode> {
-    if args.take_switch("--help") {
-        print!("{HELP}");
-        return Ok(ExitCode::SUCCESS);
-    }
-    let only = args.take_text("--run")?;
-    let if_possible = args.take_switch("--if-possible");
-    let quick = args.take_switch("--quick");
-    let names = args.into_names()?;
-    let name = match names.as_slice() {
-        [] => "common",
-        [name] => name,
-        [..] => bail!("name one suite at a time, not {}", names.len()),
-    };
-    let known = || SUITES.iter().map(|suite| suite.name).collect::<Vec<_>>().join(", ");
-    let suite = SUITES.iter().find(|suite| suite.name == name);
-    let suite =
-        suite.with_context(|| format!("unknown suite `{name}`; the suites are {}", known()))?;
-    if if_possible && tools::path_if_there(suite.tool)?.is_none() {
-        println!("skipped: build the tests with `cargo xtask tools {}`", suite.tool);
-        return Ok(ExitCode::SUCCESS);
-    }
-
+pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
+    let Options { name, run: only, quick } = options;
+    let suite = SUITES.iter().find(|suite| suite.name == name).expect("clap checks the name");
     let tests = tools::path_or_build(suite.tool)?;
     let programs = programs(workspace)?;
     let mut command = Command::new(tests);

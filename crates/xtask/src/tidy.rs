@@ -18,7 +18,6 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 
-use crate::args::Args;
 use crate::workspace::{Package, Workspace};
 
 /// The files and crates that the rules check.
@@ -80,8 +79,7 @@ const RULES: &[Rule] = &[
 ];
 
 /// Checks all rules and prints every finding.
-pub(crate) fn run(workspace: &Workspace, args: Args) -> Result<ExitCode> {
-    args.finish()?;
+pub(crate) fn run(workspace: &Workspace) -> Result<ExitCode> {
     let tree = Tree::read(workspace)?;
     let mut broken = 0;
     for (name, rule) in RULES {

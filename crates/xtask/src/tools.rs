@@ -20,32 +20,31 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::args::Args;
 use crate::tools::set::{SETS, Set, Tool};
 
-/// Help text.
-const HELP: &str = "\
-usage: cargo xtask tools [NAME…]
+/// Build etcd, etcdctl, etcdutl and etcd's benchmark, or the named tools, into a cache
+///
+/// Prints the name and path of each. Tools in the cache are not built again.
+#[derive(Debug, clap::Args)]
+#[command(after_help = names())]
+pub(crate) struct Options {
+    /// Tools, or sets of tools
+    names: Vec<String>,
+}
 
-Builds etcd, etcdctl, etcdutl and etcd's benchmark (or the named tools) from their published Go
-modules into a cache, and prints the name and path of each. Tools in the cache are not built again.
-
-names, and the environment variable that names a program to use instead:
-";
+/// Returns the part of the help that lists the tools.
+fn names() -> String {
+    let mut text =
+        "Names, and the environment variable that names a program to use instead:\n".to_owned();
+    for tool in SETS.iter().flat_map(|set| set.tools) {
+        text.push_str(&format!("  {:<26}{}\n", tool.name, tool.variable));
+    }
+    text + &format!("  {:<26}all tools for Kubernetes", "kubernetes")
+}
 
 /// Builds the named tools and prints their paths.
-pub(crate) fn run(mut args: Args) -> Result<ExitCode> {
-    if args.take_switch("--help") {
-        print!("{HELP}");
-        for set in SETS {
-            for tool in set.tools {
-                println!("  {:<26}{}", tool.name, tool.variable);
-            }
-        }
-        println!("  {:<26}all tools for Kubernetes", "kubernetes");
-        return Ok(ExitCode::SUCCESS);
-    }
-    for (set, tool) in selected(&args.into_names()?)? {
+pub(crate) fn run(options: &Options) -> Result<ExitCode> {
+    for (set, tool) in selected(&options.names)? {
         let path = find_or_build(set, tool)?;
         println!("{:<24}{}", tool.name, path.display());
     }

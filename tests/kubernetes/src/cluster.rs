@@ -28,9 +28,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
-use xtask::args::Args;
 use xtask::command::step;
 use xtask::image;
 use xtask::tools;
@@ -42,28 +41,6 @@ use crate::cluster::process::Stop;
 use crate::cluster::programs::Programs;
 use crate::cluster::run::{Kubectl, wait_for};
 
-const HELP: &str = "\
-usage: cargo xtask cluster COMMAND [OPTION…]
-
-Runs a real Kubernetes on this machine, without Docker. Nodes are network namespaces. Needs root.
-
-  up                  start the cluster and print how to reach it
-      --nodes N         number of nodes (default 3)
-      --store STORE     store for Kubernetes' own state: etcd (default) or holdfast, with
-                        three members
-      --install         install missing Debian packages
-  down                stop the cluster and remove its files and networks
-  status              show nodes and processes
-  load ARCHIVE…       load images (OCI archives) on all nodes
-  lose NODE           kill all processes of a node and disconnect it; its disk stays
-      --disk            delete its local volumes too
-  return NODE         start a lost node again
-  cut NODE            disconnect a node from the network; its processes keep running
-  mend NODE           connect a cut node again
-  sweep               empty released local volumes and make them available again
-
-  --state DIRECTORY   directory of the cluster (default CACHE/cluster)
-";
 /// Time limit for nodes to become ready.
 const NODES_LIMIT: Duration = Duration::from_secs(90);
 const DESCRIPTION: &str = "cluster.json";
@@ -72,46 +49,69 @@ const DESCRIPTION: &str = "cluster.json";
 const FOREIGN: [&str; 4] =
     ["/run/containerd", "/var/lib/cni", "/var/lib/kubelet", "/var/log/containers"];
 
+/// Run a real Kubernetes on this machine, without Docker
+///
+/// Nodes are network namespaces. Needs root.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Options {
+    #[command(subcommand)]
+    action: Action,
+    /// Directory of the cluster (default CACHE/cluster)
+    #[arg(long, value_name = "DIRECTORY", global = true)]
+    state: Option<String>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Action {
+    /// Start the cluster and print how to reach it
+    Up {
+        /// Number of nodes
+        #[arg(long, value_name = "N", default_value_t = 3)]
+        #[arg(value_parser = clap::value_parser!(u64).range(1..))]
+        nodes: u64,
+        /// Store for Kubernetes' own state
+        #[arg(long, default_value = "etcd")]
+        store: Store,
+        /// Install missing Debian packages
+        #[arg(long)]
+        install: bool,
+    },
+    /// Stop the cluster and remove its files and networks
+    Down,
+    /// Show nodes and processes
+    Status,
+    /// Load images (OCI archives) on all nodes
+    Load { archives: Vec<PathBuf> },
+    /// Kill all processes of a node and disconnect it; its disk stays
+    Lose {
+        node: String,
+        /// Delete its local volumes too
+        #[arg(long)]
+        disk: bool,
+    },
+    /// Start a lost node again
+    Return { node: String },
+    /// Disconnect a node from the network; its processes keep running
+    Cut { node: String },
+    /// Connect a cut node again
+    Mend { node: String },
+    /// Empty released local volumes and make them available again
+    Sweep,
+}
+
 /// Runs a subcommand.
-pub(crate) fn run(workspace: &Workspace, mut args: Args) -> Result<ExitCode> {
-    if args.take_switch("--help") {
-        print!("{HELP}");
-        return Ok(ExitCode::SUCCESS);
-    }
-    let state = state(args.take_text("--state")?)?;
-    let nodes = args.take_number("--nodes")?;
-    let store = args.take_text("--store")?;
-    let install = args.take_switch("--install");
-    let disk = args.take_switch("--disk");
-    let names = args.into_names()?;
-    let (command, names) = match names.split_first() {
-        Some((command, names)) => (command.as_str(), names),
-        None => bail!("a command is missing; see `cargo xtask cluster --help`"),
-    };
-    let one = || match names {
-        [name] => Ok(name.as_str()),
-        _ => bail!("`cluster {command}` needs the name of one node, for example `node-1`"),
-    };
-    match command {
-        "up" => {
-            let store = store.as_deref().map_or(Ok(Store::Etcd), parse_store)?;
-            up(workspace, &state, nodes.unwrap_or(3), store, install)?;
-        }
-        "down" => down(&state)?,
-        "status" => status(&state)?,
-        "load" => {
-            let archives: Vec<PathBuf> = names.iter().map(PathBuf::from).collect();
-            Cluster::open(&state)?.load(&archives)?;
-        }
-        "lose" => Cluster::open(&state)?.lose(one()?, disk)?,
-        "return" => Cluster::open(&state)?.bring_back(one()?)?,
-        "cut" => Cluster::open(&state)?.cut(one()?)?,
-        "mend" => Cluster::open(&state)?.mend(one()?)?,
-        "sweep" => Cluster::open(&state)?.sweep()?,
-        unknown => bail!(
-            "unknown command `cluster {unknown}`; the commands are up, down, status, load, lose, \
-             return, cut, mend, sweep"
-        ),
+pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
+    let state = state(options.state)?;
+    match options.action {
+        Action::Up { nodes, store, install } => up(workspace, &state, nodes, store, install)?,
+        Action::Down => down(&state)?,
+        Action::Status => status(&state)?,
+        Action::Load { archives } => Cluster::open(&state)?.load(&archives)?,
+        Action::Lose { node, disk } => Cluster::open(&state)?.lose(&node, disk)?,
+        Action::Return { node } => Cluster::open(&state)?.bring_back(&node)?,
+        Action::Cut { node } => Cluster::open(&state)?.cut(&node)?,
+        Action::Mend { node } => Cluster::open(&state)?.mend(&node)?,
+        Action::Sweep => Cluster::open(&state)?.sweep()?,
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -129,15 +129,6 @@ pub(crate) fn state(directory: Option<String>) -> Result<State> {
 /// Returns whether there is a cluster.
 pub(crate) fn is_up(state: &State) -> bool {
     state.path(DESCRIPTION).exists()
-}
-
-/// Parses the name of a store.
-pub(crate) fn parse_store(name: &str) -> Result<Store> {
-    match name {
-        "etcd" => Ok(Store::Etcd),
-        "holdfast" => Ok(Store::Holdfast),
-        unknown => bail!("unknown store `{unknown}`; use etcd or holdfast"),
-    }
 }
 
 /// Description of a cluster, saved in its directory.

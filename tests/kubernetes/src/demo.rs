@@ -5,7 +5,6 @@ use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use xtask::args::Args;
 use xtask::command::step;
 use xtask::image::{self, Speed};
 use xtask::tools;
@@ -17,19 +16,26 @@ use crate::cluster::programs;
 use crate::cluster::run::{Kubectl, must, wait_for};
 use crate::cluster::{self, Cluster};
 
-const HELP: &str = "\
-usage: cargo xtask demo [OPTION…]
+/// Install the operator and a cluster, and show failover and scaling
+///
+/// Starts a local Kubernetes, installs the operator with Helm, and creates a RaftCluster with three
+/// members. Then writes and reads a key, deletes the leader's pod, and scales to five members and
+/// back to three. Everything keeps running afterwards, for you to try.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Options {
+    /// Use the Kubernetes of this kubectl context instead of starting a local one; its nodes must
+    /// already have both images (run `cargo xtask image`, then `kind load image-archive` or
+    /// similar)
+    #[arg(long, value_name = "NAME")]
+    context: Option<String>,
+    /// Remove everything that the demo created
+    #[arg(long)]
+    down: bool,
+    /// Directory of the local Kubernetes (default CACHE/cluster)
+    #[arg(long, value_name = "DIRECTORY")]
+    state: Option<String>,
+}
 
-Starts a local Kubernetes, installs the operator with Helm, and creates a RaftCluster with three
-members. Then writes and reads a key, deletes the leader's pod, and scales to five members and back
-to three. Everything keeps running afterwards, for you to try.
-
-  --context NAME      use the Kubernetes of this kubectl context instead of starting a local one;
-                      its nodes must already have both images (run `cargo xtask image`, then
-                      `kind load image-archive` or similar)
-  --down              remove everything that the demo created
-  --state DIRECTORY   directory of the local Kubernetes (default CACHE/cluster)
-";
 /// Namespace and name of the RaftCluster in `manifests/examples/minimal.yaml`.
 const NAMESPACE: &str = "default";
 const NAME: &str = "demo";
@@ -44,15 +50,9 @@ const LIMIT: Duration = Duration::from_secs(300);
 const PORT: u16 = 23790;
 
 /// Runs the demo, or removes what it created.
-pub(crate) fn run(workspace: &Workspace, mut args: Args) -> Result<ExitCode> {
-    if args.take_switch("--help") {
-        print!("{HELP}");
-        return Ok(ExitCode::SUCCESS);
-    }
-    let down = args.take_switch("--down");
-    let context = args.take_text("--context")?;
-    let state = cluster::state(args.take_text("--state")?)?;
-    args.finish()?;
+pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
+    let Options { context, down, state } = options;
+    let state = cluster::state(state)?;
     if down && context.is_none() {
         cluster::down(&state)?;
         return Ok(ExitCode::SUCCESS);

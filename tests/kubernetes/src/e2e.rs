@@ -24,7 +24,6 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use xtask::args::Args;
 use xtask::command::{CommandLine, step};
 use xtask::image::{self, Speed};
 use xtask::tools;
@@ -41,52 +40,54 @@ use crate::e2e::local_cluster::LocalCluster;
 use crate::e2e::probe_client::{ProbeClient, Seen};
 use crate::e2e::target::{ManagedBy, Target};
 
-const HELP: &str = "\
-usage: cargo xtask e2e [BEHAVIOUR…] [OPTION…]
+/// Run the end-to-end tests on the local Kubernetes
+///
+/// Starts the local Kubernetes, installs the operator with Helm and creates a RaftCluster. Then
+/// pods and nodes fail, and the specification changes, while a client writes and reads. The report
+/// is written to target/e2e/report.md.
+#[derive(Debug, clap::Args)]
+#[command(after_help = behaviours())]
+pub(crate) struct Options {
+    /// Behaviours to run (default: all)
+    #[arg(value_name = "BEHAVIOUR")]
+    names: Vec<String>,
+    /// Run only the short behaviours, as `cargo xtask ci` does
+    #[arg(long)]
+    quick: bool,
+    /// How often a majority or all members are lost
+    #[arg(long, value_name = "N", default_value_t = 2)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
+    rounds: u64,
+    /// Test a StatefulSet without the operator; leaves out what needs the operator
+    #[arg(long)]
+    plain: bool,
+    /// Store for Kubernetes' own state
+    #[arg(long, default_value = "etcd")]
+    store: Store,
+    /// Use the images in target/images without building them
+    #[arg(long)]
+    built: bool,
+    /// Leave the cluster running
+    #[arg(long)]
+    keep: bool,
+    /// Directory of the local Kubernetes (default CACHE/cluster)
+    #[arg(long, value_name = "DIRECTORY")]
+    state: Option<String>,
+}
 
-Starts the local Kubernetes, installs the operator with Helm and creates a RaftCluster. Then pods
-and nodes fail, and the specification changes, while a client writes and reads. The report is
-written to target/e2e/report.md.
-
-  --quick             run only the short behaviours, as continuous integration does
-  --rounds N          how often a majority or all members are lost (default 2)
-  --plain             test a StatefulSet without the operator; skips what needs the operator
-  --store STORE       store for Kubernetes' own state: etcd (default) or holdfast
-  --if-possible       if no cluster can be started here, print the reason and succeed
-  --built             use the images in target/images without building them
-  --keep              leave the cluster running
-  --state DIRECTORY   directory of the local Kubernetes (default CACHE/cluster)
-
-behaviours, in order:
-";
+/// Returns the part of the help that lists the behaviours.
+fn behaviours() -> String {
+    let lines = BEHAVIOURS.iter().map(|one| format!("\n  {:<22}{}", one.name, one.what));
+    format!("Behaviours, in order:{}", lines.collect::<String>())
+}
 
 /// Runs the selected behaviours.
-pub(crate) fn run(workspace: &Workspace, mut args: Args) -> Result<ExitCode> {
-    if args.take_switch("--help") {
-        print!("{HELP}");
-        for behaviour in BEHAVIOURS {
-            println!("  {:<22}{}", behaviour.name, behaviour.what);
-        }
-        return Ok(ExitCode::SUCCESS);
-    }
-    let quick = args.take_switch("--quick");
-    let managed_by =
-        if args.take_switch("--plain") { ManagedBy::StatefulSet } else { ManagedBy::Operator };
-    let only_if_possible = args.take_switch("--if-possible");
-    let built = args.take_switch("--built");
-    let rounds = args.take_number("--rounds")?.unwrap_or(2);
-    let keep = args.take_switch("--keep");
-    let store = match args.take_text("--store")? {
-        Some(name) => cluster::parse_store(&name)?,
-        None => Store::Etcd,
-    };
-    let state = cluster::state(args.take_text("--state")?)?;
-    let selected = selected(&args.into_names()?, quick, managed_by)?;
+pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
+    let Options { names, quick, rounds, plain, store, built, keep, state } = options;
+    let managed_by = if plain { ManagedBy::StatefulSet } else { ManagedBy::Operator };
+    let state = cluster::state(state)?;
+    let selected = selected(&names, quick, managed_by)?;
     let problems = programs::problems();
-    if only_if_possible && !problems.is_empty() {
-        println!("e2e: skipped; cannot start a cluster here:\n- {}", problems.join("\n- "));
-        return Ok(ExitCode::SUCCESS);
-    }
     ensure!(problems.is_empty(), "cannot start a cluster here:\n- {}", problems.join("\n- "));
     let images = match managed_by {
         ManagedBy::Operator => Vec::new(),

@@ -7,23 +7,29 @@ mod e2e;
 
 use std::process::ExitCode;
 
-use anyhow::{Result, bail};
-use xtask::args::Args;
+use anyhow::Result;
+use clap::Parser;
 use xtask::command::conclude;
 use xtask::workspace::Workspace;
 
-fn main() -> ExitCode {
-    conclude(dispatch(std::env::args().skip(1).collect()))
+/// The commands of `cargo xtask` that need a Kubernetes.
+#[derive(Debug, Parser)]
+#[command(name = "cargo xtask", bin_name = "cargo xtask")]
+enum Task {
+    Cluster(cluster::Options),
+    Demo(demo::Options),
+    E2e(e2e::Options),
 }
 
-fn dispatch(words: Vec<String>) -> Result<ExitCode> {
-    let mut words = words.into_iter();
-    let subcommand = words.next().unwrap_or_default();
-    let (workspace, args) = (Workspace::find()?, Args::new(words.collect()));
-    match subcommand.as_str() {
-        "cluster" => cluster::run(&workspace, args),
-        "demo" => demo::run(&workspace, args),
-        "e2e" => e2e::run(&workspace, args),
-        _ => bail!("run `cargo xtask cluster`, `demo` or `e2e` instead"),
+fn main() -> ExitCode {
+    conclude(run(Task::parse()))
+}
+
+fn run(task: Task) -> Result<ExitCode> {
+    let workspace = Workspace::find()?;
+    match task {
+        Task::Cluster(options) => cluster::run(&workspace, options),
+        Task::Demo(options) => demo::run(&workspace, options),
+        Task::E2e(options) => e2e::run(&workspace, options),
     }
 }

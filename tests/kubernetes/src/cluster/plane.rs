@@ -21,7 +21,9 @@ const API_LIMIT: Duration = Duration::from_secs(90);
 const API_SERVER: &str = "kube-apiserver";
 
 /// The store for Kubernetes' own state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize, serde::Serialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize, serde::Serialize, clap::ValueEnum,
+)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Store {
     /// etcd with one member.
