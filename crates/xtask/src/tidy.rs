@@ -4,7 +4,10 @@
 //! A rule is a function from the [`Tree`] to a list of findings. Each rule is tested on small
 //! strings that break it.
 
+mod circles;
+mod crates;
 mod dependencies;
+mod imports;
 mod layout;
 mod links;
 mod planted;
@@ -42,9 +45,13 @@ struct Crate {
     package: Package,
     /// Path of the manifest, relative to the root.
     manifest: String,
+    /// Path of the library's root file, relative to the root.
+    library: Option<String>,
+    /// Paths of the programs' root files, relative to the root.
+    programs: Vec<String>,
 }
 
-/// A place where a rule is broken.
+/// A violation of a rule.
 #[derive(Debug, PartialEq, Eq)]
 struct Finding {
     path: String,
@@ -62,6 +69,9 @@ type Rule = (&'static str, fn(&Tree) -> Vec<Finding>);
 const RULES: &[Rule] = &[
     ("dependencies", dependencies::edges),
     ("outside dependencies", dependencies::outside),
+    ("module circles", circles::none),
+    ("crate size", crates::share),
+    ("crate explained", crates::explained),
     ("top level", layout::top_level),
     ("code map", layout::code_map),
     ("lints inherited", settings::lints_inherited),
@@ -70,6 +80,7 @@ const RULES: &[Rule] = &[
     ("columns", text::columns),
     ("blanks", text::blanks),
     ("absolute paths", text::absolute_paths),
+    ("wording", text::wording),
     ("links", links::lead_somewhere),
     ("file header", rust::header),
     ("file length", rust::length),
@@ -116,6 +127,8 @@ impl Tree {
             .map(|package| Crate {
                 package: package.clone(),
                 manifest: workspace.manifest_of(package),
+                library: workspace.roots_of(package, "lib").pop(),
+                programs: workspace.roots_of(package, "bin"),
             })
             .collect();
         Ok(Tree { files, paths, crates })
@@ -218,8 +231,8 @@ mod tests {
         }
     }
 
-    /// Returns the places of findings, as `path:line`.
-    pub(super) fn places(findings: &[Finding]) -> Vec<String> {
+    /// Returns the locations of findings, as `path:line`.
+    pub(super) fn locations(findings: &[Finding]) -> Vec<String> {
         findings.iter().map(|finding| format!("{}:{}", finding.path, finding.line)).collect()
     }
 

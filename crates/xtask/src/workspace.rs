@@ -27,6 +27,14 @@ pub(crate) struct Package {
     pub(crate) name: String,
     pub(crate) manifest_path: PathBuf,
     pub(crate) dependencies: Vec<Dependency>,
+    pub(crate) targets: Vec<Target>,
+}
+
+/// A library, program or test of a crate.
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct Target {
+    kind: Vec<String>,
+    src_path: PathBuf,
 }
 
 /// A dependency from a crate's manifest.
@@ -80,6 +88,12 @@ impl Workspace {
     /// Returns the path of a crate's manifest, relative to the root.
     pub(crate) fn manifest_of(&self, package: &Package) -> String {
         relative(&self.root, &package.manifest_path)
+    }
+
+    /// Returns the root files of a crate's `lib` or `bin` targets, relative to the root.
+    pub(crate) fn roots_of(&self, package: &Package, kind: &str) -> Vec<String> {
+        let targets = package.targets.iter().filter(|target| target.kind.iter().any(|k| k == kind));
+        targets.map(|target| relative(&self.root, &target.src_path)).collect()
     }
 }
 

@@ -155,7 +155,7 @@ fn finding(
 
 #[cfg(test)]
 pub(super) mod tests {
-    use super::super::tests::places;
+    use super::super::tests::locations;
     use super::*;
     use crate::workspace::Package;
 
@@ -174,9 +174,14 @@ pub(super) mod tests {
             })
             .collect();
         let manifest = format!("crates/{name}/Cargo.toml");
-        let package =
-            Package { name: name.to_owned(), manifest_path: manifest.clone().into(), dependencies };
-        Crate { package, manifest }
+        let package = Package {
+            name: name.to_owned(),
+            manifest_path: manifest.clone().into(),
+            dependencies,
+            targets: Vec::new(),
+        };
+        let library = Some(format!("crates/{name}/src/lib.rs"));
+        Crate { package, manifest, library, programs: Vec::new() }
     }
 
     fn tree(members: Vec<Crate>) -> Tree {
@@ -190,7 +195,7 @@ pub(super) mod tests {
             member("sim", &["./raft"]),
             member("wal", &["./raft", "./store"]),
         ]);
-        assert_eq!(places(&edges(&tree)), ["crates/wal/Cargo.toml:1"]);
+        assert_eq!(locations(&edges(&tree)), ["crates/wal/Cargo.toml:1"]);
     }
 
     #[test]
@@ -202,14 +207,14 @@ pub(super) mod tests {
         )])
         .files;
         let findings = edges(&tree);
-        assert_eq!(places(&findings), ["crates/raft/Cargo.toml:4"]);
+        assert_eq!(locations(&findings), ["crates/raft/Cargo.toml:4"]);
         assert_eq!(findings[0].expected, "`raft` to depend on no crate of the workspace");
     }
 
     #[test]
     fn crate_without_a_row_is_found() {
         let findings = edges(&tree(vec![member("utils", &[])]));
-        assert_eq!(places(&findings), ["crates/utils/Cargo.toml:1"]);
+        assert_eq!(locations(&findings), ["crates/utils/Cargo.toml:1"]);
     }
 
     #[test]
@@ -229,7 +234,7 @@ pub(super) mod tests {
             member("store", &["thiserror"]),
         ]);
         assert_eq!(
-            places(&outside(&tree)),
+            locations(&outside(&tree)),
             ["crates/replica/Cargo.toml:1", "crates/mvcc/Cargo.toml:1"]
         );
     }

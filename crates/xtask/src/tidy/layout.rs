@@ -92,7 +92,7 @@ fn crates_below(map: &SourceFile, heading: &str) -> Vec<(usize, String)> {
 #[cfg(test)]
 mod tests {
     use super::super::dependencies::tests::member;
-    use super::super::tests::places;
+    use super::super::tests::locations;
     use super::*;
 
     #[test]
@@ -105,7 +105,7 @@ mod tests {
             ("notes/b.md", ""),
             ("justfile", ""),
         ]);
-        assert_eq!(places(&top_level(&tree)), ["notes/a.md:1", "justfile:1"]);
+        assert_eq!(locations(&top_level(&tree)), ["notes/a.md:1", "justfile:1"]);
     }
 
     #[test]
@@ -115,7 +115,7 @@ mod tests {
         let mut tree = Tree::of(&[(MAP, map)]);
         tree.crates = vec![member("raft", &[]), member("sim", &[])];
         let findings = code_map(&tree);
-        assert_eq!(places(&findings), [1, 4, 7].map(|line| format!("{MAP}:{line}")));
+        assert_eq!(locations(&findings), [1, 4, 7].map(|line| format!("{MAP}:{line}")));
         assert_eq!(findings[0].expected, "a row for `sim` in the table below `## Crates`");
         assert_eq!(findings[1].found, "`gone`");
         assert_eq!(findings[2].found, "`sim`");

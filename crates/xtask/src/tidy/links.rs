@@ -78,7 +78,7 @@ fn anchor(line: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::places;
+    use super::super::tests::locations;
     use super::*;
 
     #[test]
@@ -91,7 +91,7 @@ mod tests {
             ("docs/b.md", "```text\n[no link](nowhere.md)\n```\n"),
             ("src/lib.rs", "[not markdown](nowhere.md)\n"),
         ]);
-        assert_eq!(places(&lead_somewhere(&tree)), ["docs/a.md:2", "docs/a.md:2"]);
+        assert_eq!(locations(&lead_somewhere(&tree)), ["docs/a.md:2", "docs/a.md:2"]);
     }
 
     #[test]
@@ -99,7 +99,7 @@ mod tests {
         let text = "# Add a flag\n\n## `--quota`: what it does\n\n[1](#add-a-flag)\n\
                     [2](a.md#--quota-what-it-does)\n[3](#gone)\n";
         let findings = lead_somewhere(&Tree::of(&[("a.md", text)]));
-        assert_eq!(places(&findings), ["a.md:7"]);
+        assert_eq!(locations(&findings), ["a.md:7"]);
         assert_eq!(findings[0].remedy, "heading #gone in a.md does not exist; correct the link");
     }
 }

@@ -39,7 +39,7 @@ pub(super) fn fit(tree: &Tree) -> Vec<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::places;
+    use super::super::tests::locations;
     use super::*;
 
     const MUTANT: &str = "what: A.\nsource: b\n\nfile: crates/raft/src/a.rs\nkind: expr\n\
@@ -58,7 +58,7 @@ mod tests {
             ("crates/sim/mutants/two.mutant", "what?\n"),
         ]);
         assert_eq!(
-            places(&fit(&gone)),
+            locations(&fit(&gone)),
             ["crates/sim/mutants/two.mutant:1", "crates/sim/mutants/one.mutant:1"]
         );
     }

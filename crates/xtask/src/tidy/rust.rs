@@ -134,13 +134,13 @@ fn has_word(line: &str, word: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::places;
+    use super::super::tests::locations;
     use super::*;
 
     #[test]
     fn file_without_header_is_found() {
         let tree = Tree::of(&[("a.rs", "//! Says what.\n"), ("b.rs", "use std::fmt;\n")]);
-        assert_eq!(places(&header(&tree)), ["b.rs:1"]);
+        assert_eq!(locations(&header(&tree)), ["b.rs:1"]);
     }
 
     #[test]
@@ -152,7 +152,7 @@ mod tests {
             ("tested.rs", &tested),
             ("long.rs", &"x\n".repeat(501)),
         ]);
-        assert_eq!(places(&length(&tree)), ["long.rs:501"]);
+        assert_eq!(locations(&length(&tree)), ["long.rs:501"]);
     }
 
     #[test]
@@ -163,7 +163,7 @@ mod tests {
             ("tests/fits.rs", &"x\n".repeat(600)),
             ("tests/long.rs", &"x\n".repeat(601)),
         ]);
-        assert_eq!(places(&length(&tree)), ["a.rs:601", "tests/long.rs:601"]);
+        assert_eq!(locations(&length(&tree)), ["a.rs:601", "tests/long.rs:601"]);
     }
 
     #[test]
@@ -176,7 +176,7 @@ mod tests {
             concat!("dbg", "!(x);"),
         ] {
             let tree = Tree::of(&[("a.rs", text)]);
-            assert_eq!(places(&unfinished(&tree)), ["a.rs:1"], "{text}");
+            assert_eq!(locations(&unfinished(&tree)), ["a.rs:1"], "{text}");
         }
         assert_eq!(unfinished(&Tree::of(&[("a.rs", concat!("const MASTO", "DON: u8;"))])), []);
     }
@@ -192,6 +192,6 @@ mod tests {
             ("src/split.rs", said),
             ("src/split/inner.rs", "fn f() {\n    debug_assert!(a < b, \"less\");\n}\n"),
         ]);
-        assert_eq!(places(&invariants(&tree)), ["src/bare.rs:1", "src/tested.rs:1"]);
+        assert_eq!(locations(&invariants(&tree)), ["src/bare.rs:1", "src/tested.rs:1"]);
     }
 }

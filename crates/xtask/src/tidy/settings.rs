@@ -76,7 +76,7 @@ pub(super) fn shared_clippy_lines(tree: &Tree) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use super::super::dependencies::tests::member;
-    use super::super::tests::places;
+    use super::super::tests::locations;
     use super::*;
 
     #[test]
@@ -88,7 +88,7 @@ mod tests {
         ]);
         tree.crates = vec![member("a", &[]), member("b", &[]), member("c", &[])];
         assert_eq!(
-            places(&lints_inherited(&tree)),
+            locations(&lints_inherited(&tree)),
             ["crates/b/Cargo.toml:1", "crates/c/Cargo.toml:1"]
         );
     }
@@ -98,7 +98,7 @@ mod tests {
         let forbids = Tree::of(&[("Cargo.toml", "unsafe_code = \"forbid\"\n")]);
         assert_eq!(unsafe_forbidden(&forbids), []);
         let warns = Tree::of(&[("Cargo.toml", "unsafe_code = \"warn\"\n")]);
-        assert_eq!(places(&unsafe_forbidden(&warns)), ["Cargo.toml:1"]);
+        assert_eq!(locations(&unsafe_forbidden(&warns)), ["Cargo.toml:1"]);
     }
 
     #[test]
@@ -109,7 +109,7 @@ mod tests {
             ("crates/b/.clippy.toml", "threshold = 80\nallow = true\n"),
         ]);
         let findings = shared_clippy_lines(&tree);
-        assert_eq!(places(&findings), ["crates/b/.clippy.toml:1"]);
+        assert_eq!(locations(&findings), ["crates/b/.clippy.toml:1"]);
         assert_eq!(findings[0].expected, "the shared line `threshold = 70`");
     }
 }

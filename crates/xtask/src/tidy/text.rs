@@ -54,17 +54,17 @@ pub(super) fn blanks(tree: &Tree) -> Vec<Finding> {
 /// Checks for absolute paths that exist only on one machine.
 pub(super) fn absolute_paths(tree: &Tree) -> Vec<Finding> {
     // Split in two, so that this file does not break its own rule.
-    const PLACES: &[&str] =
+    const DIRECTORIES: &[&str] =
         &[concat!("/", "work"), concat!("/", "root"), concat!("/", "home"), concat!("/", "Users")];
     let mut findings = Vec::new();
     for file in &tree.files {
         for (number, line) in file.lines() {
-            for place in PLACES {
-                if names_place(line, place) {
+            for directory in DIRECTORIES {
+                if has_path_below(line, directory) {
                     findings.push(file.finding(
                         number,
                         "no absolute path of one machine",
-                        format!("a path below {place}"),
+                        format!("a path below {directory}"),
                         "make it relative to the root of the workspace",
                     ));
                 }
@@ -74,20 +74,34 @@ pub(super) fn absolute_paths(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Returns whether the line contains a path that begins with `place`.
-fn names_place(line: &str, place: &str) -> bool {
-    line.match_indices(place).any(|(at, _)| {
+/// Checks for phrases that this project writes differently.
+pub(super) fn wording(tree: &Tree) -> Vec<Finding> {
+    // Split in two, so that this file does not break its own rule.
+    const REFUSED: &str = concat!("Tells", " whether");
+    let mut findings = Vec::new();
+    for file in tree.rust() {
+        for (number, _) in file.lines().filter(|(_, line)| line.contains(REFUSED)) {
+            let found = format!("\"{REFUSED}\"");
+            findings.push(file.finding(number, "\"Returns whether\"", found, "replace it"));
+        }
+    }
+    findings
+}
+
+/// Returns whether the line contains a path that begins with `directory`.
+fn has_path_below(line: &str, directory: &str) -> bool {
+    line.match_indices(directory).any(|(at, _)| {
         let continues = |c: char| c.is_alphanumeric() || "_-.~}/".contains(c);
         let begins = !line[..at].ends_with(continues);
-        let below = line[at + place.len()..].starts_with('/');
-        let ends = !line[at + place.len()..].starts_with(continues);
+        let below = line[at + directory.len()..].starts_with('/');
+        let ends = !line[at + directory.len()..].starts_with(continues);
         begins && (below || ends)
     })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::places;
+    use super::super::tests::locations;
     use super::*;
 
     #[test]
@@ -95,14 +109,20 @@ mod tests {
         let long = "x".repeat(101);
         let text = format!("{}\n{long}\n", "─".repeat(100));
         let tree = Tree::of(&[("a.rs", &text), ("a.md", &long)]);
-        assert_eq!(places(&columns(&tree)), ["a.rs:2"]);
+        assert_eq!(locations(&columns(&tree)), ["a.rs:2"]);
     }
 
     #[test]
     fn blanks_and_tabs_are_found_in_what_is_written_by_hand() {
         let text = "fine\nends \n\tstarts\n";
         let tree = Tree::of(&[("a.rs", text), ("crates/raft/tests/scripts/recorded", text)]);
-        assert_eq!(places(&blanks(&tree)), ["a.rs:2", "a.rs:3"]);
+        assert_eq!(locations(&blanks(&tree)), ["a.rs:2", "a.rs:3"]);
+    }
+
+    #[test]
+    fn refused_phrase_is_found() {
+        let text = concat!("/// Returns whether.\n/// Tells", " whether it is so.\n");
+        assert_eq!(locations(&wording(&Tree::of(&[("a.rs", text)]))), ["a.rs:2"]);
     }
 
     #[test]
@@ -111,7 +131,7 @@ mod tests {
             [concat!("cd /", "root/x"), concat!("see `/", "home/me`"), concat!("\"/", "work\"")]
         {
             let tree = Tree::of(&[("README.md", text)]);
-            assert_eq!(places(&absolute_paths(&tree)), ["README.md:1"], "{text}");
+            assert_eq!(locations(&absolute_paths(&tree)), ["README.md:1"], "{text}");
         }
     }
 
