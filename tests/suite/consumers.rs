@@ -1,16 +1,17 @@
 //! Programs by others that store their data in etcd. They must work with Holdfast unmodified, with
 //! authentication on.
 
+use std::fs;
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use certificates::{Authority, Request};
 use serde_json::json;
 use tests::{Cluster, Options, programs};
 
 mod apisix;
-mod certificates;
 mod etcd3gw;
 mod http;
 mod kamaji;
@@ -18,7 +19,6 @@ mod late_member;
 mod patroni;
 mod tenant;
 
-use certificates::Authority;
 use http::Endpoint;
 
 /// Password of all users.
@@ -30,17 +30,23 @@ const FEW_ROUNDS: &str = "--bcrypt-cost=4";
 struct SecureCluster {
     cluster: Cluster,
     authority: Authority,
+    /// Directory of `ca.crt`, and of `NAME.crt` and `NAME.key` for each member and user.
+    certificates: PathBuf,
 }
 
 impl SecureCluster {
     /// Starts all members and waits until they are ready.
     fn start(options: Options) -> Result<SecureCluster> {
         let cluster = Cluster::prepare(options)?;
-        let authority = Authority::create(&cluster.directory().join("certificates"))?;
-        let mut secure = SecureCluster { cluster, authority };
+        let certificates = cluster.directory().join("certificates");
+        fs::create_dir(&certificates)?;
+        let authority = Authority::new("tests")?;
+        authority.identity().write(&certificates, "ca")?;
+        let mut secure = SecureCluster { cluster, authority, certificates };
         for (at, url) in secure.urls().iter().enumerate() {
             let host = url.trim_start_matches("https://").split(':').next().unwrap_or_default();
-            secure.authority.sign_server(&format!("member{at}"), host)?;
+            let member = secure.authority.sign(&Request::server([host]))?;
+            member.write(&secure.certificates, &format!("member{at}"))?;
             secure.launch(at)?;
         }
         (0..secure.cluster.members_len()).try_for_each(|at| secure.cluster.await_ready(at))?;
@@ -50,12 +56,13 @@ impl SecureCluster {
     /// Starts a member without waiting.
     fn launch(&mut self, at: usize) -> Result<()> {
         let url = secure(&self.cluster.client_url(at));
+        let directory = self.certificates.display();
         let flags = [
             format!("--listen-client-urls={url}"),
             format!("--advertise-client-urls={url}"),
-            format!("--cert-file={}", self.authority.file(&format!("member{at}.crt"))),
-            format!("--key-file={}", self.authority.file(&format!("member{at}.key"))),
-            format!("--trusted-ca-file={}", self.authority.file("ca.crt")),
+            format!("--cert-file={directory}/member{at}.crt"),
+            format!("--key-file={directory}/member{at}.key"),
+            format!("--trusted-ca-file={directory}/ca.crt"),
             "--client-cert-auth".to_owned(),
         ];
         self.cluster.launch_with(at, &flags.each_ref().map(String::as_str), &[])
@@ -69,8 +76,8 @@ impl SecureCluster {
     /// Creates `USER.crt` and `USER.key` for a user. Returns their directory, which also has
     /// `ca.crt`.
     fn sign(&self, user: &str) -> Result<PathBuf> {
-        self.authority.sign_client(user)?;
-        Ok(self.authority.directory().to_path_buf())
+        self.authority.sign(&Request::client(user))?.write(&self.certificates, user)?;
+        Ok(self.certificates.clone())
     }
 }
 

@@ -23,7 +23,7 @@ pub(super) fn start_store(compiler: &Compiler) -> Result<SecureCluster> {
     for user in ["root", "team-a", "team-b"] {
         secure.sign(user)?;
     }
-    let words = [secure.urls().join(",").into(), secure.authority.directory().into()];
+    let words = [secure.urls().join(",").into(), secure.certificates.clone().into()];
     let log = secure.cluster.directory().join("kamaji.log");
     Process::start(&program, &words, &[], &log)?.wait_for("passed", PASSED_MAX)?;
     Ok(secure)

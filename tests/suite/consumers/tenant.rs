@@ -94,8 +94,7 @@ fn identity(root: &Endpoint, url: &str) -> Result<Option<Value>> {
 /// Removes a member with its data, and lets an empty one join in its place.
 fn replace(secure: &mut SecureCluster, api: &Endpoint, at: usize) -> Result<()> {
     let others = [(at + 1) % 3, (at + 2) % 3];
-    let directory = secure.authority.directory();
-    let root = Endpoint::secure(&secure.urls()[others[0]], directory, "root")?;
+    let root = Endpoint::secure(&secure.urls()[others[0]], &secure.certificates, "root")?;
     let url = secure.cluster.peer_url(at);
     // An answer may be lost with the leader, so that the list of members decides.
     wait::until(format!("{at} to be removed"), READY_MAX, || {
@@ -139,7 +138,7 @@ fn api_server_of_a_tenant_survives_the_replacement_of_every_member() {
             }
         }
 
-        let root = Endpoint::secure(&secure.urls()[0], secure.authority.directory(), "root")?;
+        let root = Endpoint::secure(&secure.urls()[0], &secure.certificates, "root")?;
         let count = |key: &str, end: &str| -> Result<Value> {
             let range = json!({"key": encoded(key), "range_end": encoded(end), "count_only": true});
             Ok(call(&root, "kv/range", &range)?["count"].clone())

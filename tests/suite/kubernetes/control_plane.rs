@@ -188,9 +188,7 @@ fn start_server(
     endpoints: &str,
     directory: &Path,
 ) -> Result<Process> {
-    let key = rcgen::KeyPair::generate().context("cannot create a key")?;
-    fs::write(directory.join("accounts.key"), key.serialize_pem())?;
-    fs::write(directory.join("accounts.pub"), key.public_key_pem())?;
+    certificates::write_key_pair(&directory.join("accounts.pub"), &directory.join("accounts.key"))?;
     let groups = format!("{TOKEN},administrator,administrator,system:masters\n");
     fs::write(directory.join("tokens.csv"), groups)?;
     let port = API_PORT.to_string();

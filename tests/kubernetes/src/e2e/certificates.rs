@@ -5,10 +5,7 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, ensure};
-use rcgen::{
-    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyPair, KeyUsagePurpose,
-};
+use certificates::{Authority, Identity, Request};
 use serde_json::json;
 
 use crate::cluster::run::{must, wait_for};
@@ -35,67 +32,36 @@ const LONG_SINCE: &str = "raft.holdfast.dev/bundle-since=2000-01-01T00:00:00Z";
 const MAKE_LIMIT: Duration = Duration::from_secs(30);
 const AUDIENCES: [&str; 2] = ["client", "peer"];
 
-/// A certificate authority.
-struct Authority(CertifiedIssuer<'static, KeyPair>);
-
-/// A certificate with its key.
-struct Leaf {
-    certificate: String,
-    key: String,
+/// Creates an authority that does not expire soon.
+fn young_authority(name: &str) -> Result<Authority> {
+    let now = SystemTime::now();
+    Authority::valid_during(name, now - Duration::from_hours(1)..now + Duration::from_hours(9000))
 }
 
-impl Authority {
-    fn new(name: &str, from: SystemTime, until: SystemTime) -> Result<Authority> {
-        let mut params = CertificateParams::default();
-        params.not_before = from.into();
-        params.not_after = until.into();
-        params.distinguished_name.push(DnType::CommonName, name);
-        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let key = KeyPair::generate().context("cannot create a key")?;
-        let made = CertifiedIssuer::self_signed(params, key);
-        made.map(Authority).context("cannot create an authority")
-    }
-
-    /// Creates an authority that does not expire soon.
-    fn young(name: &str) -> Result<Authority> {
-        let now = SystemTime::now();
-        Authority::new(name, now - Duration::from_hours(1), now + Duration::from_hours(9000))
-    }
-
-    /// Stores the authority in the operator's Secret. The operator uses an existing one.
-    fn plant(&self, target: &Target, audience: &str) -> Result<()> {
-        let name = format!("{NAME}-{audience}-ca");
-        // The Secret of a deleted cluster may still exist and be about to be deleted.
-        target.ask(&["delete", "secret", &name, "--ignore-not-found"])?;
-        let secret = json!({
-            "apiVersion": "v1",
-            "kind": "Secret",
-            "metadata": {
-                "name": name,
-                "namespace": NAMESPACE,
-                "labels": { "raft.holdfast.dev/cluster": NAME },
-            },
-            "stringData": { "ca.crt": self.0.pem(), "ca.key": self.0.key().serialize_pem() },
-        });
-        target.kubectl.apply(&secret.to_string())
-    }
+/// Stores an authority in the operator's Secret. The operator uses an existing one.
+fn plant(authority: &Authority, target: &Target, audience: &str) -> Result<()> {
+    let name = format!("{NAME}-{audience}-ca");
+    // The Secret of a deleted cluster may still exist and be about to be deleted.
+    target.ask(&["delete", "secret", &name, "--ignore-not-found"])?;
+    let Identity { certificate, key } = authority.identity();
+    let secret = json!({
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {
+            "name": name,
+            "namespace": NAMESPACE,
+            "labels": { "raft.holdfast.dev/cluster": NAME },
+        },
+        "stringData": { "ca.crt": certificate, "ca.key": key },
+    });
+    target.kubectl.apply(&secret.to_string())
 }
 
 /// Signs a certificate for members and their clients.
-fn sign(issuer: &Issuer<'_, KeyPair>, from: SystemTime, until: SystemTime) -> Result<Leaf> {
+fn sign(authority: &Authority, from: SystemTime, until: SystemTime) -> Result<Identity> {
     let peers = format!("*.{NAME}-peers.{NAMESPACE}.svc");
-    let hosts = vec![peers.clone(), format!("{peers}.cluster.local"), "localhost".to_owned()];
-    let mut params =
-        CertificateParams::new(hosts).context("cannot set the names of the members")?;
-    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    params.extended_key_usages =
-        vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    params.not_before = from.into();
-    params.not_after = until.into();
-    let key = KeyPair::generate().context("cannot create a key")?;
-    let signed = params.signed_by(&key, issuer).context("cannot sign a certificate")?;
-    Ok(Leaf { certificate: signed.pem(), key: key.serialize_pem() })
+    let hosts = [peers.clone(), format!("{peers}.cluster.local"), "localhost".to_owned()];
+    authority.sign(&Request::peer(hosts).valid_during(from..until))
 }
 
 /// Certificates are about to expire, and later are deleted. The members must keep running and use
@@ -106,8 +72,8 @@ pub(super) fn renewed(run: &TestRun<'_>) -> Result<Seen> {
     let mut authorities = Vec::new();
     // The operator uses existing authorities. With our own, we can sign certificates like it does.
     for audience in AUDIENCES {
-        let authority = Authority::young(&format!("{NAME} {audience}"))?;
-        authority.plant(&target, audience)?;
+        let authority = young_authority(&format!("{NAME} {audience}"))?;
+        plant(&authority, &target, audience)?;
         authorities.push(authority);
     }
     target.create()?;
@@ -118,7 +84,7 @@ pub(super) fn renewed(run: &TestRun<'_>) -> Result<Seen> {
     let until = SystemTime::now() + LEFT;
     let mut planted = Vec::new();
     for (authority, secret) in authorities.iter().zip(&secrets) {
-        let leaf = sign(&authority.0, SystemTime::now() - OLD, until)?;
+        let leaf = sign(authority, SystemTime::now() - OLD, until)?;
         put(&target, secret, &[("tls.crt", &leaf.certificate), ("tls.key", &leaf.key)])?;
         planted.push(leaf.certificate);
     }
@@ -144,8 +110,8 @@ pub(super) fn turned(run: &TestRun<'_>) -> Result<Seen> {
     let now = SystemTime::now();
     for audience in AUDIENCES {
         let name = format!("old {audience}");
-        let old = Authority::new(&name, now - AUTHORITY_OLD, now + AUTHORITY_LEFT)?;
-        old.plant(&target, audience)?;
+        let old = Authority::valid_during(&name, now - AUTHORITY_OLD..now + AUTHORITY_LEFT)?;
+        plant(&old, &target, audience)?;
     }
     target.create()?;
     let secrets = AUDIENCES.map(|audience| format!("{NAME}-{audience}-tls"));
@@ -185,18 +151,18 @@ fn wait_for_authorities(target: &Target, count: usize, limit: Duration) -> Resul
 }
 
 /// Creates a client certificate that only the newest authority has signed.
-fn next_client(target: &Target) -> Result<Leaf> {
+fn next_client(target: &Target) -> Result<Identity> {
     let secret = format!("{NAME}-client-ca");
     let (bundle, key) = (field(target, &secret, "ca.crt")?, field(target, &secret, "ca.key")?);
     let newest = bundle.rfind("-----BEGIN").map_or("", |start| &bundle[start..]);
-    let key = KeyPair::from_pem(&key).context("the key of the next authority")?;
-    let issuer = Issuer::from_ca_cert_pem(newest, key).context("the next authority")?;
+    let next = Identity { certificate: newest.to_owned(), key };
+    let authority = Authority::load(next).context("the next authority")?;
     let now = SystemTime::now();
-    sign(&issuer, now - Duration::from_secs(60), now + Duration::from_hours(1))
+    sign(&authority, now - Duration::from_secs(60), now + Duration::from_hours(1))
 }
 
 /// Returns whether all members accept a client certificate. Writes its files to `directory`.
-fn is_believed(target: &Target, client: &Leaf, directory: &Path) -> Result<bool> {
+fn is_believed(target: &Target, client: &Identity, directory: &Path) -> Result<bool> {
     let write = |name: &str, text: &str| -> Result<String> {
         let path = directory.join(name);
         fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
@@ -220,10 +186,10 @@ pub(super) fn replaced(run: &TestRun<'_>) -> Result<Seen> {
     );
     let target = run.target(tls);
     target.make_namespace()?;
-    let authority = Authority::young("user")?;
+    let authority = young_authority("user")?;
     let make = || {
         let now = SystemTime::now();
-        sign(&authority.0, now - Duration::from_secs(60), now + Duration::from_hours(24))
+        sign(&authority, now - Duration::from_secs(60), now + Duration::from_hours(24))
     };
     let leaf = make()?;
     let secret = json!({
@@ -232,7 +198,9 @@ pub(super) fn replaced(run: &TestRun<'_>) -> Result<Seen> {
         "metadata": { "name": SECRET, "namespace": NAMESPACE },
         "type": "kubernetes.io/tls",
         "stringData": {
-            "ca.crt": authority.0.pem(), "tls.crt": leaf.certificate, "tls.key": leaf.key,
+            "ca.crt": authority.identity().certificate,
+            "tls.crt": leaf.certificate,
+            "tls.key": leaf.key,
         },
     });
     target.kubectl.apply(&secret.to_string())?;

@@ -8,7 +8,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use rcgen::{CertificateParams, KeyPair};
+use certificates::Request;
 use tempfile::TempDir;
 use tests::address::Loopback;
 use tests::process::Process;
@@ -87,11 +87,8 @@ impl Store {
             Protocol::S3 => {
                 store.set("AWS_ACCESS_KEY_ID", "tests")?;
                 store.set("AWS_SECRET_ACCESS_KEY", "secret")?;
-                let key = KeyPair::generate()?;
-                let names = [address, way].map(|address| address.ip().to_string()).to_vec();
-                let certificate = CertificateParams::new(names)?.self_signed(&key)?;
-                fs::write(store.file("tls.crt"), certificate.pem())?;
-                fs::write(store.file("tls.key"), key.serialize_pem())?;
+                let hosts = [address, way].map(|address| address.ip().to_string());
+                Request::server(hosts).self_signed()?.write(store.directory.path(), "tls")?;
             }
             Protocol::Google => store.set(
                 "GOOGLE_SERVICE_ACCOUNT_KEY",
