@@ -22,6 +22,7 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use crate::command::{CommandLine, step};
+use crate::dist::{self, Binary, SERVER};
 use crate::image::libraries::Library;
 use crate::image::tar::Archive;
 use crate::kubernetes::{self, PAUSE_IMAGE};
@@ -39,6 +40,9 @@ pub(crate) struct Options {
     /// libraries of this machine
     #[arg(long)]
     fast: bool,
+    /// Build the server without the compiler profile; it then needs more CPU
+    #[arg(long, conflicts_with = "fast")]
+    without_profile: bool,
     /// Load the images on the nodes of the local Kubernetes
     #[arg(long)]
     load: bool,
@@ -49,27 +53,19 @@ pub(crate) struct Options {
 
 /// Registry path of the images, without the binary's name.
 const REPOSITORY: &str = "ghcr.io/holdfast";
-/// Platform of the images.
-pub const TARGET: &str = "x86_64-unknown-linux-gnu";
 /// User and group that the programs run as.
 const USER: &str = "65532:65532";
 
-/// A binary for which an image is built.
-#[derive(Clone, Copy, Debug)]
-struct Binary {
-    name: &'static str,
-    package: &'static str,
-}
-
-const BINARIES: [Binary; 2] = [
-    Binary { name: "holdfast", package: "server" },
-    Binary { name: "holdfast-operator", package: "operator" },
-];
+const BINARIES: [Binary; 2] = [SERVER, Binary { name: "holdfast-operator", package: "operator" }];
 
 /// Builds the named images.
 pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
-    let Options { names, fast, load, state } = options;
-    let speed = if fast { Speed::Fast } else { Speed::Release };
+    let Options { names, fast, without_profile, load, state } = options;
+    let speed = match (fast, without_profile) {
+        (true, _) => Speed::Fast,
+        (false, true) => Speed::Unprofiled,
+        (false, false) => Speed::Release,
+    };
     let archives = build(workspace, &names, speed)?;
     for archive in &archives {
         println!("{}", archive.display());
@@ -85,6 +81,8 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
 pub enum Speed {
     /// Like the published binaries.
     Release,
+    /// Like the published binaries, but the server without its compiler profile.
+    Unprofiled,
     /// As little as in tests, whose dependencies are then the same.
     Fast,
 }
@@ -99,11 +97,10 @@ pub fn build(workspace: &Workspace, names: &[String], speed: Speed) -> Result<Ve
     let binaries = selected(names)?;
     let names: Vec<&str> = binaries.iter().map(|binary| binary.name).collect();
     let message = format!("image: building {}", names.join(" and "));
-    step(&message, || build_binaries(workspace, &binaries, speed))?;
+    let programs = step(&message, || build_binaries(workspace, &binaries, speed))?;
     let mut archives = Vec::new();
-    for binary in binaries {
-        let program = built(workspace, binary, speed)?;
-        if speed == Speed::Release {
+    for (binary, program) in binaries.into_iter().zip(programs) {
+        if speed != Speed::Fast {
             ensure_static(&program)?;
         }
         let name = format!("{REPOSITORY}/{}:{}", binary.name, env!("CARGO_PKG_VERSION"));
@@ -123,7 +120,7 @@ pub fn archives(workspace: &Workspace, names: &[String]) -> Result<Vec<PathBuf>>
 pub fn renamed(workspace: &Workspace, version: &str) -> Result<Vec<PathBuf>> {
     let mut archives = Vec::new();
     for binary in BINARIES {
-        let program = built(workspace, binary, Speed::Fast)?;
+        let program = built_fast(workspace, binary)?;
         let archive = place(workspace, binary).with_extension(format!("{version}.tar"));
         write(&program, &format!("{REPOSITORY}/{}:{version}", binary.name), binary.name, &archive)?;
         archives.push(archive);
@@ -140,8 +137,8 @@ fn place(workspace: &Workspace, binary: Binary) -> PathBuf {
 /// Builds the operator too. Tests that need the server usually need both, and a build of one alone
 /// could not share its dependencies with the other.
 pub fn server(workspace: &Workspace) -> Result<PathBuf> {
-    build_binaries(workspace, &BINARIES, Speed::Fast)?;
-    built(workspace, BINARIES[0], Speed::Fast)
+    build_fast(workspace, &BINARIES)?;
+    built_fast(workspace, SERVER)
 }
 
 /// Returns the program `name` that was already built for tests, if there are any.
@@ -181,21 +178,29 @@ fn selected(names: &[String]) -> Result<Vec<Binary>> {
         .collect()
 }
 
-/// Builds all binaries in one run of cargo, so that they share the dependencies.
-fn build_binaries(workspace: &Workspace, binaries: &[Binary], speed: Speed) -> Result<()> {
-    let mut line = CommandLine::new(["cargo", "build"]);
-    match speed {
-        // Static linking applies only to the target of the image: procedural macros cannot be
-        // static.
-        Speed::Release => {
-            line = line.with(["--profile", "dist", "--target", TARGET]).with_variable(
-                "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUSTFLAGS",
-                "-C target-feature=+crt-static",
-            );
-        }
-        Speed::Fast if std::env::var_os(PROGRAMS).is_some() => return Ok(()),
-        Speed::Fast => {}
+/// Builds the binaries and returns their paths.
+fn build_binaries(
+    workspace: &Workspace,
+    binaries: &[Binary],
+    speed: Speed,
+) -> Result<Vec<PathBuf>> {
+    if speed == Speed::Fast {
+        build_fast(workspace, binaries)?;
     }
+    let program = |&binary| match speed {
+        Speed::Fast => built_fast(workspace, binary),
+        Speed::Release if binary == SERVER => dist::server(workspace),
+        Speed::Release | Speed::Unprofiled => dist::unprofiled(workspace, binary),
+    };
+    binaries.iter().map(program).collect()
+}
+
+/// Builds all binaries for tests in one run of cargo, so that they share the dependencies.
+fn build_fast(workspace: &Workspace, binaries: &[Binary]) -> Result<()> {
+    if std::env::var_os(PROGRAMS).is_some() {
+        return Ok(());
+    }
+    let mut line = CommandLine::new(["cargo", "build"]);
     for binary in binaries {
         line = line.with(["--package", binary.package, "--bin", binary.name]);
     }
@@ -204,15 +209,10 @@ fn build_binaries(workspace: &Workspace, binaries: &[Binary], speed: Speed) -> R
     Ok(())
 }
 
-/// Returns the path of a binary that was built.
-fn built(workspace: &Workspace, binary: Binary, speed: Speed) -> Result<PathBuf> {
-    Ok(match speed {
-        Speed::Release => workspace.target.join(TARGET).join("dist").join(binary.name),
-        Speed::Fast => match built_for_tests(binary.name)? {
-            Some(path) => path,
-            None => workspace.target.join("debug").join(binary.name),
-        },
-    })
+/// Returns the path of a binary that was built for tests.
+fn built_fast(workspace: &Workspace, binary: Binary) -> Result<PathBuf> {
+    let built = built_for_tests(binary.name)?;
+    Ok(built.unwrap_or_else(|| workspace.target.join("debug").join(binary.name)))
 }
 
 /// Fails if a binary needs a dynamic loader, because the image has none.

@@ -8,6 +8,7 @@
 pub mod args;
 mod ci;
 pub mod command;
+pub mod dist;
 pub mod image;
 pub mod kubernetes;
 mod mutants;
@@ -56,6 +57,7 @@ enum Subcommand {
     /// Run the end-to-end tests on the local Kubernetes
     E2e(Passed),
     Suites(suites::Options),
+    Dist(dist::Options),
     Image(image::Options),
     /// Compare the performance of etcd and Holdfast
     Bench(Passed),
@@ -84,6 +86,7 @@ impl Task {
             Subcommand::Demo(passed) => become_program(KUBERNETES, Some("demo"), passed),
             Subcommand::E2e(passed) => become_program(KUBERNETES, Some("e2e"), passed),
             Subcommand::Suites(options) => suites::run(&workspace()?, options),
+            Subcommand::Dist(options) => dist::run(&workspace()?, &options),
             Subcommand::Image(options) => image::run(&workspace()?, options),
             Subcommand::Bench(passed) => become_program("bench", None, passed),
         }
