@@ -1,7 +1,7 @@
 //! The comparisons ("cases").
 
 /// A comparison. Each run has its own cluster with empty data.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Case {
     /// Name on the command line and in the samples.
     pub(super) name: &'static str,
@@ -42,7 +42,7 @@ pub(super) enum Loss {
 }
 
 /// What a case does with the cluster.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(super) enum Work {
     /// Runs etcd's `benchmark`.
     Tool(Tool),
@@ -107,7 +107,7 @@ impl Flood {
 }
 
 /// A run of etcd's `benchmark`.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Tool {
     pub(super) connections: u32,
     pub(super) clients: u32,
@@ -122,7 +122,7 @@ pub(super) struct Tool {
 }
 
 /// Which figures of the tool are meaningful.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tells {
     RateAndLatency,
     /// The tool measures events that arrive as fast as possible, so its latencies are only those of
@@ -136,7 +136,7 @@ pub(super) enum Tells {
 }
 
 /// Members to which requests are sent.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Target {
     Leader,
     All,

@@ -11,9 +11,10 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::certificates::Certificates;
 use crate::side::Side;
+use crate::tuning;
 
-/// Flags of both sides; all others have their defaults. The quota must be large enough for the data
-/// of each case. Logs are off because they are not what we compare.
+/// Flags of all sides. The quota must be large enough for the data of each case.
+/// Logs are off because they are not what we compare.
 pub(super) const FLAGS: &[&str] = &["--quota-backend-bytes=8589934592", "--log-level=error"];
 
 const START_TIME_MAX: Duration = Duration::from_secs(180);
@@ -85,6 +86,8 @@ struct Member {
     peer: SocketAddr,
     /// Address of `/health`, without TLS.
     metrics: SocketAddr,
+    /// Address for HTTP requests of clients, if the side is tuned.
+    http: SocketAddr,
     process: Option<Child>,
 }
 
@@ -105,7 +108,7 @@ impl<'a> Cluster<'a> {
         }
         fs::create_dir_all(directory)
             .with_context(|| format!("cannot create {}", directory.display()))?;
-        let mut ports = free_ports(port, 3 * members_len)?.into_iter();
+        let mut ports = free_ports(port, 4 * members_len)?.into_iter();
         let mut next = || SocketAddr::from((Ipv4Addr::LOCALHOST, ports.next().expect("counted")));
         let members = (1..=members_len)
             .map(|number| Member {
@@ -113,6 +116,7 @@ impl<'a> Cluster<'a> {
                 client: next(),
                 peer: next(),
                 metrics: next(),
+                http: next(),
                 process: None,
             })
             .collect();
@@ -146,6 +150,10 @@ impl<'a> Cluster<'a> {
             // The member stays our child, and only its syncs pass through strace.
             command = self.pin.server(Path::new("strace"));
             command.args(["-D", "--seccomp-bpf"]).args(strace_words(delay)).arg(&self.side.program);
+        }
+        if self.side.is_tuned {
+            command.arg(format!("{}={scheme}://{}", tuning::HTTP_URLS, member.http));
+            command.args(tuning::FLAGS).envs(tuning::VARIABLES);
         }
         let process = command
             .arg(format!("--name={}", member.name))

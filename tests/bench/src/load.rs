@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use xtask::command::CommandLine;
+use xtask::workspace::Workspace;
 
 use crate::cases::Loss;
 use crate::certificates::Certificates;
@@ -15,6 +17,19 @@ use crate::cluster::Pin;
 
 const LEADER_TIME_MAX: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Environment variable that names a generator to use instead of building one.
+const VARIABLE: &str = "HOLDFAST_LOAD_BIN";
+
+/// Builds the generator, fully optimised, and returns its path.
+pub(super) fn program(workspace: &Workspace) -> Result<PathBuf> {
+    if let Some(given) = std::env::var_os(VARIABLE) {
+        return Ok(PathBuf::from(given));
+    }
+    let command = CommandLine::new(["cargo", "build", "--profile", "dist", "--package", "load"]);
+    let status = command.status(&workspace.root)?;
+    ensure!(status.success(), "`{command}` failed with {status}");
+    Ok(workspace.target.join("dist").join("load"))
+}
 
 /// The load generator.
 #[derive(Clone)]

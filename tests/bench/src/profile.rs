@@ -1,9 +1,7 @@
 //! `cargo xtask bench --profile`: records a profile of a busy server, for the compiler.
 //!
 //! ```text
-//!  instrumented server ──► typical load ──► counts ──► .cargo/holdfast.profdata
-//!                                                          │ .cargo/rustc
-//!                                                  every release build
+//!  instrumented server ──► typical load ──► counts ──► .cargo/holdfast.profdata ──► xtask dist
 //! ```
 
 use std::fs;
@@ -11,16 +9,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use xtask::command::CommandLine;
-use xtask::image;
+use xtask::command::{CommandLine, step};
+use xtask::dist;
 use xtask::workspace::Workspace;
 
-use crate::options;
+use crate::cases::{self, Case};
 use crate::side::Side;
 use crate::work::Bench;
 
-/// Path of the profile for release builds.
-const PROFILE: &str = ".cargo/holdfast.profdata";
 /// Cases that represent the load of a busy server.
 const LOADS: [&str; 10] = [
     "put-3-1",
@@ -38,23 +34,21 @@ const MEMBERS: usize = 3;
 
 /// Records a new profile and returns its path.
 pub(super) fn run(workspace: &Workspace, bench: &Bench) -> Result<PathBuf> {
-    let directory = workspace.target.join("profile");
-    let counts = directory.join("counts");
+    let counts = workspace.target.join("profile").join("counts");
     let merge = llvm_profdata()?;
-    let loads = options::selected(&LOADS.map(str::to_owned), &[])?;
-    // Builds for a named target, like those for images, have other symbol names for all functions.
-    let plain = counting(workspace, &directory, &counts, None)?;
-    let image = counting(workspace, &directory, &counts, Some(image::TARGET))?;
-    // Macros and build scripts wrote counts during the build as well.
+    let loads = loads();
+    let obstacle = loads.iter().find_map(|case| bench.obstacle(&Side::default(), case));
+    ensure!(obstacle.is_none(), "cannot record a profile: {}", obstacle.unwrap_or_default());
+    let program =
+        step("bench: building an instrumented server", || dist::instrumented(workspace, &counts))?;
+    let side = Side::of("Holdfast".to_owned(), program)?;
     if counts.exists() {
         fs::remove_dir_all(&counts)
             .with_context(|| format!("cannot empty {}", counts.display()))?;
     }
-    for program in [plain, image] {
-        bench.with_tls()?.exercise(&Side::of("Holdfast".to_owned(), program)?, &loads, MEMBERS)?;
-    }
+    step("bench: recording", || bench.with_tls()?.exercise(&side, &loads, MEMBERS))?;
 
-    let profile = workspace.root.join(PROFILE);
+    let profile = workspace.root.join(dist::PROFILE);
     let profile_text = profile.display().to_string();
     // Omits functions that never ran; otherwise they would be optimised as cold code.
     let command = CommandLine::new([merge.display().to_string()]).with([
@@ -69,22 +63,8 @@ pub(super) fn run(workspace: &Workspace, bench: &Bench) -> Result<PathBuf> {
     Ok(profile)
 }
 
-/// Builds an instrumented server. Each member writes its counts to `counts` when it stops.
-fn counting(
-    workspace: &Workspace,
-    directory: &Path,
-    counts: &Path,
-    target: Option<&str>,
-) -> Result<PathBuf> {
-    let command = CommandLine::new(["cargo", "build", "--profile", "dist", "--package", "server"])
-        .with(["--target-dir", &directory.display().to_string()])
-        .with(target.map(|target| format!("--target={target}")))
-        // Do not apply the existing profile.
-        .with_variable("RUSTC_WRAPPER", "")
-        .with_variable("RUSTFLAGS", &format!("-Cprofile-generate={}", counts.display()));
-    let status = command.status(&workspace.root)?;
-    ensure!(status.success(), "`{command}` failed with {status}");
-    Ok(directory.join(target.unwrap_or_default()).join("dist").join("holdfast"))
+fn loads() -> Vec<&'static Case> {
+    LOADS.iter().map(|name| cases::find(name).expect("the loads are cases")).collect()
 }
 
 /// Returns the path of `llvm-profdata`, from `LLVM_PROFDATA` or beside the compiler.

@@ -89,17 +89,6 @@ impl Samples {
             .with_context(|| format!("cannot write {}", path.display()))
     }
 
-    /// Returns the sides in the order in which they were first measured.
-    pub(super) fn sides(&self) -> Vec<&str> {
-        let mut sides: Vec<&str> = Vec::new();
-        for sample in &self.samples {
-            if !sides.contains(&sample.side.as_str()) {
-                sides.push(&sample.side);
-            }
-        }
-        sides
-    }
-
     /// Returns the samples of a case on a side.
     pub(super) fn of<'a>(
         &'a self,
@@ -163,18 +152,8 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn sides_keep_their_order_when_a_case_runs_again() {
-        let mut samples = Samples::default();
-        for (case, side) in [("a", "etcd"), ("a", "ours"), ("b", "ours"), ("a", "etcd")] {
-            samples.add(sample(case, side, 1, &[]));
-        }
-        assert_eq!(samples.sides(), ["etcd", "ours"]);
-    }
-
-    #[test]
     fn ratio_is_of_medians_and_its_range_of_rounds() {
         let samples = samples();
-        assert_eq!(samples.sides(), ["etcd", "ours"]);
         let ratio = samples.ratio("put", ["etcd", "ours"], "rate").unwrap();
         assert_eq!(ratio, Spread { median: 3.0, min: 2.5, max: 4.0 });
         assert_eq!(samples.ratio("put", ["etcd", "ours"], "p99_ms"), None);

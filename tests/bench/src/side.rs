@@ -1,45 +1,42 @@
-//! The two sides of a comparison: programs and versions.
+//! The sides of a comparison: programs and versions.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
-use xtask::command::CommandLine;
-use xtask::tools;
+use anyhow::{Context, Result};
 use xtask::workspace::Workspace;
+use xtask::{dist, tools};
 
-/// Name of our program, and the package that contains it.
-const HOLDFAST: &str = "holdfast";
-const PACKAGE: &str = "server";
 /// Environment variable that names a binary to use instead of building one.
 const HOLDFAST_VARIABLE: &str = "HOLDFAST_BIN";
 
 /// A program that serves etcd's API.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Side {
-    /// Label in tables. The two sides have different labels.
+    /// Label in tables. All sides have different labels.
     pub(super) label: String,
     pub(super) program: PathBuf,
     /// Version that `--version` prints.
     pub(super) version: String,
+    /// Whether it is an etcd with the settings of `tuning`.
+    pub(super) is_tuned: bool,
 }
 
 impl Side {
-    /// Finds the program `wanted`: `etcd`, `holdfast` or a path. Returns `None` for etcd if it is
-    /// not built.
+    /// Finds the program `wanted`: `etcd`, `etcd-default`, `holdfast` or a path. Returns `None` for
+    /// etcd if it is not built.
     pub(super) fn find(workspace: &Workspace, wanted: &str) -> Result<Option<Side>> {
         let (label, program) = match wanted {
-            "etcd" => match tools::path_if_there("etcd")? {
-                Some(program) => ("etcd".to_owned(), program),
-                None => return Ok(None),
-            },
-            "holdfast" => ("Holdfast".to_owned(), holdfast(workspace)?),
+            "etcd" => ("etcd tuned".to_owned(), tools::path_if_there("etcd")?),
+            "etcd-default" => ("etcd default".to_owned(), tools::path_if_there("etcd")?),
+            "holdfast" => ("Holdfast".to_owned(), Some(holdfast(workspace)?)),
             path => {
                 let name = Path::new(path).file_name().unwrap_or_default();
-                (name.to_string_lossy().into_owned(), PathBuf::from(path))
+                (name.to_string_lossy().into_owned(), Some(PathBuf::from(path)))
             }
         };
-        Side::of(label, program).map(Some)
+        let Some(program) = program else { return Ok(None) };
+        Ok(Some(Side { is_tuned: wanted == "etcd", ..Side::of(label, program)? }))
     }
 
     /// Returns whether the program is a Holdfast.
@@ -55,7 +52,7 @@ impl Side {
             .with_context(|| format!("cannot run {}", program.display()))?;
         let text = String::from_utf8_lossy(&output.stdout);
         let version = version(&text).to_owned();
-        Ok(Side { label, program, version })
+        Ok(Side { label, program, version, is_tuned: false })
     }
 }
 
@@ -69,31 +66,19 @@ fn version(text: &str) -> &str {
 /// Makes the labels of two sides different.
 pub(super) fn tell_apart(sides: &mut [Side]) {
     if let [a, b] = sides
-        && a.label == b.label
+        && a.label.eq_ignore_ascii_case(&b.label)
     {
         a.label.push_str(" (a)");
         b.label.push_str(" (b)");
     }
 }
 
-/// Returns our program, built like the published one.
+/// Returns the server that is shipped.
 fn holdfast(workspace: &Workspace) -> Result<PathBuf> {
-    if let Some(given) = std::env::var_os(HOLDFAST_VARIABLE) {
-        return Ok(PathBuf::from(given));
+    match std::env::var_os(HOLDFAST_VARIABLE) {
+        Some(given) => Ok(PathBuf::from(given)),
+        None => dist::server(workspace),
     }
-    build(workspace, PACKAGE, HOLDFAST)
-}
-
-/// Builds a package with the profile for releases, and returns the path of its program.
-pub(super) fn build(workspace: &Workspace, package: &str, program: &str) -> Result<PathBuf> {
-    let command =
-        CommandLine::new(["cargo", "build", "--profile", "dist", "--quiet", "--package", package]);
-    eprintln!("bench: {command} (the first build takes some minutes)");
-    let status = command.status(&workspace.root)?;
-    ensure!(status.success(), "`{command}` failed with {status}");
-    let path = workspace.target.join("dist").join(program);
-    ensure!(path.is_file(), "`{command}` succeeded, but {} does not exist", path.display());
-    Ok(path)
 }
 
 #[cfg(test)]
@@ -101,7 +86,7 @@ mod tests {
     use super::*;
 
     fn side(label: &str) -> Side {
-        Side { label: label.to_owned(), program: PathBuf::new(), version: String::new() }
+        Side { label: label.to_owned(), ..Side::default() }
     }
 
     #[test]

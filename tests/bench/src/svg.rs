@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 const FONT: &str = "font-family=\"sans-serif\" font-size=\"12\" fill=\"#222\"";
-/// Blue and orange can be distinguished with any colour vision.
-const COLOURS: [&str; 4] = ["#1f77b4", "#ff7f0e", "#6baed6", "#fdbe85"];
+/// Blue, orange and grey can be distinguished with any colour vision.
+const COLOURS: [&str; 6] = ["#1f77b4", "#ff7f0e", "#444444", "#6baed6", "#fdbe85", "#aaaaaa"];
 const WIDTH: f64 = 760.0;
 
 /// A bar.
@@ -13,8 +13,6 @@ pub(super) struct Bar {
     pub(super) value: f64,
     /// Smallest and largest value of the rounds.
     pub(super) range: (f64, f64),
-    /// Value of the goal, if there is one.
-    pub(super) goal: Option<f64>,
 }
 
 /// A curve.
@@ -28,8 +26,7 @@ pub(super) fn bars(title: &str, bars: &[Bar]) -> String {
     const LABELS: f64 = 260.0;
     const ROW: f64 = 24.0;
     const TOP: f64 = 50.0;
-    let largest =
-        bars.iter().map(|bar| bar.range.1.max(bar.goal.unwrap_or(0.0))).fold(4.0, f64::max);
+    let largest = bars.iter().map(|bar| bar.range.1).fold(4.0, f64::max);
     let smallest = bars.iter().map(|bar| bar.range.0).filter(|low| *low > 0.0).fold(0.5, f64::min);
     let (from, to) = (smallest.log2().floor(), largest.log2().ceil());
     let x = |value: f64| {
@@ -54,9 +51,6 @@ pub(super) fn bars(title: &str, bars: &[Bar]) -> String {
         let colour = if bar.value >= 1.0 { COLOURS[0] } else { COLOURS[1] };
         svg.rectangle((left, y + 3.0), (right - left, ROW - 8.0), colour);
         svg.line((x(bar.range.0), y + 11.0), (x(bar.range.1), y + 11.0), "#222", 1.5);
-        if let Some(goal) = bar.goal {
-            svg.line((x(goal), y), (x(goal), y + ROW - 2.0), "#d62728", 2.0);
-        }
         let end = x(bar.range.1.max(bar.value)).max(right) + 6.0;
         svg.text((end, y + 15.0), "start", &format!("{:.2}x", bar.value));
     }
@@ -176,12 +170,8 @@ mod tests {
 
     #[test]
     fn bar_reaches_from_one_to_its_value() {
-        let bar = |value: f64| Bar {
-            label: "put & <get>".to_owned(),
-            value,
-            range: (value, value),
-            goal: Some(3.0),
-        };
+        let bar =
+            |value: f64| Bar { label: "put & <get>".to_owned(), value, range: (value, value) };
         let picture = bars("ratios", &[bar(4.0), bar(0.5)]);
         assert!(picture.starts_with("<svg ") && picture.ends_with("</svg>\n"), "{picture}");
         assert!(

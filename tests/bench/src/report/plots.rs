@@ -1,17 +1,18 @@
 //! Pictures of a comparison.
 
-use super::both;
 use crate::cases::{CASES, Work};
-use crate::goals::{GOALS, Must};
 use crate::metric;
+use crate::results::Run;
 use crate::samples::Samples;
 use crate::svg::{self, Bar, Curve};
 use crate::work::LEVELS;
 
 /// Returns all pictures for which there are figures, with their file names.
-pub(crate) fn plots(samples: &Samples) -> Vec<(String, String)> {
+pub(crate) fn plots(run: &Run) -> Vec<(String, String)> {
+    let (samples, (subject, others)) = (&run.samples, run.sides());
     let mut pictures = Vec::new();
-    if let Some(sides) = both(samples) {
+    if let Some(first) = others.first() {
+        let sides = [first, subject];
         for (name, metric, title) in [
             ("rate", metric::RATE, format!("rate: {} / {}", sides[1], sides[0])),
             (
@@ -22,21 +23,21 @@ pub(crate) fn plots(samples: &Samples) -> Vec<(String, String)> {
         ] {
             let bars = ratios(samples, sides, metric);
             if !bars.is_empty() {
-                let title = format!("{title} (black: the rounds; red: the goal)");
+                let title = format!("{title} (black: the rounds)");
                 pictures.push((format!("{name}.svg"), svg::bars(&title, &bars)));
             }
         }
     }
     for case in CASES {
         if let Work::Sweep { .. } = case.work {
-            let curves = latencies(samples, case.name);
+            let curves = latencies(run, case.name);
             if !curves.is_empty() {
                 let picture = svg::curves(case.title, "requests/s", "latency, ms", &curves);
                 pictures.push((format!("{}.svg", case.name), picture));
             }
         }
         if let Work::Kubernetes { .. } = case.work {
-            let curves = minutes(samples, case.name);
+            let curves = minutes(samples, subject, case.name);
             if !curves.is_empty() {
                 let picture = svg::curves(case.title, "minute", "ms, GB", &curves);
                 pictures.push((format!("{}.svg", case.name), picture));
@@ -46,9 +47,8 @@ pub(crate) fn plots(samples: &Samples) -> Vec<(String, String)> {
     pictures
 }
 
-/// Returns latency and memory by the minute, for the last side, if the run was long enough.
-fn minutes(samples: &Samples, case: &str) -> Vec<Curve> {
-    let Some(side) = samples.sides().pop() else { return Vec::new() };
+/// Returns latency and memory by the minute, if the run was long enough.
+fn minutes(samples: &Samples, side: &str, case: &str) -> Vec<Curve> {
     let curve = |(key, label, unit): (&str, &str, f64)| {
         let point = |minute: u32| {
             let spread = samples.spread(case, side, &format!("minute{minute:02}_{key}"))?;
@@ -61,7 +61,7 @@ fn minutes(samples: &Samples, case: &str) -> Vec<Curve> {
         ("median_ms", "p99, median second", 1.0),
         ("rss_mb", "RSS of all members", 1000.0),
     ];
-    kinds.into_iter().map(curve).filter(|curve| 1 < curve.points.len()).collect()
+    kinds.into_iter().map(curve).filter(|curve| curve.points.len() > 1).collect()
 }
 
 /// Returns for each case how much better the second side is: a higher rate, or a lower cost.
@@ -69,24 +69,18 @@ fn ratios(samples: &Samples, sides: [&str; 2], metric: &str) -> Vec<Bar> {
     let sides = if metric == metric::RATE { sides } else { [sides[1], sides[0]] };
     let bar = |name: &str| {
         let ratio = samples.ratio(name, sides, metric)?;
-        let goal = GOALS.iter().find(|goal| goal.case == name && goal.metric == metric);
-        let goal = goal.and_then(|goal| match goal.must {
-            Must::RatioAtLeast(ratio) => Some(ratio),
-            Must::RatioAtMost(ratio) => Some(1.0 / ratio),
-            Must::AtMost(_) => None,
-        });
         let range = (ratio.min, ratio.max);
-        Some(Bar { label: name.to_owned(), value: ratio.median, range, goal })
+        Some(Bar { label: name.to_owned(), value: ratio.median, range })
     };
     CASES.iter().filter_map(|case| bar(case.name)).collect()
 }
 
 /// Returns the latency at each level of a sweep, by the rate that was reached.
-fn latencies(samples: &Samples, case: &str) -> Vec<Curve> {
+fn latencies(run: &Run, case: &str) -> Vec<Curve> {
     let mut curves = Vec::new();
     for quantile in ["p99", "p50"] {
-        for side in samples.sides() {
-            let median = |key: String| Some(samples.spread(case, side, &key)?.median);
+        for (side, _) in &run.setting.sides {
+            let median = |key: String| Some(run.samples.spread(case, side, &key)?.median);
             let points: Vec<(f64, f64)> = LEVELS
                 .iter()
                 .filter_map(|level| {

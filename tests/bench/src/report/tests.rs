@@ -1,73 +1,105 @@
 //! Tests of reports with invented samples.
 
+use super::summary::{BEGIN, END, TABLES};
 use super::*;
 use crate::samples::tests::sample;
+use crate::samples::{Sample, Samples};
+use crate::{cases, metric};
 
-fn setting() -> Setting {
-    Setting {
+fn run(name: &str, sides: &[&str], all: impl IntoIterator<Item = Sample>) -> Run {
+    let setting = Setting {
         date: "2026-11-25".to_owned(),
-        sides: vec![
-            ("etcd".to_owned(), "etcd Version: 3.7.1".to_owned()),
-            ("Holdfast".to_owned(), "etcd Version: 3.7.0".to_owned()),
-        ],
+        sides: sides.iter().map(|side| ((*side).to_owned(), format!("{name} of {side}"))).collect(),
         machine: vec![("kernel".to_owned(), "Linux 6.18".to_owned())],
         flags: vec!["--log-level=error".to_owned()],
         rounds: 2,
         remarks: Vec::new(),
-    }
+    };
+    let mut samples = Samples::default();
+    all.into_iter().for_each(|sample| samples.add(sample));
+    Run { directory: name.into(), setting, samples }
 }
 
-fn samples() -> Samples {
-    let mut samples = Samples::default();
+fn samples() -> Vec<Sample> {
+    let mut samples = Vec::new();
     for (round, etcd, ours) in [(1, 8_000.0, 30_000.0), (2, 9_000.0, 31_000.0)] {
-        samples.add(sample("put-3-100", "etcd", round, &[("rate", etcd), ("server_us", 160.0)]));
-        samples.add(sample("put-3-100", "Holdfast", round, &[("rate", ours), ("server_us", 80.0)]));
+        samples.push(sample("put-3-100", "etcd", round, &[("rate", etcd), ("server_us", 160.0)]));
+        samples.push(sample(
+            "put-3-100",
+            "Holdfast",
+            round,
+            &[("rate", ours), ("server_us", 80.0)],
+        ));
     }
-    samples.add(sample("load-put", "etcd", 1, &[("at25_rate", 2000.0), ("at25_p99_ms", 4.0)]));
+    samples.push(sample("load-put", "etcd", 1, &[("at25_rate", 2000.0), ("at25_p99_ms", 4.0)]));
     samples
 }
 
-#[test]
-fn report_has_goals_figures_and_pictures() {
-    let samples = samples();
-    let pictures = plots(&samples);
-    let names: Vec<String> = pictures.iter().map(|(name, _)| name.clone()).collect();
-    assert_eq!(names, ["rate.svg", "cpu.svg", "load-put.svg"]);
-    let text = report(&setting(), &samples, &names);
+fn assert_has(text: &str, parts: &[&str]) {
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    for part in [
-        "- Holdfast: etcd Version: 3.7.0",
-        "| put, 3 members, 100 clients | 8,500 /s (8,000–9,000) | 30,500 /s (30,000–31,000) \
-         | 3.59x (3.44–3.75) | ≥ 3.00x | met |",
-        "| server CPU per put, 3 members | 160 µs | 80.0 µs | 0.500x | ≤ 0.250x \
-         | **missed**, by a factor of 2.00 |",
-        "![rate.svg](rate.svg)",
-        "### put-3-100: put, 3 members, 100 clients `benchmark --conns=10 --clients=100 put ",
-    ] {
+    for part in parts {
         assert!(words.contains(part), "{part:?} is missing in:\n{text}");
     }
 }
 
 #[test]
+fn report_has_figures_and_pictures() {
+    let run = run("old", &["etcd", "Holdfast"], samples());
+    let names: Vec<String> = plots(&run).into_iter().map(|(name, _)| name).collect();
+    assert_eq!(names, ["rate.svg", "cpu.svg", "load-put.svg"]);
+    let parts = [
+        "- Holdfast: old of Holdfast",
+        "| rate | 30,500 /s (30,000–31,000) | 8,500 /s (8,000–9,000) | 3.59x (3.44–3.75) |",
+        "| server CPU | 80.0 µs | 160 µs | 0.500x |",
+        "![rate.svg](rate.svg)",
+        "### put-3-100: put, 3 members, 100 clients `benchmark --conns=10 --clients=100 put ",
+    ];
+    assert_has(&report(&run, &names), &parts);
+}
+
+#[test]
 fn one_side_alone_has_figures_and_no_ratio() {
-    let mut samples = Samples::default();
-    samples.add(sample("put-3-100", "etcd", 1, &[("rate", 8000.0)]));
-    let text = report(&setting(), &samples, &[]);
-    assert!(!text.contains("## Goals"), "there is no second side: {text}");
+    let run = run("old", &["etcd"], [sample("put-3-100", "etcd", 1, &[("rate", 8000.0)])]);
+    let text = report(&run, &[]);
     assert!(text.contains("|      | etcd     |\n"), "{text}");
     assert!(text.contains("| rate | 8,000 /s |\n"), "{text}");
 }
 
 #[test]
 fn failure_is_reported() {
-    let mut samples = samples();
-    let failed = crate::samples::Sample {
+    let failed = Sample {
         failure: Some("it ended:\nwith a bang".to_owned()),
         ..sample("txn-put-3-100", "etcd", 1, &[])
     };
-    samples.add(failed);
-    let text = report(&setting(), &samples, &[]);
+    let text = report(&run("old", &["etcd", "Holdfast"], [failed]), &[]);
     assert!(text.contains("- txn-put-3-100 on etcd, round 1: it ended: with a bang\n"), "{text}");
+}
+
+#[test]
+fn summary_takes_each_row_from_the_first_run_that_has_it() {
+    let new = [
+        sample("put-3-100", "tuned", 1, &[("rate", 10.0), ("failed", 1.0)]),
+        sample("put-3-100", "Holdfast", 1, &[("rate", 20.0), ("failed", 0.0)]),
+    ];
+    let runs =
+        [run("new", &["tuned", "Holdfast"], new), run("old", &["etcd", "Holdfast"], samples())];
+    let parts = [
+        "| | Holdfast | tuned | ratio | run |",
+        "| puts, 3 members, 100 clients | 20 /s | 10 /s † | 2.00x | 1 |",
+        "| | Holdfast | etcd | ratio | run |",
+        "| server CPU per put, 3 members | 80.0 µs | 160 µs | 0.500x | 2 |",
+        "† Requests failed",
+        "### Run 2 - date: 2026-11-25 - etcd: old of etcd",
+    ];
+    assert_has(&summary(&runs), &parts);
+}
+
+#[test]
+fn summary_names_cases_and_metrics_that_exist() {
+    for (title, case, key) in TABLES.iter().flat_map(|(_, rows)| *rows) {
+        assert!(cases::find(case).is_some(), "{title} has an unknown case");
+        assert!(metric::find(key).is_some(), "{title} has an unknown metric");
+    }
 }
 
 #[test]

@@ -60,7 +60,7 @@ impl Bench {
         });
         put(&mut values, "peak_rss_mb", course.peak());
         put(&mut values, "out_of_memory", f64::from(course.is_killed));
-        if course.is_killed || RECOVERY_RSS_MB < course.peak() {
+        if course.is_killed || course.peak() > RECOVERY_RSS_MB {
             std::thread::sleep(RECOVERY_TIME);
         }
         if course.is_killed { Ok(values) } else { done.map(|()| values) }

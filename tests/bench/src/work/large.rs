@@ -86,7 +86,7 @@ impl Bench {
         put(&mut values, metric::FAILED, (quiet.failed() + fed.failed()) as f64);
         cluster.stop(away)?;
         put(&mut values, "restart_s", cluster.restart(away)?.as_secs_f64());
-        ensure!(keys <= self.load.count(clients[away])?, "keys are missing after a restart");
+        ensure!(self.load.count(clients[away])? >= keys, "keys are missing after a restart");
         Ok(values)
     }
 
