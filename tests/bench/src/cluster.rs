@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::certificates::Certificates;
 use crate::side::Side;
+use crate::tls::Certificates;
 use crate::tuning;
 
 /// Flags of all sides. The quota must be large enough for the data of each case.

@@ -12,8 +12,8 @@ use xtask::command::CommandLine;
 use xtask::workspace::Workspace;
 
 use crate::cases::Loss;
-use crate::certificates::Certificates;
 use crate::cluster::Pin;
+use crate::tls::Certificates;
 
 const LEADER_TIME_MAX: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

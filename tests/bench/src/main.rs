@@ -13,7 +13,6 @@
 //! `docs/benchmarks.md` describes the method.
 
 mod cases;
-mod certificates;
 mod cluster;
 mod load;
 mod measure;
@@ -25,6 +24,7 @@ mod results;
 mod samples;
 mod side;
 mod svg;
+mod tls;
 mod tool;
 mod tuning;
 mod work;

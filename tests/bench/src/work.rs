@@ -17,13 +17,13 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::cases::{Case, Loss, Target, Tells, Tool, Work};
-use crate::certificates::Certificates;
 use crate::cluster::{Cluster, Pin, Setup};
 use crate::load::{Load, joined};
 use crate::measure::{self, CpuTicks, DiskCounts};
 use crate::metric;
 use crate::samples::{Spread, Values};
 use crate::side::Side;
+use crate::tls::Certificates;
 use crate::tool;
 
 pub(super) use sweep::LEVELS;

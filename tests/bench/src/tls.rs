@@ -1,10 +1,9 @@
-//! Certificates for TLS between members, and between clients and members.
+//! Files and flags for TLS between members, and between clients and members.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use certificates::{Authority, Request};
 
 const FILES: [&str; 3] = ["ca.crt", "tls.crt", "tls.key"];
 
@@ -17,15 +16,9 @@ pub(super) struct Certificates {
 impl Certificates {
     /// Writes new files to a directory.
     pub(super) fn create(directory: &Path) -> Result<Certificates> {
-        let mut authority = CertificateParams::default();
-        authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        authority.distinguished_name.push(DnType::CommonName, "benchmark authority");
-        let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?;
-        let key = KeyPair::generate()?;
-        let leaf = CertificateParams::new(["127.0.0.1".to_owned()])?.signed_by(&key, &authority)?;
-        for (name, text) in FILES.iter().zip([authority.pem(), leaf.pem(), key.serialize_pem()]) {
-            fs::write(directory.join(name), text)?;
-        }
+        let authority = Authority::new("benchmark authority")?;
+        authority.identity().write(directory, "ca")?;
+        authority.sign(&Request::peer(["127.0.0.1"]))?.write(directory, "tls")?;
         Ok(Certificates { directory: directory.to_owned() })
     }
 
