@@ -229,7 +229,10 @@ mod tests {
         let warning = "server.33edbce3fcd4cb7f-cgu.0: function control flow change detected (hash \
                        mismatch) _ZN6server1f17hf04a0430321c498bE Hash = 37730075492583847 up to \
                        100247 count discarded";
-        let artifact = |file: &str, executable: Option<&str>| json!({ "reason": "compiler-artifact", "filenames": [file], "executable": executable });
+        let artifact = |file: &str, executable: Option<&str>| {
+            let reason = "compiler-artifact";
+            json!({ "reason": reason, "filenames": [file], "executable": executable })
+        };
         let lines = [
             json!({ "reason": "compiler-message", "message": { "message": warning } }),
             artifact("/dist/holdfast", Some("/dist/holdfast")),

@@ -138,8 +138,8 @@ fn sides(workspace: &Workspace, options: &Options) -> Result<Vec<Side>> {
         match Side::find(workspace, wanted)? {
             Some(side) => sides.push(side),
             None => eprintln!(
-                "bench: no comparison with {wanted}, which is not built; run `cargo xtask tools`, or \
-                 set ETCD_BIN"
+                "bench: no comparison with {wanted}, which is not built; run `cargo xtask tools`, \
+                 or set ETCD_BIN"
             ),
         }
     }

@@ -129,7 +129,7 @@ impl Connection {
 
     /// Returns whether the server accepts another call with a body of `bytes`.
     pub(crate) fn has_room(&self, bytes: usize) -> bool {
-        (bytes <= self.window || PAYLOAD_BYTES_MAX < bytes)
+        (bytes <= self.window || bytes > PAYLOAD_BYTES_MAX)
             && self.under_way_len < self.streams_max as usize
     }
 

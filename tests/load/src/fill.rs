@@ -25,7 +25,7 @@ pub(crate) fn run(
     (keys, puts): (usize, usize),
     value_bytes: usize,
 ) -> Result<Vec<u64>> {
-    ensure!(puts <= keys || BATCH <= keys, "writing keys repeatedly needs at least {BATCH} keys");
+    ensure!(puts <= keys || keys >= BATCH, "writing keys repeatedly needs at least {BATCH} keys");
     let mut pool = Pool::new()?;
     pool.open(endpoint)?;
     let (value, mut revisions) = (vec![b'v'; value_bytes], vec![0; keys]);

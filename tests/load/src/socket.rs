@@ -81,7 +81,7 @@ impl Socket {
         }
         let (len, is_empty) = read(&mut self.tcp, &mut self.encrypted[..room])?;
         let (mut encrypted, mut filled) = (&self.encrypted[..len], 0);
-        while !encrypted.is_empty() && 0 < tls.read_tls(&mut encrypted)? {
+        while !encrypted.is_empty() && tls.read_tls(&mut encrypted)? > 0 {
             tls.process_new_packets().map_err(io::Error::other)?;
             filled += unless_blocked(tls.reader().read(&mut buffer[filled..]))?.unwrap_or(0);
         }
