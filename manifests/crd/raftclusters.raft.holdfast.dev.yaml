@@ -1,4 +1,4 @@
-# Generated from crates/operator/src/crd.rs by `UPDATE_GOLDENFILES=1 cargo test -p operator definition`.
+# Generated from crates/planner/src/crd.rs by `UPDATE_GOLDENFILES=1 cargo test -p planner definition`.
 apiVersion: "apiextensions.k8s.io/v1"
 kind: "CustomResourceDefinition"
 metadata:

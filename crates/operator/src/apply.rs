@@ -24,21 +24,18 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::{Api, DeleteParams, Patch, PatchParams, Preconditions};
 use kube::core::NamespaceResourceScope;
 use kube::{Client, Resource, ResourceExt as _};
+use planner::crd::RaftCluster;
+use planner::observed::{Audience, Child, Mark, MemberId, Ordinal, Uid};
+use planner::step::{CertificateStep, Step};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::cert_manager::Certificate;
 use crate::certificates::{self, Secrets};
 use crate::children;
-use crate::crd::RaftCluster;
 use crate::members::Member;
 use crate::names::{MANAGER, Site, ours, source};
 use crate::observe::View;
-use crate::plan::Step;
-use crate::plan::certificate::{self, Audience, CertificateStep};
-use crate::plan::id::{MemberId, Ordinal, Uid};
-use crate::plan::observed::Mark;
-use crate::plan::step::Child;
 
 /// A namespaced kind of Kubernetes objects.
 trait Kind:
@@ -57,18 +54,18 @@ impl<K> Kind for K where
 /// The observed state is out of date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0} meanwhile")]
-pub struct StaleObservation(pub &'static str);
+pub(crate) struct StaleObservation(pub &'static str);
 
 /// Executes plan steps for a cluster.
-pub struct Executor<'a> {
+pub(crate) struct Executor<'a> {
     /// Client of the API server.
-    pub client: &'a Client,
+    pub(crate) client: &'a Client,
     /// The `RaftCluster` that the step was planned for.
-    pub cluster: &'a RaftCluster,
+    pub(crate) cluster: &'a RaftCluster,
     /// Names and addresses of the cluster.
-    pub site: &'a Site,
+    pub(crate) site: &'a Site,
     /// The observed state that the step was planned from.
-    pub view: &'a View,
+    pub(crate) view: &'a View,
 }
 
 impl Executor<'_> {
@@ -78,7 +75,7 @@ impl Executor<'_> {
     ///
     /// If the step is refused, or there is no answer. The next observation shows whether it was
     /// executed.
-    pub async fn execute(&self, step: &Step) -> Result<()> {
+    pub(crate) async fn execute(&self, step: &Step) -> Result<()> {
         match step {
             Step::ApplyChild(child) => self.apply_child(*child).await,
             Step::DeleteChild(child, uid) => self.delete_child(*child, uid).await,
@@ -220,7 +217,7 @@ impl Executor<'_> {
         };
         let seen = secrets.seen(self.site, audience);
         ensure!(
-            certificate::step_for(audience, &seen, Timestamp::now()) == Some(step),
+            planner::certificate_step(audience, &seen, Timestamp::now()) == Some(step),
             StaleObservation("the certificates were changed")
         );
         let secrets = Secrets { authority: authority.as_ref(), leaf: leaf.as_ref() };

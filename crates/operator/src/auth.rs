@@ -1,16 +1,16 @@
 //! The Secrets for authentication: the operator's token, and the password of the user `root`.
 //!
-//! [`crate::plan::auth`] decides when they are used.
+//! The planner decides when they are used.
 
 use k8s_openapi::api::core::v1::Secret;
+use planner::crd::PasswordRef;
+use planner::observed::Applied;
 use rcgen::KeyPair;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::certificates::{secret, text};
-use crate::crd::PasswordRef;
 use crate::names::{Site, ours};
-use crate::plan::auth::Applied;
 
 /// Key of the token in its Secret.
 const TOKEN: &str = "token";
@@ -23,13 +23,13 @@ const NO_PASSWORD: &str = "none";
 
 /// Returns the name of the annotation with the keyed hash of the applied password.
 #[must_use]
-pub fn applied_key() -> String {
+pub(crate) fn applied_key() -> String {
     ours("root-password")
 }
 
 /// Returns the text for the annotation about the applied password.
 #[must_use]
-pub fn applied_text(applied: &Applied) -> &str {
+pub(crate) fn applied_text(applied: &Applied) -> &str {
     match applied {
         Applied::NoPassword => NO_PASSWORD,
         Applied::Digest(digest) => digest,
@@ -38,7 +38,7 @@ pub fn applied_text(applied: &Applied) -> &str {
 
 /// Reads the annotation about the applied password.
 #[must_use]
-pub fn applied(text: &str) -> Applied {
+pub(crate) fn applied(text: &str) -> Applied {
     if text == NO_PASSWORD { Applied::NoPassword } else { Applied::Digest(text.to_owned()) }
 }
 
@@ -47,7 +47,7 @@ pub fn applied(text: &str) -> Applied {
 /// # Errors
 ///
 /// If the system has no random numbers.
-pub fn token_secret(site: &Site, found: Option<&Secret>) -> Result<Value, rcgen::Error> {
+pub(crate) fn token_secret(site: &Site, found: Option<&Secret>) -> Result<Value, rcgen::Error> {
     let token = match found.and_then(token) {
         Some(token) => token,
         // A hash of a new private key is as random as the key.
@@ -61,7 +61,7 @@ pub fn token_secret(site: &Site, found: Option<&Secret>) -> Result<Value, rcgen:
 
 /// Returns the operator's token. `None` if the Secret holds none that members accept.
 #[must_use]
-pub fn token(secret: &Secret) -> Option<String> {
+pub(crate) fn token(secret: &Secret) -> Option<String> {
     text(secret, TOKEN)
         .map(|token| token.trim().to_owned())
         .filter(|token| TOKEN_CHARACTERS_MIN <= token.len())
@@ -72,7 +72,7 @@ pub fn token(secret: &Secret) -> Option<String> {
 /// # Errors
 ///
 /// If there is none that clients can type. The text says why, and what to do.
-pub fn password(secret: Option<&Secret>, from: &PasswordRef) -> Result<String, String> {
+pub(crate) fn password(secret: Option<&Secret>, from: &PasswordRef) -> Result<String, String> {
     let PasswordRef { name, key } = from;
     let Some(secret) = secret else {
         return Err(format!(
@@ -96,7 +96,7 @@ pub fn password(secret: Option<&Secret>, from: &PasswordRef) -> Result<String, S
 
 /// Returns a hash of a password that cannot be reversed without the operator's token.
 #[must_use]
-pub fn digest(token: &str, password: &str) -> String {
+pub(crate) fn digest(token: &str, password: &str) -> String {
     let mut hash = Sha256::new();
     for part in [token, password] {
         hash.update(part.len().to_le_bytes());

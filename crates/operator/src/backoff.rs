@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-
-use crate::plan::Pause;
+use planner::Pause;
 
 /// First pause after a temporary refusal.
 const REFUSED_FIRST: Duration = Duration::from_millis(100);
@@ -28,7 +27,7 @@ const FAILED_LONGEST: Duration = Duration::from_secs(30);
 
 /// Kind of a failed reconciliation, which determines the pause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Setback {
+pub(crate) enum Setback {
     /// A temporary refusal: another writer was faster, or it is too early.
     Refused,
     /// An error.
@@ -37,7 +36,7 @@ pub enum Setback {
 
 /// The pauses of all clusters.
 #[derive(Debug, Default)]
-pub struct Backoffs {
+pub(crate) struct Backoffs {
     clusters: Mutex<BTreeMap<(String, String), Backoff>>,
 }
 
@@ -57,7 +56,13 @@ struct Backoff {
 
 impl Backoffs {
     /// Returns the pause after a reconciliation without a step.
-    pub fn after_look(&self, namespace: &str, name: &str, seen: u64, pause: Pause) -> Duration {
+    pub(crate) fn after_look(
+        &self,
+        namespace: &str,
+        name: &str,
+        seen: u64,
+        pause: Pause,
+    ) -> Duration {
         self.with(namespace, name, |backoff| {
             backoff.repeats =
                 if backoff.seen == seen { backoff.repeats.saturating_add(1) } else { 0 };
@@ -69,48 +74,48 @@ impl Backoffs {
     }
 
     /// Resets the pauses after a step, because the next observation will differ.
-    pub fn after_step(&self, namespace: &str, name: &str) {
+    pub(crate) fn after_step(&self, namespace: &str, name: &str) {
         self.with(namespace, name, |backoff| {
             *backoff = Backoff { replaced: backoff.replaced.take(), ..Backoff::default() };
         });
     }
 
     /// Records the resource version that a written status replaced.
-    pub fn after_write(&self, namespace: &str, name: &str, version: Option<String>) {
+    pub(crate) fn after_write(&self, namespace: &str, name: &str, version: Option<String>) {
         self.with(namespace, name, |backoff| backoff.replaced = version);
     }
 
     /// Tells whether a written status has already replaced this version of the object. A newer
     /// version is about to arrive, and writing over this one would fail.
-    pub fn is_replaced(&self, namespace: &str, name: &str, version: Option<&str>) -> bool {
+    pub(crate) fn is_replaced(&self, namespace: &str, name: &str, version: Option<&str>) -> bool {
         self.with(namespace, name, |backoff| {
             version.is_some() && backoff.replaced.as_deref() == version
         })
     }
 
     /// Records why a step failed, for the status.
-    pub fn note_failure(&self, namespace: &str, name: &str, failure: String) {
+    pub(crate) fn note_failure(&self, namespace: &str, name: &str, failure: String) {
         self.with(namespace, name, |backoff| backoff.failure = Some(failure));
     }
 
     /// Returns why the last step failed.
-    pub fn failure(&self, namespace: &str, name: &str) -> Option<String> {
+    pub(crate) fn failure(&self, namespace: &str, name: &str) -> Option<String> {
         self.with(namespace, name, |backoff| backoff.failure.clone())
     }
 
     /// Tells whether reconciliations have been refused so often in a row that the cause is not
     /// temporary.
-    pub fn is_stuck(&self, namespace: &str, name: &str) -> bool {
+    pub(crate) fn is_stuck(&self, namespace: &str, name: &str) -> bool {
         self.with(namespace, name, |backoff| REFUSALS_MAX <= backoff.setbacks)
     }
 
     /// Returns the number of failed reconciliations in a row.
-    pub fn setbacks(&self, namespace: &str, name: &str) -> u32 {
+    pub(crate) fn setbacks(&self, namespace: &str, name: &str) -> u32 {
         self.with(namespace, name, |backoff| backoff.setbacks)
     }
 
     /// Returns the pause after a failed reconciliation.
-    pub fn after_setback(&self, namespace: &str, name: &str, setback: Setback) -> Duration {
+    pub(crate) fn after_setback(&self, namespace: &str, name: &str, setback: Setback) -> Duration {
         let (first, longest) = match setback {
             Setback::Refused => (REFUSED_FIRST, REFUSED_LONGEST),
             Setback::Failed => (FAILED_FIRST, FAILED_LONGEST),
@@ -128,7 +133,7 @@ impl Backoffs {
     }
 
     /// Forgets a deleted cluster.
-    pub fn forget(&self, namespace: &str, name: &str) {
+    pub(crate) fn forget(&self, namespace: &str, name: &str) {
         self.clusters.lock().remove(&(namespace.to_owned(), name.to_owned()));
     }
 }

@@ -34,6 +34,8 @@ use kube::core::{NamespaceResourceScope, PartialObjectMeta};
 use kube::runtime::reflector::ObjectRef;
 use kube::runtime::{WatchStreamExt as _, watcher};
 use kube::{Api, Client, Resource, ResourceExt as _};
+use planner::crd::RaftCluster;
+use planner::observed::{BudgetSeen, ChildSeen, StatefulSetSeen};
 use serde::de::DeserializeOwned;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
@@ -41,23 +43,19 @@ use tracing::warn;
 
 use crate::cert_manager::Certificate;
 use crate::certificates::Outline;
-use crate::crd::RaftCluster;
 use crate::names::ours;
-use crate::plan::observed::{BudgetSeen, ChildSeen, StatefulSetSeen};
 
-pub use given::GivenSecrets;
-pub use passwords::RootPasswords;
-pub use problems::{Missing, Problems};
-pub use row::{
-    ClaimRow, NodeRow, PodRow, RehearsalRow, Row, VolumeRow, is_owned, own_status, plain,
-};
-pub use storage::ClassRow;
+pub(crate) use given::GivenSecrets;
+pub(crate) use passwords::RootPasswords;
+pub(crate) use problems::{Missing, Problems};
+pub(crate) use row::{ClaimRow, NodeRow, PodRow, RehearsalRow, Row, VolumeRow, own_status, plain};
+pub(crate) use storage::ClassRow;
 use table::Writer;
-pub use table::{Stopped, Table};
-pub use usage::VolumeUsage;
+pub(crate) use table::{Stopped, Table};
+pub(crate) use usage::VolumeUsage;
 
 /// Number of objects in one page of a list, which are in memory together.
-pub const PAGE_LEN: u32 = 50;
+pub(crate) const PAGE_LEN: u32 = 50;
 
 /// First pause before listing a kind again that the operator may not read.
 const DENIED_FIRST: Duration = Duration::from_secs(1);
@@ -66,38 +64,38 @@ const DENIED_FIRST: Duration = Duration::from_secs(1);
 const DENIED_LONGEST: Duration = Duration::from_secs(30);
 
 /// Receives the name of each cluster whose objects changed.
-pub type Notices = mpsc::UnboundedSender<ObjectRef<RaftCluster>>;
+pub(crate) type Notices = mpsc::UnboundedSender<ObjectRef<RaftCluster>>;
 
 /// All caches.
-pub struct Caches {
+pub(crate) struct Caches {
     /// StatefulSets of clusters.
-    pub sets: Arc<Table<StatefulSetSeen>>,
+    pub(crate) sets: Arc<Table<StatefulSetSeen>>,
     /// Pods of clusters.
-    pub pods: Arc<Table<PodRow>>,
+    pub(crate) pods: Arc<Table<PodRow>>,
     /// Volume claims of clusters.
-    pub claims: Arc<Table<ClaimRow>>,
+    pub(crate) claims: Arc<Table<ClaimRow>>,
     /// Services of clusters.
-    pub services: Arc<Table<ChildSeen>>,
+    pub(crate) services: Arc<Table<ChildSeen>>,
     /// ServiceAccounts of clusters.
-    pub accounts: Arc<Table<ChildSeen>>,
+    pub(crate) accounts: Arc<Table<ChildSeen>>,
     /// PodDisruptionBudgets of clusters.
-    pub budgets: Arc<Table<BudgetSeen>>,
+    pub(crate) budgets: Arc<Table<BudgetSeen>>,
     /// Secrets of clusters that the operator or cert-manager created.
-    pub secrets: Arc<Table<Outline>>,
+    pub(crate) secrets: Arc<Table<Outline>>,
     /// All nodes.
-    pub nodes: Arc<Table<NodeRow>>,
+    pub(crate) nodes: Arc<Table<NodeRow>>,
     /// All volumes.
-    pub volumes: Arc<Table<VolumeRow>>,
+    pub(crate) volumes: Arc<Table<VolumeRow>>,
     /// All StorageClasses.
-    pub classes: Arc<Table<ClassRow>>,
+    pub(crate) classes: Arc<Table<ClassRow>>,
     /// Secrets that specifications name.
-    pub given: GivenSecrets,
+    pub(crate) given: GivenSecrets,
     /// Passwords that specifications name.
-    pub passwords: RootPasswords,
+    pub(crate) passwords: RootPasswords,
     /// How full the volumes are.
-    pub usage: VolumeUsage,
+    pub(crate) usage: VolumeUsage,
     /// Kubernetes' explanations for pods and volumes that do not appear.
-    pub problems: Problems,
+    pub(crate) problems: Problems,
     /// Certificates of cert-manager: see [`Caches::certificates`].
     certificates: OnceLock<Arc<Table<ChildSeen>>>,
     /// CronJobs for rehearsals: see [`Caches::rehearsals`].
@@ -108,7 +106,7 @@ pub struct Caches {
 impl Caches {
     /// Starts to watch objects in one namespace or in all.
     #[must_use]
-    pub fn start(client: &Client, namespace: Option<&str>, notices: &Notices) -> Caches {
+    pub(crate) fn start(client: &Client, namespace: Option<&str>, notices: &Notices) -> Caches {
         let (client, notices) = (client.clone(), notices.clone());
         let scope = Scope { client, namespace: namespace.map(str::to_owned), notices };
         Caches {
@@ -135,7 +133,7 @@ impl Caches {
     /// Returns the cache of cert-manager's Certificates. The watch starts with the first call:
     /// without cert-manager it would only report that the kind does not exist.
     #[must_use]
-    pub fn certificates(&self) -> &Table<ChildSeen> {
+    pub(crate) fn certificates(&self) -> &Table<ChildSeen> {
         let follow = || self.scope.follow::<PartialObjectMeta<Certificate>, _>();
         self.certificates.get_or_init(follow)
     }
@@ -143,7 +141,7 @@ impl Caches {
     /// Returns the cache of CronJobs for rehearsals. The watch starts with the first call: roles of
     /// earlier releases do not allow it.
     #[must_use]
-    pub fn rehearsals(&self) -> &Table<RehearsalRow> {
+    pub(crate) fn rehearsals(&self) -> &Table<RehearsalRow> {
         self.rehearsals.get_or_init(|| self.scope.follow::<CronJob, _>())
     }
 
@@ -153,7 +151,7 @@ impl Caches {
     /// # Errors
     ///
     /// If a watch has stopped.
-    pub async fn ready(&self) -> Result<(), Stopped> {
+    pub(crate) async fn ready(&self) -> Result<(), Stopped> {
         self.sets.ready().await?;
         self.pods.ready().await?;
         self.claims.ready().await?;
@@ -169,7 +167,7 @@ impl Caches {
     /// # Errors
     ///
     /// If a kind cannot be read. The error names it.
-    pub fn ensure_complete(&self) -> Result<()> {
+    pub(crate) fn ensure_complete(&self) -> Result<()> {
         let kinds = [
             ("statefulsets", self.sets.is_complete()),
             ("pods", self.pods.is_complete()),

@@ -7,7 +7,7 @@ use serde::Deserialize;
 /// A request for a certificate from cert-manager. The operator writes it, and reads back only its
 /// metadata.
 #[derive(Clone, Debug, Deserialize)]
-pub struct Certificate {
+pub(crate) struct Certificate {
     metadata: ObjectMeta,
 }
 

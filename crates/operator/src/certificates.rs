@@ -2,7 +2,7 @@
 //!
 //! Each audience has two Secrets: one with the authorities (`ca.crt`, from oldest to newest, and
 //! `ca.key` of the newest), and one with the certificate and a copy of the bundle for clients.
-//! [`crate::plan::certificate`] decides when to issue and renew.
+//! The planner decides when to issue and renew.
 
 mod given;
 
@@ -14,6 +14,8 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
+use planner::observed::{Audience, AudienceSeen, LeafSeen, Validity};
+use planner::step::CertificateStep;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose,
@@ -22,12 +24,10 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use x509_parser::pem::Pem;
 
-use crate::cache::is_owned;
-use crate::children::metadata;
+use crate::children::{is_owned, metadata};
 use crate::names::{Site, ours};
-use crate::plan::certificate::{Audience, AudienceSeen, CertificateStep, LeafSeen, Validity};
 
-pub use given::flaw;
+pub(crate) use given::flaw;
 
 /// Lifetime of an authority.
 const AUTHORITY_LIFE: Duration = Duration::from_hours(2 * 365 * 24);
@@ -45,17 +45,17 @@ const KEY: &str = "tls.key";
 
 /// The Secrets of one audience.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Secrets<'a> {
+pub(crate) struct Secrets<'a> {
     /// Secret with the authorities.
-    pub authority: Option<&'a Secret>,
+    pub(crate) authority: Option<&'a Secret>,
     /// Secret with the certificate.
-    pub leaf: Option<&'a Secret>,
+    pub(crate) leaf: Option<&'a Secret>,
 }
 
 impl Secrets<'_> {
     /// Returns the observed state for the planner.
     #[must_use]
-    pub fn seen(self, site: &Site, audience: Audience) -> AudienceSeen {
+    pub(crate) fn seen(self, site: &Site, audience: Audience) -> AudienceSeen {
         let [authority, leaf] = [self.authority, self.leaf].map(|it| it.and_then(Outline::of));
         seen(site, audience, authority.as_ref(), leaf.as_ref())
     }
@@ -63,19 +63,19 @@ impl Secrets<'_> {
 
 /// Credentials of a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Identity {
+pub(crate) struct Identity {
     /// Authorities that it trusts.
-    pub bundle: String,
+    pub(crate) bundle: String,
     /// Certificate in PEM.
-    pub certificate: String,
+    pub(crate) certificate: String,
     /// Private key in PEM.
-    pub key: String,
+    pub(crate) key: String,
 }
 
 impl Identity {
     /// Returns a hash of all fields.
     #[must_use]
-    pub fn digest(&self) -> [u8; 32] {
+    pub(crate) fn digest(&self) -> [u8; 32] {
         let parts = [&self.bundle, &self.certificate, &self.key];
         let mut hash = Sha256::new();
         for part in parts {
@@ -88,11 +88,11 @@ impl Identity {
 
 /// The fields of a Secret that the operator keeps. None of them is secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Outline {
+pub(crate) struct Outline {
     /// UID of the Secret.
-    pub uid: Box<str>,
+    pub(crate) uid: Box<str>,
     /// Resource version of the Secret.
-    pub version: String,
+    pub(crate) version: String,
     /// Validity of the authorities, from oldest to newest.
     authorities: Vec<Validity>,
     /// Fingerprint of the whole bundle, if there is one.
@@ -108,11 +108,11 @@ pub struct Outline {
     /// Fingerprint of the names in the certificate.
     hosts: Option<Fingerprint>,
     /// Whether cert-manager has written into the Secret.
-    pub is_issued: bool,
+    pub(crate) is_issued: bool,
     /// Whether the Secret is deleted with its cluster.
-    pub is_owned: bool,
-    /// Record about the password of the user `root`: see [`crate::auth::applied`].
-    pub root_password: Option<Box<str>>,
+    pub(crate) is_owned: bool,
+    /// Record about the password of the user `root`: see `applied` in the module `auth`.
+    pub(crate) root_password: Option<Box<str>>,
     /// First required key that is missing or empty.
     lacks: Option<&'static str>,
 }
@@ -123,7 +123,7 @@ type Fingerprint = Box<str>;
 impl Outline {
     /// Extracts the fields of a Secret. `None` if it has no resource version.
     #[must_use]
-    pub fn of(secret: &Secret) -> Option<Outline> {
+    pub(crate) fn of(secret: &Secret) -> Option<Outline> {
         let bundle = text(secret, BUNDLE);
         let noted = |key: &str| note(secret, key).map(Fingerprint::from);
         Some(Outline {
@@ -145,7 +145,7 @@ impl Outline {
 
     /// Returns why members cannot use the Secret, if they cannot.
     #[must_use]
-    pub fn flaw(&self) -> Option<String> {
+    pub(crate) fn flaw(&self) -> Option<String> {
         match self.lacks {
             Some(key) => Some(format!("{key} is missing or empty")),
             None if self.authorities.is_empty() => {
@@ -160,14 +160,14 @@ impl Outline {
 
     /// Returns the validity of the certificate, if there is one.
     #[must_use]
-    pub fn leaf(&self) -> Option<Validity> {
+    pub(crate) fn leaf(&self) -> Option<Validity> {
         self.leaf
     }
 }
 
 /// Returns the observed certificates of an audience.
 #[must_use]
-pub fn seen(
+pub(crate) fn seen(
     site: &Site,
     audience: Audience,
     authority: Option<&Outline>,
@@ -196,7 +196,7 @@ pub fn seen(
 
 /// Returns the credentials that the operator uses for connections to members.
 #[must_use]
-pub fn identity(bundle: Option<&Secret>, leaf: &Secret) -> Option<Identity> {
+pub(crate) fn identity(bundle: Option<&Secret>, leaf: &Secret) -> Option<Identity> {
     Some(Identity {
         bundle: text(bundle.unwrap_or(leaf), BUNDLE)?,
         certificate: text(leaf, CERTIFICATE)?,
@@ -209,7 +209,7 @@ pub fn identity(bundle: Option<&Secret>, leaf: &Secret) -> Option<Identity> {
 /// # Errors
 ///
 /// If an existing Secret cannot be used, or if no certificate can be issued.
-pub fn make(
+pub(crate) fn make(
     site: &Site,
     step: CertificateStep,
     secrets: Secrets<'_>,

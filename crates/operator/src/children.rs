@@ -16,19 +16,20 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use planner::crd::RaftCluster;
+use planner::observed::{Audience, Child};
 use serde_json::{Value, json};
 
-use crate::crd::RaftCluster;
 use crate::names::{CLIENT_PORT, METRICS_PORT, PEER_PORT, Site, Source, source};
-use crate::plan::certificate::Audience;
-use crate::plan::step::Child;
 
-pub use signature::{digest, digest_key, others, sign, signed};
-pub use stateful_set::stateful_set;
+#[cfg(test)]
+pub(crate) use signature::digest_key;
+pub(crate) use signature::{digest, is_owned, others, sign, signed};
+pub(crate) use stateful_set::stateful_set;
 
 /// Returns the wanted children, except for the StatefulSet and the PodDisruptionBudget.
 #[must_use]
-pub fn wanted(cluster: &RaftCluster, site: &Site) -> BTreeMap<Child, Value> {
+pub(crate) fn wanted(cluster: &RaftCluster, site: &Site) -> BTreeMap<Child, Value> {
     let mut wanted = BTreeMap::from([
         (Child::PeerService, peer_service(site)),
         (Child::ClientService, client_service(site)),
@@ -68,7 +69,7 @@ pub fn wanted(cluster: &RaftCluster, site: &Site) -> BTreeMap<Child, Value> {
 
 /// Returns the PodDisruptionBudget.
 #[must_use]
-pub fn budget(site: &Site, available_min: u32) -> Value {
+pub(crate) fn budget(site: &Site, available_min: u32) -> Value {
     let spec = json!({
         "minAvailable": available_min,
         "selector": {"matchLabels": site.selector()},
@@ -79,7 +80,7 @@ pub fn budget(site: &Site, available_min: u32) -> Value {
 
 /// Returns the name of a child.
 #[must_use]
-pub fn child_name(site: &Site, child: Child) -> String {
+pub(crate) fn child_name(site: &Site, child: Child) -> String {
     match child {
         Child::ServiceAccount | Child::ClientService => site.name.clone(),
         Child::PeerService => site.peer_service(),
@@ -107,7 +108,7 @@ fn object(
 
 /// Returns the metadata of an object that is deleted with the cluster.
 #[must_use]
-pub fn metadata(site: &Site, name: &str) -> Value {
+pub(crate) fn metadata(site: &Site, name: &str) -> Value {
     json!({
         "name": name,
         "namespace": site.namespace,
@@ -118,7 +119,7 @@ pub fn metadata(site: &Site, name: &str) -> Value {
 
 /// Returns an owner reference to the `RaftCluster`.
 #[must_use]
-pub fn owner(site: &Site) -> Value {
+pub(crate) fn owner(site: &Site) -> Value {
     json!({
         "apiVersion": "raft.holdfast.dev/v1alpha1",
         "kind": "RaftCluster",

@@ -22,18 +22,19 @@ use kube::runtime::controller::{Action, Config, Controller, Error};
 use kube::runtime::watcher::Event as Change;
 use kube::runtime::{WatchStreamExt as _, reflector, watcher};
 use kube::{Client, ResourceExt as _};
+use planner::crd::{RaftCluster, RaftClusterSpec, RaftClusterStatus};
+use planner::step::{Event, EventReason, Follows, Severity};
+use planner::{plan, unknown};
 use tokio::sync::mpsc;
 use tracing::{debug, info, warn};
 
 use crate::apply::{Executor, StaleObservation};
 use crate::backoff::{Backoffs, Setback};
 use crate::cache::{Caches, PAGE_LEN, plain};
-use crate::crd::{RaftCluster, RaftClusterSpec, RaftClusterStatus};
 use crate::members::{Dialer, TooEarly};
 use crate::metrics::{Metrics, Refusal};
 use crate::names::{MANAGER, Site};
 use crate::observe::observe;
-use crate::plan::{Event, EventReason, Follows, Severity, plan, unknown};
 use crate::recorder::Recorder;
 
 /// Pause after a step. Watch events about its result usually arrive within this time.

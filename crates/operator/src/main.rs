@@ -10,13 +10,8 @@ use anyhow::{Context as _, Result};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::{Api, Client};
-use operator::controller::{self, Settings};
-use operator::crd::RaftClusterSpec;
-use operator::http;
-use operator::lease::LeaderElector;
-use operator::metrics::Metrics;
-use operator::platform;
-use operator::trial::Trial;
+use operator::{LeaderElector, Metrics, Settings, Trial};
+use planner::crd::RaftClusterSpec;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::{error, info};
 
@@ -164,7 +159,7 @@ async fn run(flags: Flags) -> Result<ExitCode> {
     let settings = Settings {
         namespace: flags.namespace.clone(),
         domain: flags.cluster_domain.clone().unwrap_or_else(domain),
-        assigns_users: platform::assigns_users(&client).await?,
+        assigns_users: operator::assigns_users(&client).await?,
         workers: flags.workers,
         identity: identity.clone(),
     };
@@ -179,7 +174,7 @@ async fn run(flags: Flags) -> Result<ExitCode> {
             elector.acquire().await;
         }
         if flags.install_kind
-            && let Err(error) = platform::install_kinds(&client).await
+            && let Err(error) = operator::install_kinds(&client).await
         {
             error!(error = format!("{error:#}"), "cannot install the definition of RaftCluster");
             return;
@@ -194,7 +189,7 @@ async fn run(flags: Flags) -> Result<ExitCode> {
         };
         tokio::select! {
             () = hold => error!("lost the lease: another operator may be active"),
-            () = controller::run(client, settings, metrics.clone()) => {
+            () = operator::run(client, settings, metrics.clone()) => {
                 error!("the controller stopped unexpectedly");
             }
         }
@@ -223,10 +218,10 @@ async fn serve_pages(
         "/readyz" => Some((503, "not connected to Kubernetes yet\n".to_owned())),
         _ => None,
     };
-    http::serve(flags.health_address, Arc::new(health)).await?;
+    operator::serve(flags.health_address, Arc::new(health)).await?;
     let metrics = metrics.clone();
     let page = move |path: &str| (path == "/metrics").then(|| (200, metrics.text()));
-    http::serve(flags.metrics_address, Arc::new(page)).await
+    operator::serve(flags.metrics_address, Arc::new(page)).await
 }
 
 /// Reads the DNS domain of the Kubernetes cluster from the pod's resolver configuration.

@@ -20,6 +20,7 @@ use etcd_api::etcdserverpb::{
 use etcd_api::holdfast::admission_client::AdmissionClient;
 use etcd_api::holdfast::{FirstMember, FormRequest, RestoredMoment, StateRequest, StateResponse};
 use parking_lot::Mutex;
+use planner::observed::{MemberId, Ordinal, Uid};
 use tokio::time::error::Elapsed;
 use tonic::metadata::{AsciiMetadataValue, MetadataValue};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
@@ -28,7 +29,6 @@ use tonic::{Code, Request};
 use crate::cache::plain;
 use crate::certificates::Identity;
 use crate::names::{CLIENT_PORT, Site};
-use crate::plan::id::{MemberId, Ordinal, Uid};
 
 /// Timeout for establishing a connection.
 const CONNECT_LIMIT: Duration = Duration::from_millis(800);
@@ -47,21 +47,21 @@ const RESTORE_LIMIT: Duration = Duration::from_secs(20);
 /// member that must know about users has not connected.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub struct TooEarly(String);
+pub(crate) struct TooEarly(String);
 
 /// Authentication is on, and the member refuses the operator.
 #[derive(Debug, thiserror::Error)]
 #[error("the member refuses the operator: {0}")]
-pub struct Denied(String);
+pub(crate) struct Denied(String);
 
 /// TLS between the operator and a member failed: one side does not accept the other's certificate.
 #[derive(Debug, thiserror::Error)]
 #[error("TLS between the operator and the member failed: {0}")]
-pub struct TlsFailure(String);
+pub(crate) struct TlsFailure(String);
 
 /// The operator's credentials for a cluster, identified by the versions of their Secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Credentials {
+pub(crate) enum Credentials {
     /// TLS is disabled.
     None,
     /// The operator issues the certificates.
@@ -87,26 +87,26 @@ pub enum Credentials {
 
 /// What the operator shows to the members of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Access {
+pub(crate) struct Access {
     /// Source of the client certificate.
-    pub credentials: Credentials,
+    pub(crate) credentials: Credentials,
     /// UID of the Secret with the operator's token, if there is one.
-    pub token: Option<Uid>,
+    pub(crate) token: Option<Uid>,
 }
 
 /// The contents of the Secrets that [`Access`] names.
 #[derive(Clone, Debug, Default)]
-pub struct Login {
+pub(crate) struct Login {
     /// Client certificate. `None` if it does not exist yet, or if TLS is disabled.
-    pub identity: Option<Identity>,
+    pub(crate) identity: Option<Identity>,
     /// The operator's token.
-    pub token: Option<AsciiMetadataValue>,
+    pub(crate) token: Option<AsciiMetadataValue>,
 }
 
 /// Keeps connections to members as long as address and credentials stay the same. Keys are not kept
 /// in memory: they are read when a new connection needs them.
 #[derive(Default)]
-pub struct Dialer {
+pub(crate) struct Dialer {
     clusters: Mutex<HashMap<(String, String), Connections>>,
 }
 
@@ -125,7 +125,7 @@ struct Connection {
 
 /// A connection to one member.
 #[derive(Clone, Debug)]
-pub struct Member {
+pub(crate) struct Member {
     channel: Channel,
     /// The operator's token, which is sent with every request.
     token: Option<AsciiMetadataValue>,
@@ -138,7 +138,7 @@ impl Dialer {
     /// # Errors
     ///
     /// If the credentials cannot be read.
-    pub async fn dial(
+    pub(crate) async fn dial(
         &self,
         site: &Site,
         addresses: &BTreeMap<Ordinal, String>,
@@ -211,7 +211,7 @@ impl Dialer {
     }
 
     /// Forgets the connections of a deleted cluster.
-    pub fn forget(&self, namespace: &str, name: &str) {
+    pub(crate) fn forget(&self, namespace: &str, name: &str) {
         self.clusters.lock().remove(&(namespace.to_owned(), name.to_owned()));
     }
 }
@@ -290,7 +290,7 @@ impl Member {
     /// Returns the same connection without the operator's token, for a member that does not know
     /// it. The client certificate then says who the operator is.
     #[must_use]
-    pub fn without_token(&self) -> Member {
+    pub(crate) fn without_token(&self) -> Member {
         Member { channel: self.channel.clone(), token: None }
     }
 
@@ -312,7 +312,7 @@ impl Member {
     /// # Errors
     ///
     /// If it does not answer.
-    pub async fn state(&self) -> Result<StateResponse> {
+    pub(crate) async fn state(&self) -> Result<StateResponse> {
         let mut client = AdmissionClient::new(self.channel.clone());
         within(ASK_LIMIT, client.state(self.request(StateRequest {}))).await
     }
@@ -322,7 +322,7 @@ impl Member {
     /// # Errors
     ///
     /// If it does not answer.
-    pub async fn status(&self) -> Result<StatusResponse> {
+    pub(crate) async fn status(&self) -> Result<StatusResponse> {
         let mut client = MaintenanceClient::new(self.channel.clone());
         within(ASK_LIMIT, client.status(self.request(StatusRequest {}))).await
     }
@@ -332,7 +332,7 @@ impl Member {
     /// # Errors
     ///
     /// If no leader confirms it.
-    pub async fn list(&self) -> Result<MemberListResponse> {
+    pub(crate) async fn list(&self) -> Result<MemberListResponse> {
         let mut client = ClusterClient::new(self.channel.clone());
         let request = self.request(MemberListRequest { linearizable: true });
         within(ASK_LIMIT, client.member_list(request)).await
@@ -343,7 +343,7 @@ impl Member {
     /// # Errors
     ///
     /// If it does not answer.
-    pub async fn list_known(&self) -> Result<MemberListResponse> {
+    pub(crate) async fn list_known(&self) -> Result<MemberListResponse> {
         let mut client = ClusterClient::new(self.channel.clone());
         let request = self.request(MemberListRequest { linearizable: false });
         within(ASK_LIMIT, client.member_list(request)).await
@@ -355,7 +355,7 @@ impl Member {
     /// # Errors
     ///
     /// If the process refuses, or does not answer.
-    pub async fn form(
+    pub(crate) async fn form(
         &self,
         token: String,
         (name, peer_url): (String, String),
@@ -377,7 +377,7 @@ impl Member {
     /// # Errors
     ///
     /// If the cluster refuses, or does not answer.
-    pub async fn add_learner(&self, peer_url: String) -> Result<()> {
+    pub(crate) async fn add_learner(&self, peer_url: String) -> Result<()> {
         let mut client = ClusterClient::new(self.channel.clone());
         let request = MemberAddRequest { peer_ur_ls: vec![peer_url], is_learner: true };
         let mut request = self.request(request);
@@ -390,7 +390,7 @@ impl Member {
     /// # Errors
     ///
     /// If the cluster refuses, or does not answer.
-    pub async fn promote(&self, id: MemberId) -> Result<()> {
+    pub(crate) async fn promote(&self, id: MemberId) -> Result<()> {
         let mut client = ClusterClient::new(self.channel.clone());
         let request = self.request(MemberPromoteRequest { id: id.0 });
         // The leader may judge the learner's progress differently than the operator.
@@ -411,7 +411,7 @@ impl Member {
     /// # Errors
     ///
     /// If the cluster refuses, or does not answer.
-    pub async fn remove(&self, id: MemberId) -> Result<()> {
+    pub(crate) async fn remove(&self, id: MemberId) -> Result<()> {
         let mut client = ClusterClient::new(self.channel.clone());
         let request = self.request(MemberRemoveRequest { id: id.0 });
         within(CHANGE_LIMIT, client.member_remove(request)).await.map(drop)
@@ -422,7 +422,7 @@ impl Member {
     /// # Errors
     ///
     /// If this member is not the leader, or the successor does not take over.
-    pub async fn transfer(&self, successor: MemberId) -> Result<()> {
+    pub(crate) async fn transfer(&self, successor: MemberId) -> Result<()> {
         let mut client = MaintenanceClient::new(self.channel.clone());
         let request = self.request(MoveLeaderRequest { target_id: successor.0 });
         within(CHANGE_LIMIT, client.move_leader(request)).await.map(drop)

@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use parking_lot::Mutex;
-
-use crate::crd::{ConditionStatus, ConditionType, MemberStatus, RaftClusterStatus, Reason};
+use planner::crd::{ConditionStatus, ConditionType, MemberStatus, RaftClusterStatus, Reason};
 
 /// Upper bounds of the buckets for durations, in seconds.
 const BOUNDS: [f64; 8] = [0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0, 30.0];
@@ -29,7 +28,7 @@ pub struct Metrics {
 
 /// A temporary refusal, which is retried and does not count as an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Refusal {
+pub(crate) enum Refusal {
     /// The object had changed when the status was written.
     StatusConflict,
     /// An object had changed when a step was executed.
@@ -65,7 +64,7 @@ impl Metrics {
     }
 
     /// Records the duration of a reconciliation.
-    pub fn reconciled(&self, took: Duration) {
+    pub(crate) fn reconciled(&self, took: Duration) {
         self.reconciles.fetch_add(1, Ordering::Relaxed);
         let seconds = took.as_secs_f64();
         let mut durations = self.durations.lock();
@@ -79,34 +78,40 @@ impl Metrics {
     }
 
     /// Counts an executed step.
-    pub fn stepped(&self) {
+    pub(crate) fn stepped(&self) {
         self.steps.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Records that a reconciliation succeeded.
-    pub fn went_well(&self, namespace: &str, name: &str) {
+    pub(crate) fn went_well(&self, namespace: &str, name: &str) {
         self.failed.lock().insert((namespace.to_owned(), name.to_owned()), false);
     }
 
     /// Records that a reconciliation failed.
-    pub fn failed(&self, namespace: &str, name: &str, kind: &'static str) {
+    pub(crate) fn failed(&self, namespace: &str, name: &str, kind: &'static str) {
         *self.errors.lock().entry(kind).or_default() += 1;
         self.failed.lock().insert((namespace.to_owned(), name.to_owned()), true);
     }
 
     /// Counts a temporary refusal.
-    pub fn refused(&self, refusal: Refusal) {
+    pub(crate) fn refused(&self, refusal: Refusal) {
         *self.refusals.lock().entry(refusal).or_default() += 1;
     }
 
     /// Updates the metrics of a cluster from its status.
-    pub fn show(&self, namespace: &str, name: &str, wanted: u32, status: &RaftClusterStatus) {
+    pub(crate) fn show(
+        &self,
+        namespace: &str,
+        name: &str,
+        wanted: u32,
+        status: &RaftClusterStatus,
+    ) {
         let key = (namespace.to_owned(), name.to_owned());
         self.clusters.lock().insert(key, Shown::of(wanted, status));
     }
 
     /// Removes the metrics of a deleted cluster.
-    pub fn forget(&self, namespace: &str, name: &str) {
+    pub(crate) fn forget(&self, namespace: &str, name: &str) {
         let key = (namespace.to_owned(), name.to_owned());
         self.clusters.lock().remove(&key);
         self.failed.lock().remove(&key);
@@ -295,7 +300,7 @@ mod tests {
         metrics.went_well("b", "y");
         metrics.refused(Refusal::TooEarly);
         let status = RaftClusterStatus::default();
-        metrics.show("a", "x", 3, &crate::plan::unknown(&status, 1, Default::default(), "why"));
+        metrics.show("a", "x", 3, &planner::unknown(&status, 1, Default::default(), "why"));
         metrics.show("b", "y", 3, &RaftClusterStatus::default());
         let text = metrics.text();
         for line in [

@@ -2,42 +2,43 @@
 
 use std::collections::BTreeMap;
 
-use crate::crd::{GROUP, RaftCluster, TlsSource};
-use crate::plan::certificate::Audience;
-use crate::plan::id::Ordinal;
+use planner::crd::{RaftCluster, TlsSource};
+use planner::observed::{Audience, Ordinal};
+
+pub(crate) use planner::crd::ours;
 
 /// The operator's name as field manager, and in labels and events.
-pub const MANAGER: &str = "holdfast-operator";
+pub(crate) const MANAGER: &str = "holdfast-operator";
 
 /// Port for clients.
-pub const CLIENT_PORT: u16 = 2379;
+pub(crate) const CLIENT_PORT: u16 = 2379;
 
 /// Port for members.
-pub const PEER_PORT: u16 = 2380;
+pub(crate) const PEER_PORT: u16 = 2380;
 
 /// Port for metrics and probes, without TLS.
-pub const METRICS_PORT: u16 = 2381;
+pub(crate) const METRICS_PORT: u16 = 2381;
 
 /// Name of the server's container. A pod may have others, such as a service mesh's proxy or a log
 /// collector.
-pub const CONTAINER: &str = "holdfast";
+pub(crate) const CONTAINER: &str = "holdfast";
 
 /// Maximum number of members, which the rules of `spec.replicas` enforce.
 const MEMBERS_MAX: u32 = 9;
 
 /// Name, namespace and surroundings of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Site {
+pub(crate) struct Site {
     /// Name of the `RaftCluster`.
-    pub name: String,
+    pub(crate) name: String,
     /// Namespace of the `RaftCluster`.
-    pub namespace: String,
+    pub(crate) namespace: String,
     /// UID of the `RaftCluster`.
-    pub uid: String,
+    pub(crate) uid: String,
     /// DNS domain of the Kubernetes cluster.
-    pub domain: String,
+    pub(crate) domain: String,
     /// Whether the platform assigns each namespace its own range of user IDs, and refuses others.
-    pub assigns_users: bool,
+    pub(crate) assigns_users: bool,
 }
 
 #[cfg(test)]
@@ -56,13 +57,13 @@ impl Site {
 
 /// Source of the certificates of an audience.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Source<'a> {
+pub(crate) enum Source<'a> {
     /// The operator issues them.
     Auto,
     /// The user provides them in a Secret of this name.
     Secret(&'a str),
     /// An issuer of cert-manager issues them.
-    Issuer(&'a crate::crd::IssuerRef),
+    Issuer(&'a planner::crd::IssuerRef),
     /// TLS is disabled.
     Off,
 }
@@ -70,7 +71,7 @@ pub enum Source<'a> {
 impl<'a> Source<'a> {
     /// Returns the source in a specification.
     #[must_use]
-    pub fn of(tls: &'a TlsSource) -> Source<'a> {
+    pub(crate) fn of(tls: &'a TlsSource) -> Source<'a> {
         if let Some(secret) = &tls.secret_ref {
             Source::Secret(&secret.name)
         } else if let Some(issuer) = &tls.cert_manager {
@@ -84,55 +85,49 @@ impl<'a> Source<'a> {
 
     /// Tells whether TLS is enabled.
     #[must_use]
-    pub fn is_on(self) -> bool {
+    pub(crate) fn is_on(self) -> bool {
         self != Source::Off
     }
 
     /// Returns the scheme of URLs.
     #[must_use]
-    pub fn scheme(self) -> &'static str {
+    pub(crate) fn scheme(self) -> &'static str {
         if self.is_on() { "https" } else { "http" }
     }
 }
 
 /// Returns the source of the certificates of an audience.
 #[must_use]
-pub fn source(cluster: &RaftCluster, audience: Audience) -> Source<'_> {
+pub(crate) fn source(cluster: &RaftCluster, audience: Audience) -> Source<'_> {
     match audience {
         Audience::Peer => Source::of(&cluster.spec.tls.peer),
         Audience::Client => Source::of(&cluster.spec.tls.client),
     }
 }
 
-/// Returns a label or annotation name in the operator's group.
-#[must_use]
-pub fn ours(name: &str) -> String {
-    format!("{GROUP}/{name}")
-}
-
 impl Site {
     /// Returns the name of the headless Service that gives each pod a DNS name.
     #[must_use]
-    pub fn peer_service(&self) -> String {
+    pub(crate) fn peer_service(&self) -> String {
         format!("{}-peers", self.name)
     }
 
     /// Returns the DNS name of a pod, which stays the same when its address changes.
     #[must_use]
-    pub fn host(&self, ordinal: Ordinal) -> String {
+    pub(crate) fn host(&self, ordinal: Ordinal) -> String {
         let pod = ordinal.pod_name(&self.name);
         format!("{pod}.{}.{}.svc", self.peer_service(), self.namespace)
     }
 
     /// Returns the URL at which other members reach a pod.
     #[must_use]
-    pub fn peer_url(&self, ordinal: Ordinal, peer: Source<'_>) -> String {
+    pub(crate) fn peer_url(&self, ordinal: Ordinal, peer: Source<'_>) -> String {
         format!("{}://{}:{PEER_PORT}", peer.scheme(), self.host(ordinal))
     }
 
     /// Returns the pod that a member's URL belongs to.
     #[must_use]
-    pub fn ordinal_of(&self, peer_url: &str) -> Option<Ordinal> {
+    pub(crate) fn ordinal_of(&self, peer_url: &str) -> Option<Ordinal> {
         let (_, rest) = peer_url.split_once("://")?;
         let (host, _) = rest.rsplit_once(':')?;
         let (pod, _) = host.split_once('.')?;
@@ -141,44 +136,44 @@ impl Site {
     }
 
     /// Returns all possible pods of the cluster.
-    pub fn places(&self) -> impl Iterator<Item = Ordinal> + use<> {
+    pub(crate) fn places(&self) -> impl Iterator<Item = Ordinal> + use<> {
         (0..MEMBERS_MAX).map(Ordinal)
     }
 
     /// Returns the name of a pod's volume claim.
     #[must_use]
-    pub fn claim(&self, ordinal: Ordinal) -> String {
+    pub(crate) fn claim(&self, ordinal: Ordinal) -> String {
         format!("data-{}", ordinal.pod_name(&self.name))
     }
 
     /// Returns the pod that a volume claim belongs to.
     #[must_use]
-    pub fn ordinal_of_claim(&self, claim: &str) -> Option<Ordinal> {
+    pub(crate) fn ordinal_of_claim(&self, claim: &str) -> Option<Ordinal> {
         Ordinal::of_pod(claim.strip_prefix("data-")?, &self.name)
     }
 
     /// Returns the name of the Secret with the certificate that the operator or cert-manager issues
     /// for an audience.
     #[must_use]
-    pub fn leaf_secret(&self, audience: Audience) -> String {
+    pub(crate) fn leaf_secret(&self, audience: Audience) -> String {
         format!("{}-{audience}-tls", self.name)
     }
 
     /// Returns the name of the Secret with the authorities of an audience.
     #[must_use]
-    pub fn authority_secret(&self, audience: Audience) -> String {
+    pub(crate) fn authority_secret(&self, audience: Audience) -> String {
         format!("{}-{audience}-ca", self.name)
     }
 
     /// Returns the name of the Secret with the token by which members recognize the operator.
     #[must_use]
-    pub fn token_secret(&self) -> String {
+    pub(crate) fn token_secret(&self) -> String {
         format!("{}-operator-token", self.name)
     }
 
     /// Returns all names and addresses that a certificate for an audience must contain.
     #[must_use]
-    pub fn hosts(&self, audience: Audience) -> Vec<String> {
+    pub(crate) fn hosts(&self, audience: Audience) -> Vec<String> {
         let Site { name, namespace, domain, .. } = self;
         let peers = self.peer_service();
         let mut hosts = vec![
@@ -204,13 +199,13 @@ impl Site {
 
     /// Returns the label by which the objects of the cluster are selected.
     #[must_use]
-    pub fn selector(&self) -> BTreeMap<String, String> {
+    pub(crate) fn selector(&self) -> BTreeMap<String, String> {
         BTreeMap::from([(ours("cluster"), self.name.clone())])
     }
 
     /// Returns the labels of all objects of the cluster.
     #[must_use]
-    pub fn labels(&self) -> BTreeMap<String, String> {
+    pub(crate) fn labels(&self) -> BTreeMap<String, String> {
         let mut labels = self.selector();
         for (key, value) in [
             ("app.kubernetes.io/name", "holdfast"),
@@ -225,7 +220,7 @@ impl Site {
     /// Returns the labels of Secrets. They lack the `instance` label, because Argo CD deletes
     /// objects without an owner whose `instance` label names one of its applications.
     #[must_use]
-    pub fn secret_labels(&self) -> BTreeMap<String, String> {
+    pub(crate) fn secret_labels(&self) -> BTreeMap<String, String> {
         let mut labels = self.labels();
         labels.remove("app.kubernetes.io/instance");
         labels

@@ -15,36 +15,32 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, Result};
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client};
+use planner::crd::RaftCluster;
+use planner::observed::{
+    Audience, AuthSeen, CertificatesSeen, Child, ChildSeen, ClusterSeen, Issued, LeaderReport,
+    Location, Observed, Ordinal, PodSeen, StatefulSetSeen, Uid, VolumeSeen,
+};
 use serde_json::Value;
 
 use crate::cache::{Caches, Missing, Row as _, plain};
 use crate::cert_manager::Certificate;
 use crate::certificates::{self, Outline};
 use crate::children;
-use crate::crd::RaftCluster;
 use crate::members::{Dialer, Member};
 use crate::names::{Site, Source, source};
-use crate::plan::auth::AuthSeen;
-use crate::plan::certificate::{Audience, CertificatesSeen};
-use crate::plan::id::{Ordinal, Uid};
-use crate::plan::observed::{
-    ChildSeen, ClusterSeen, Issued, LeaderReport, Location, Observed, PodSeen, StatefulSetSeen,
-    VolumeSeen,
-};
-use crate::plan::step::Child;
 
 const AUDIENCES: [Audience; 2] = [Audience::Peer, Audience::Client];
 
 /// The observed state, and what is needed to act on it.
-pub struct View {
+pub(crate) struct View {
     /// The input of the planner.
-    pub observed: Observed,
+    pub(crate) observed: Observed,
     /// The wanted children.
-    pub wanted: BTreeMap<Child, Value>,
+    pub(crate) wanted: BTreeMap<Child, Value>,
     /// The wanted StatefulSet, without its number of pods.
-    pub wanted_pods: Value,
+    pub(crate) wanted_pods: Value,
     /// Connections to the members that answer.
-    pub members: BTreeMap<Ordinal, Member>,
+    pub(crate) members: BTreeMap<Ordinal, Member>,
 }
 
 /// Observes a cluster.
@@ -53,7 +49,7 @@ pub struct View {
 ///
 /// If the API server does not answer. Members that do not answer are part of the observed state,
 /// and so is `setback`, the error of the last step.
-pub async fn observe(
+pub(crate) async fn observe(
     client: &Client,
     caches: &Caches,
     dialer: &Dialer,
@@ -269,9 +265,9 @@ fn issued_seen(caches: &Caches, cluster: &RaftCluster, site: &Site) -> BTreeMap<
 
 #[cfg(test)]
 mod tests {
+    use planner::observed::{Mark, StorageSeen};
+
     use super::*;
-    use crate::plan::observed::Mark;
-    use crate::plan::volumes::StorageSeen;
 
     #[test]
     fn refused_pod_is_missing_although_its_claim_exists() {

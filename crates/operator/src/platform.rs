@@ -5,10 +5,10 @@ use anyhow::{Context as _, Result};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::{Api, PostParams};
 use kube::{Client, ResourceExt as _};
+use planner::crd::{backup_definition, definition};
 use serde_json::Value;
 use tracing::warn;
 
-use crate::crd::{backup_definition, definition};
 use crate::names::MANAGER;
 
 /// API group that exists only on OpenShift.

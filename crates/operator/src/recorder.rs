@@ -14,11 +14,11 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::{Api, Patch, PatchParams, PostParams};
 use kube::{Client, Resource as _};
 use parking_lot::Mutex;
+use planner::crd::RaftCluster;
+use planner::step::{Event, Severity};
 use serde_json::json;
 
-use crate::crd::RaftCluster;
 use crate::names::MANAGER;
-use crate::plan::{Event, Severity};
 
 /// Time without repetition after which an event is published as a new one.
 const FORGET_AFTER: Duration = Duration::from_mins(6);
@@ -30,7 +30,7 @@ const NOTE_BYTES_MAX: usize = 1024;
 type Key = (String, String, String);
 
 /// Publishes events about clusters.
-pub struct Recorder {
+pub(crate) struct Recorder {
     client: Client,
     /// Name of this operator.
     instance: String,
@@ -48,7 +48,7 @@ struct Known {
 impl Recorder {
     /// Returns a recorder that publishes under the name `instance`.
     #[must_use]
-    pub fn new(client: Client, instance: String) -> Recorder {
+    pub(crate) fn new(client: Client, instance: String) -> Recorder {
         Recorder { client, instance, known: Mutex::default() }
     }
 
@@ -57,7 +57,7 @@ impl Recorder {
     /// # Errors
     ///
     /// If the API server does not accept it.
-    pub async fn publish(&self, event: &Event, cluster: &RaftCluster) -> Result<()> {
+    pub(crate) async fn publish(&self, event: &Event, cluster: &RaftCluster) -> Result<()> {
         let about = cluster.object_ref(&());
         let note = cut(&event.message).to_owned();
         let key = (about.uid.clone().unwrap_or_default(), event.reason.to_string(), note.clone());
@@ -131,10 +131,11 @@ fn cut(text: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
+    use planner::crd::RaftClusterSpec;
+    use planner::step::{EventReason, Follows};
+
     use super::*;
-    use crate::crd::RaftClusterSpec;
     use crate::fake_api::FakeApi;
-    use crate::plan::{EventReason, Follows};
 
     #[tokio::test]
     async fn each_message_is_an_event_of_its_own() {

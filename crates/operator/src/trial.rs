@@ -6,9 +6,8 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use kube::api::{Api, DeleteParams, PostParams};
 use kube::{Client, ResourceExt as _};
+use planner::crd::{ConditionStatus, ConditionType, RaftCluster, RaftClusterSpec, Retention};
 use tokio::time::{Instant, sleep};
-
-use crate::crd::{ConditionStatus, ConditionType, RaftCluster, RaftClusterSpec, Retention};
 
 /// Interval between requests for the status.
 const PAUSE: Duration = Duration::from_secs(1);

@@ -3,12 +3,13 @@
 use anyhow::{Context as _, Result};
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::{Patch, PatchParams};
+use planner::observed::Applied;
+use planner::step::AuthStep;
 use serde_json::json;
 
 use super::{Executor, StaleObservation};
 use crate::auth;
 use crate::names::MANAGER;
-use crate::plan::auth::{Applied, AuthStep};
 
 impl Executor<'_> {
     pub(super) async fn auth(&self, step: AuthStep) -> Result<()> {
@@ -71,12 +72,12 @@ impl Executor<'_> {
 
 #[cfg(test)]
 mod tests {
+    use planner::crd::{AuthSpec, PasswordRef, RaftCluster, RaftClusterSpec};
     use serde_json::Value;
     use tonic::Code;
 
     use super::*;
     use crate::apply::recheck::tests::view_of_one;
-    use crate::crd::{AuthSpec, PasswordRef, RaftCluster, RaftClusterSpec};
     use crate::fake_api::{FakeApi, RecordedRequest};
     use crate::fake_member::{Answer, start};
     use crate::names::{Site, ours};

@@ -2,12 +2,12 @@
 
 use anyhow::Result;
 use kube::api::{Patch, PatchParams};
+use planner::crd::RaftCluster;
+use planner::step::FollowStep;
 use serde_json::json;
 
 use super::Executor;
-use crate::crd::RaftCluster;
 use crate::names::MANAGER;
-use crate::plan::follow::FollowStep;
 
 impl Executor<'_> {
     pub(super) async fn follow(&self, step: FollowStep) -> Result<()> {
@@ -44,11 +44,11 @@ impl Executor<'_> {
 
 #[cfg(test)]
 mod tests {
+    use planner::crd::RaftClusterSpec;
     use tonic::Code;
 
     use super::*;
     use crate::apply::recheck::tests::view_of_one;
-    use crate::crd::RaftClusterSpec;
     use crate::fake_api::FakeApi;
     use crate::fake_member::{Answer, start};
     use crate::names::Site;

@@ -10,12 +10,12 @@ use anyhow::{Context as _, Result, bail, ensure};
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
 use kube::Api;
 use kube::api::ListParams;
+use planner::crd::RaftCluster;
+use planner::observed::{Ordinal, Uid};
 
 use super::{Executor, StaleObservation};
 use crate::cache::{ClaimRow, Row as _, VolumeRow};
-use crate::crd::RaftCluster;
 use crate::observe::volumes::nodes_of;
-use crate::plan::id::{Ordinal, Uid};
 
 impl Executor<'_> {
     /// Fails if the specification has changed since the step was planned.

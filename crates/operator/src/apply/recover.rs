@@ -3,11 +3,11 @@
 use anyhow::{Context as _, Result, ensure};
 use etcd_api::holdfast::RestoredMoment;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use planner::crd::RaftCluster;
+use planner::observed::Ordinal;
+use planner::step::RecoverStep;
 
 use super::{Executor, StaleObservation};
-use crate::crd::RaftCluster;
-use crate::plan::id::Ordinal;
-use crate::plan::recover::RecoverStep;
 
 impl Executor<'_> {
     pub(super) async fn recover(&self, step: &RecoverStep) -> Result<()> {
@@ -54,16 +54,16 @@ impl Executor<'_> {
 
 #[cfg(test)]
 mod tests {
+    use planner::crd::{RaftClusterSpec, RaftClusterStatus, RecoveryStatus};
+    use planner::observed::{ClusterId, MemberId};
+    use planner::step::Survivor;
     use serde_json::{Value, json};
 
     use super::*;
     use crate::apply::recheck::tests::view_of_one;
-    use crate::crd::{RaftClusterSpec, RaftClusterStatus, RecoveryStatus};
     use crate::fake_api::FakeApi;
     use crate::fake_member::start;
     use crate::names::Site;
-    use crate::plan::id::{ClusterId, MemberId};
-    use crate::plan::recover::Survivor;
 
     /// Executes a step on a cluster of one member, for which a place must still be gone. Returns
     /// the requests to the member.

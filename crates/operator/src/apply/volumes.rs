@@ -7,15 +7,15 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt as _;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
+use planner::crd::{in_bytes, quantity_of};
+use planner::observed::{MemberId, Ordinal, RefusedSize, Resize, Uid};
+use planner::step::StorageStep;
 use serde_json::json;
 use tokio::time::sleep;
 
 use super::{Executor, StaleObservation};
 use crate::cache::{ClaimRow, Row as _, plain};
-use crate::crd::{in_bytes, quantity_of};
 use crate::names::{MANAGER, ours};
-use crate::plan::id::{MemberId, Ordinal, Uid};
-use crate::plan::volumes::{RefusedSize, Resize, StorageStep};
 
 /// Interval between requests while Kubernetes deletes the StatefulSet.
 const DELETION_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 1 } else { 100 });
@@ -155,11 +155,11 @@ impl Executor<'_> {
 
 #[cfg(test)]
 mod tests {
+    use planner::crd::{RaftCluster, RaftClusterSpec};
     use serde_json::Value;
 
     use super::*;
     use crate::apply::recheck::tests::view;
-    use crate::crd::{RaftCluster, RaftClusterSpec};
     use crate::fake_api::FakeApi;
     use crate::names::Site;
 

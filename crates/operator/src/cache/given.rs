@@ -20,7 +20,7 @@ const FORGET_AFTER: Duration = Duration::from_secs(300);
 
 /// The Secrets that were read.
 #[derive(Debug, Default)]
-pub struct GivenSecrets {
+pub(crate) struct GivenSecrets {
     read: Mutex<BTreeMap<Key, Given>>,
 }
 
@@ -33,12 +33,12 @@ fn key(site: &Site, name: &str) -> Key {
 
 /// A Secret as one cluster needs it.
 #[derive(Clone, Debug)]
-pub struct Given {
+pub(crate) struct Given {
     read_at: Instant,
     /// The fields that are kept.
-    pub outline: Outline,
+    pub(crate) outline: Outline,
     /// Why members cannot use the Secret, if that is known.
-    pub flaw: Option<String>,
+    pub(crate) flaw: Option<String>,
 }
 
 impl GivenSecrets {
@@ -48,7 +48,7 @@ impl GivenSecrets {
     /// # Errors
     ///
     /// If the Secret cannot be read.
-    pub async fn refresh(
+    pub(crate) async fn refresh(
         &self,
         client: &Client,
         site: &Site,
@@ -77,7 +77,7 @@ impl GivenSecrets {
 
     /// Returns the Secret as it was last read. `None` if it does not exist.
     #[must_use]
-    pub fn get(&self, site: &Site, name: &str) -> Option<Given> {
+    pub(crate) fn get(&self, site: &Site, name: &str) -> Option<Given> {
         self.read.lock().get(&key(site, name)).cloned()
     }
 }

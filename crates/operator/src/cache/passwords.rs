@@ -8,19 +8,18 @@ use anyhow::{Context as _, Result};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
 use parking_lot::Mutex;
+use planner::crd::PasswordRef;
+use planner::observed::{Password, Uid};
 
 use crate::auth;
-use crate::crd::PasswordRef;
 use crate::names::Site;
-use crate::plan::auth::Password;
-use crate::plan::id::Uid;
 
 /// Age at which a Secret is read again.
 const READ_AGAIN: Duration = Duration::from_secs(10);
 
 /// The passwords of the users `root`, by namespace and cluster.
 #[derive(Debug, Default)]
-pub struct RootPasswords {
+pub(crate) struct RootPasswords {
     clusters: Mutex<BTreeMap<(String, String), KnownPassword>>,
 }
 
@@ -40,7 +39,7 @@ impl RootPasswords {
     /// # Errors
     ///
     /// If a Secret cannot be read.
-    pub async fn ask(
+    pub(crate) async fn ask(
         &self,
         client: &Client,
         site: &Site,
@@ -74,7 +73,7 @@ impl RootPasswords {
     }
 
     /// Forgets a deleted cluster.
-    pub fn forget(&self, namespace: &str, name: &str) {
+    pub(crate) fn forget(&self, namespace: &str, name: &str) {
         self.clusters.lock().remove(&(namespace.to_owned(), name.to_owned()));
     }
 }

@@ -11,10 +11,10 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
 use parking_lot::Mutex;
+use planner::observed::Ordinal;
 
 use super::row::plain;
 use crate::names::{Site, ours};
-use crate::plan::id::Ordinal;
 
 /// Time that pods and volumes may take before the operator looks for an explanation.
 const ASK_AFTER: Duration = Duration::from_secs(5);
@@ -27,7 +27,7 @@ const EVENTS_MAX: u32 = 100;
 
 /// What is missing at a place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Missing {
+pub(crate) enum Missing {
     /// The pod does not exist.
     Pod,
     /// The volume has not been provisioned.
@@ -40,7 +40,7 @@ pub enum Missing {
 
 /// The explanations, by namespace and cluster.
 #[derive(Debug, Default)]
-pub struct Problems {
+pub(crate) struct Problems {
     clusters: Mutex<BTreeMap<(String, String), ClusterProblems>>,
 }
 
@@ -55,7 +55,7 @@ struct ClusterProblems {
 impl Problems {
     /// Returns Kubernetes' explanations for missing pods and volumes. Empty if the operator may not
     /// read events.
-    pub async fn ask(
+    pub(crate) async fn ask(
         &self,
         client: &Client,
         site: &Site,
@@ -92,7 +92,7 @@ impl Problems {
     }
 
     /// Forgets a deleted cluster.
-    pub fn forget(&self, namespace: &str, name: &str) {
+    pub(crate) fn forget(&self, namespace: &str, name: &str) {
         self.clusters.lock().remove(&(namespace.to_owned(), name.to_owned()));
     }
 }

@@ -12,87 +12,85 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::core::{ObjectMeta, PartialObjectMeta};
 use kube::{Resource, ResourceExt};
+use planner::observed::{
+    Admission, BudgetSeen, ChildSeen, ClusterId, Domain, MemberId, PodSeen, PodState,
+    RehearsalSeen, StatefulSetSeen, StorageSeen, Uid,
+};
 
 use super::storage::storage_of;
 use crate::certificates::Outline;
-use crate::children;
+use crate::children::{self, is_owned};
 use crate::names::{CONTAINER, ours};
-use crate::plan::backup::RehearsalSeen;
-use crate::plan::id::{ClusterId, MemberId, Uid};
-use crate::plan::observed::{
-    Admission, BudgetSeen, ChildSeen, Domain, PodSeen, PodState, StatefulSetSeen,
-};
-use crate::plan::volumes::StorageSeen;
 
 /// The fields of an object that the operator uses. Only changes of these matter.
-pub trait Row<K>: PartialEq + Send + Sync + Sized + 'static {
+pub(crate) trait Row<K>: PartialEq + Send + Sync + Sized + 'static {
     /// Extracts the row. `None` if the object lacks a field that every object has.
     fn of(object: &K) -> Option<Self>;
 }
 
 /// A pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PodRow {
+pub(crate) struct PodRow {
     /// The pod as Kubernetes reports it. The process itself has not been asked.
-    pub seen: PodSeen,
+    pub(crate) seen: PodSeen,
     /// IP address of the pod.
-    pub address: Option<String>,
+    pub(crate) address: Option<String>,
     /// Version of the server in the pod.
-    pub version: Option<String>,
+    pub(crate) version: Option<String>,
 }
 
 /// A volume claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClaimRow {
+pub(crate) struct ClaimRow {
     /// UID of the claim.
-    pub uid: Uid,
+    pub(crate) uid: Uid,
     /// Whether the claim is being deleted.
-    pub is_deleting: bool,
+    pub(crate) is_deleting: bool,
     /// Recorded cluster.
-    pub cluster_id: Option<ClusterId>,
+    pub(crate) cluster_id: Option<ClusterId>,
     /// Recorded member.
-    pub member_id: Option<MemberId>,
+    pub(crate) member_id: Option<MemberId>,
     /// Whether the record says that this member was chosen to bootstrap the cluster.
-    pub is_founder: bool,
+    pub(crate) is_founder: bool,
     /// UIDs of the `RaftCluster`s with which the claim is deleted.
-    pub clusters: Vec<Uid>,
+    pub(crate) clusters: Vec<Uid>,
     /// Whether Kubernetes reports the volume as lost.
-    pub is_lost: bool,
+    pub(crate) is_lost: bool,
     /// Volume that the claim is bound to.
-    pub volume: Option<String>,
+    pub(crate) volume: Option<String>,
     /// Whether the volume is a copy of another one.
-    pub has_source: bool,
+    pub(crate) has_source: bool,
     /// Cluster in the claim's label.
-    pub label: Option<String>,
+    pub(crate) label: Option<String>,
     /// Node that the scheduler chose for the volume, if any.
-    pub selected_node: Option<String>,
+    pub(crate) selected_node: Option<String>,
     /// Size of the volume.
-    pub size: Option<String>,
+    pub(crate) size: Option<String>,
     /// Requested size and StorageClass.
-    pub storage: StorageSeen,
+    pub(crate) storage: StorageSeen,
 }
 
 /// A node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NodeRow {
+pub(crate) struct NodeRow {
     /// Labels of the node.
-    pub labels: BTreeMap<String, String>,
+    pub(crate) labels: BTreeMap<String, String>,
 }
 
 /// A volume.
 #[derive(Clone, Debug, PartialEq)]
-pub struct VolumeRow {
+pub(crate) struct VolumeRow {
     /// Nodes that can reach the volume. `None` means all.
-    pub terms: Option<Vec<NodeSelectorTerm>>,
+    pub(crate) terms: Option<Vec<NodeSelectorTerm>>,
 }
 
 /// The CronJob that restores backups on trial.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RehearsalRow {
+pub(crate) struct RehearsalRow {
     /// The object.
-    pub child: ChildSeen,
+    pub(crate) child: ChildSeen,
     /// Its last trials.
-    pub seen: RehearsalSeen,
+    pub(crate) seen: RehearsalSeen,
 }
 
 /// Maximum length of texts from other programs, in characters.
@@ -100,13 +98,6 @@ const TEXT_MAX: usize = 400;
 
 /// Annotation with the node that the scheduler chose for a volume.
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
-
-/// Tells whether an object is deleted together with its cluster. An object that `--cascade=orphan`
-/// left behind is not, until it is applied again.
-pub fn is_owned(metadata: &ObjectMeta) -> bool {
-    let mut owners = metadata.owner_references.iter().flatten();
-    owners.any(|owner| owner.controller == Some(true))
-}
 
 /// Returns the digest in an object's annotation. Empty if the object must be applied again.
 fn digest(metadata: &ObjectMeta) -> String {
@@ -262,7 +253,7 @@ fn state(pod: &Pod) -> PodState {
 
 /// Returns the status of the server's container. Kubelets sort containers by name, so it is not
 /// always the first.
-pub fn own_status(pod: &Pod) -> Option<&ContainerStatus> {
+pub(crate) fn own_status(pod: &Pod) -> Option<&ContainerStatus> {
     let containers = pod.status.as_ref()?.container_statuses.as_ref()?;
     containers.iter().find(|container| container.name == CONTAINER)
 }
@@ -340,7 +331,7 @@ fn said(reason: Option<&str>, message: Option<&str>) -> Option<String> {
 }
 
 /// Puts a text from another program on one line, and truncates it.
-pub fn plain(text: &str) -> String {
+pub(crate) fn plain(text: &str) -> String {
     let words: Vec<&str> = text
         .split(|c: char| c.is_whitespace() || c.is_control())
         .filter(|w| !w.is_empty())

@@ -4,17 +4,17 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, PersistentVolumeClaimSta
 use k8s_openapi::api::storage::v1::StorageClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt as _;
+use planner::crd::in_bytes;
+use planner::observed::{RefusedSize, Resize, StorageSeen};
 
 use super::row::{Row, plain};
-use crate::crd::in_bytes;
 use crate::names::ours;
-use crate::plan::volumes::{RefusedSize, Resize, StorageSeen};
 
 /// A StorageClass.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClassRow {
+pub(crate) struct ClassRow {
     /// Whether its volumes can grow.
-    pub is_expandable: bool,
+    pub(crate) is_expandable: bool,
 }
 
 impl Row<StorageClass> for ClassRow {

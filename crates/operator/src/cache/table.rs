@@ -14,11 +14,11 @@ use crate::names::{Site, ours};
 /// The watch has stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the watch has stopped")]
-pub struct Stopped;
+pub(crate) struct Stopped;
 
 /// Rows of one kind: those of the last list, with all changes since.
 #[derive(Debug)]
-pub struct Table<R> {
+pub(crate) struct Table<R> {
     rows: RwLock<BTreeMap<Box<str>, R>>,
     is_complete: watch::Receiver<bool>,
 }
@@ -54,7 +54,7 @@ impl<R> Table<R> {
     /// # Errors
     ///
     /// If the watch has stopped.
-    pub async fn ready(&self) -> Result<(), Stopped> {
+    pub(crate) async fn ready(&self) -> Result<(), Stopped> {
         let mut is_complete = self.is_complete.clone();
         is_complete.wait_for(|is_complete| *is_complete).await.map(drop).map_err(|_| Stopped)
     }
@@ -62,13 +62,13 @@ impl<R> Table<R> {
     /// Tells whether the table is complete. It is not before the first list, nor after the operator
     /// lost the right to read the kind.
     #[must_use]
-    pub fn is_complete(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         *self.is_complete.borrow()
     }
 
     /// Tells whether a predicate holds for any row. It also receives the key, which for objects
     /// without a namespace is their name.
-    pub fn any(&self, mut is_it: impl FnMut(&str, &R) -> bool) -> bool {
+    pub(crate) fn any(&self, mut is_it: impl FnMut(&str, &R) -> bool) -> bool {
         self.rows.read().iter().any(|(key, row)| is_it(key, row))
     }
 }
@@ -76,20 +76,20 @@ impl<R> Table<R> {
 impl<R: Clone> Table<R> {
     /// Returns the row of an object of a cluster.
     #[must_use]
-    pub fn get(&self, site: &Site, name: &str) -> Option<R> {
+    pub(crate) fn get(&self, site: &Site, name: &str) -> Option<R> {
         let key = format!("{}/{}/{name}", site.namespace, site.name);
         self.rows.read().get(key.as_str()).cloned()
     }
 
     /// Returns the row of an object without a namespace.
     #[must_use]
-    pub fn named(&self, name: &str) -> Option<R> {
+    pub(crate) fn named(&self, name: &str) -> Option<R> {
         self.rows.read().get(name).cloned()
     }
 
     /// Returns names and rows of all objects of a cluster.
     #[must_use]
-    pub fn of_cluster(&self, site: &Site) -> Vec<(String, R)> {
+    pub(crate) fn of_cluster(&self, site: &Site) -> Vec<(String, R)> {
         let prefix = format!("{}/{}/", site.namespace, site.name);
         let rows = self.rows.read();
         let from =
@@ -195,10 +195,10 @@ mod tests {
     use k8s_openapi::api::core::v1::ServiceAccount;
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
     use kube::core::{ObjectMeta, PartialObjectMeta};
+    use planner::observed::ChildSeen;
 
     use super::*;
     use crate::children;
-    use crate::plan::observed::ChildSeen;
 
     type Account = PartialObjectMeta<ServiceAccount>;
 

@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
+use planner::observed::Ordinal;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::names::{METRICS_PORT, Site};
-use crate::plan::id::Ordinal;
 
 /// Interval between requests to the members of a cluster.
 const ASK_AGAIN: Duration = Duration::from_secs(60);
@@ -28,7 +28,7 @@ const FREE_PART: u64 = 5;
 
 /// The last answers, by namespace and cluster.
 #[derive(Debug, Default)]
-pub struct VolumeUsage {
+pub(crate) struct VolumeUsage {
     clusters: Mutex<BTreeMap<(String, String), Answer>>,
 }
 
@@ -41,7 +41,7 @@ struct Answer {
 
 impl VolumeUsage {
     /// Returns the places whose volumes are nearly full. Members that do not answer do not count.
-    pub async fn nearly_full(
+    pub(crate) async fn nearly_full(
         &self,
         site: &Site,
         addresses: &BTreeMap<Ordinal, String>,
@@ -70,7 +70,7 @@ impl VolumeUsage {
     }
 
     /// Forgets a deleted cluster.
-    pub fn forget(&self, namespace: &str, name: &str) {
+    pub(crate) fn forget(&self, namespace: &str, name: &str) {
         self.clusters.lock().remove(&(namespace.to_owned(), name.to_owned()));
     }
 }

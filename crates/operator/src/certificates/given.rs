@@ -1,16 +1,16 @@
 //! Checks certificates that users provide.
 
+use planner::observed::Ordinal;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 
 use super::{CERTIFICATE, KEY, Outline, Secret, blocks, text};
 use crate::names::Site;
-use crate::plan::id::Ordinal;
 
 /// Returns why a cluster of `replicas` members cannot use a Secret, if that can be detected.
 /// Otherwise TLS would fail later, with a less helpful message.
 #[must_use]
-pub fn flaw(secret: &Secret, site: &Site, replicas: u32) -> Option<String> {
+pub(crate) fn flaw(secret: &Secret, site: &Site, replicas: u32) -> Option<String> {
     if let Some(flaw) = Outline::of(secret).and_then(|outline| outline.flaw()) {
         return Some(flaw);
     }

@@ -1,7 +1,8 @@
 //! Tests that issued certificates are recognized when they are read again.
 
+use planner::certificate_step;
+
 use super::*;
-use crate::plan::certificate::step_for;
 
 fn site() -> Site {
     Site {
@@ -69,7 +70,7 @@ fn a_step_that_was_done_is_not_planned_again_by_what_is_there_then() {
     let now = SystemTime::now();
     let planned = |secrets: Secrets<'_>| {
         let now = Timestamp::try_from(now).expect("a time of today");
-        step_for(audience, &secrets.seen(&site, audience), now)
+        certificate_step(audience, &secrets.seen(&site, audience), now)
     };
     let long_ago = now - AUTHORITY_LIFE + Duration::from_hours(24);
     let old = make(&site, CertificateStep::AddAuthority(audience), Secrets::default(), long_ago);
@@ -129,7 +130,7 @@ fn secrets_that_were_left_behind_are_owned_again_and_stay_as_they_are() {
     let planned = |authority: &Secret, leaf: &Secret| {
         let found = Secrets { authority: Some(authority), leaf: Some(leaf) };
         let now = Timestamp::try_from(now).expect("a time of today");
-        step_for(audience, &found.seen(&site, audience), now)
+        certificate_step(audience, &found.seen(&site, audience), now)
     };
     assert_eq!(planned(&authority, &leaf), Some(CertificateStep::OwnAuthorities(audience)));
     let secrets = Secrets { authority: Some(&authority), leaf: Some(&leaf) };

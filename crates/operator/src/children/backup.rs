@@ -3,9 +3,9 @@
 //! Keys and certificates are files, which members read again when they change, so no pod restarts.
 //! They are optional, so that a missing one stops the backups and not the members.
 
+use planner::crd::{BackupAuth, BackupSpec};
 use serde_json::{Value, json};
 
-use crate::crd::{BackupAuth, BackupSpec};
 use crate::names::Site;
 
 /// Directory with access keys.

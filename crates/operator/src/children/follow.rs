@@ -3,9 +3,8 @@
 //! After the promotion, flags and files have no effect. The Secrets are optional, so that
 //! Kubernetes also starts pods if the user deletes them then.
 
+use planner::crd::FollowSpec;
 use serde_json::{Value, json};
-
-use crate::crd::FollowSpec;
 
 /// Directory with certificates and password for the source.
 const PATH: &str = "/etc/holdfast/follow";

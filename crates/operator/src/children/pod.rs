@@ -14,15 +14,15 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::ResourceRequirements;
-use serde_json::{Map, Value, json};
-
-use super::{backup, follow};
-use crate::crd::{
+use planner::crd::{
     AntiAffinity, CompactionMode, PullPolicy, RaftCluster, RaftClusterSpec, RaftClusterStatus,
     ServerSpec,
 };
+use planner::observed::Audience;
+use serde_json::{Map, Value, json};
+
+use super::{backup, follow};
 use crate::names::{CLIENT_PORT, METRICS_PORT, PEER_PORT, Site, Source, ours, source};
-use crate::plan::certificate::Audience;
 
 /// Mount path of the volume.
 const VOLUME_PATH: &str = "/var/lib/holdfast";

@@ -4,13 +4,13 @@
 //! Its pods lack the label by which the PodDisruptionBudget, the Services and the operator count
 //! members.
 
+use planner::crd::{RaftCluster, RaftClusterStatus, Rehearsal};
+use planner::observed::hash;
 use serde_json::{Value, json};
 
 use super::revert::Access;
 use super::{backup, pod};
-use crate::crd::{RaftCluster, RaftClusterStatus, Rehearsal};
 use crate::names::{Site, ours};
-use crate::plan::id::hash;
 
 /// What the pod has in common with that of a member.
 const POD: [&str; 7] = [
@@ -99,8 +99,9 @@ fn picked(from: &Value, fields: &[&str]) -> Value {
 
 #[cfg(test)]
 mod tests {
+    use planner::crd::RaftClusterSpec;
+
     use super::*;
-    use crate::crd::RaftClusterSpec;
 
     fn cluster(backup: &str) -> RaftCluster {
         let spec: RaftClusterSpec = serde_yaml::from_str(&format!("backup: {backup}")).unwrap();

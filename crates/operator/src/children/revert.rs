@@ -1,12 +1,12 @@
 //! The Job that puts keys back to an earlier moment. It first counts the differences, and writes
 //! them in a second run when the user has approved that.
 
+use planner::crd::{RaftCluster, RevertSpec};
+use planner::observed::Audience;
 use serde_json::{Value, json};
 
 use super::{backup, digest, rehearsal};
-use crate::crd::{RaftCluster, RevertSpec};
 use crate::names::{CLIENT_PORT, Site, source};
-use crate::plan::certificate::Audience;
 
 /// File whose content Kubernetes shows in the status of the pod.
 const RESULT_PATH: &str = "/dev/termination-log";

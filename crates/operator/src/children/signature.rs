@@ -12,9 +12,16 @@ use sha2::{Digest as _, Sha256};
 
 use crate::names::{MANAGER, ours};
 
+/// Tells whether an object is deleted together with its cluster. An object that `--cascade=orphan`
+/// left behind is not, until it is applied again.
+pub(crate) fn is_owned(metadata: &ObjectMeta) -> bool {
+    let mut owners = metadata.owner_references.iter().flatten();
+    owners.any(|owner| owner.controller == Some(true))
+}
+
 /// Returns the name of the annotation with the digest of an object's specification.
 #[must_use]
-pub fn digest_key() -> String {
+pub(crate) fn digest_key() -> String {
     ours("digest")
 }
 
@@ -26,14 +33,14 @@ fn others_key() -> String {
 
 /// Returns the digest of an object.
 #[must_use]
-pub fn digest(object: &Value) -> String {
+pub(crate) fn digest(object: &Value) -> String {
     let hash = Sha256::digest(object.to_string().as_bytes());
     hash.iter().take(10).map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Adds to an object its digest, and that of the fields that others have set in the existing
 /// object.
-pub fn sign(object: &mut Value, digest: &str, found: Option<&ObjectMeta>) {
+pub(crate) fn sign(object: &mut Value, digest: &str, found: Option<&ObjectMeta>) {
     let annotations = &mut object["metadata"]["annotations"];
     annotations[digest_key()] = json!(digest);
     if let Some(others) = found.and_then(others) {
@@ -43,7 +50,7 @@ pub fn sign(object: &mut Value, digest: &str, found: Option<&ObjectMeta>) {
 
 /// Returns the digest in an object's annotation. Empty if others have changed the object since.
 #[must_use]
-pub fn signed(metadata: &ObjectMeta) -> String {
+pub(crate) fn signed(metadata: &ObjectMeta) -> String {
     let note = |key: String| metadata.annotations.as_ref()?.get(&key).cloned();
     if note(others_key()) == others(metadata) {
         note(digest_key()).unwrap_or_default()
@@ -55,7 +62,7 @@ pub fn signed(metadata: &ObjectMeta) -> String {
 /// Returns the digest of the fields that others have set, except metadata and status. `None` if
 /// there are none.
 #[must_use]
-pub fn others(metadata: &ObjectMeta) -> Option<String> {
+pub(crate) fn others(metadata: &ObjectMeta) -> Option<String> {
     let is_other = |entry: &&ManagedFieldsEntry| {
         // Changes through a subresource do not count: they concern the status or the number of
         // pods.

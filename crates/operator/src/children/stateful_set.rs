@@ -1,15 +1,15 @@
 //! The StatefulSet. It starts pods in parallel, because no pod becomes ready before a quorum runs,
 //! and its update strategy is `OnDelete`, because the operator decides which pod restarts.
 
+use planner::crd::RaftCluster;
 use serde_json::{Value, json};
 
 use super::{metadata, pod};
-use crate::crd::RaftCluster;
 use crate::names::Site;
 
 /// Returns the StatefulSet, without the number of pods, which depends on the members.
 #[must_use]
-pub fn stateful_set(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
+pub(crate) fn stateful_set(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
     let storage = &cluster.spec.storage;
     let mut claim = json!({
         "accessModes": ["ReadWriteOnce"],

@@ -1,7 +1,8 @@
 //! Compares the built objects with the files in `golden`.
 
+use planner::crd::{AuthSpec, RaftCluster, RaftClusterSpec, RaftClusterStatus};
+
 use super::*;
-use crate::crd::{AuthSpec, RaftCluster, RaftClusterSpec, RaftClusterStatus};
 
 fn site() -> Site {
     Site {

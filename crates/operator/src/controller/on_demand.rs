@@ -18,15 +18,15 @@ use kube::runtime::controller::{Action, Controller};
 use kube::runtime::watcher::Event as Change;
 use kube::runtime::{WatchStreamExt as _, reflector, watcher};
 use kube::{Resource as _, ResourceExt as _};
+use planner::crd::{BackupCondition, ConditionStatus, RaftBackup, RaftBackupStatus, RaftCluster};
+use planner::observed::moment;
 use tracing::{debug, info};
 
 use super::Context;
 use crate::cache::{PAGE_LEN, plain};
-use crate::crd::{BackupCondition, ConditionStatus, RaftBackup, RaftBackupStatus, RaftCluster};
 use crate::members::Member;
 use crate::names::MANAGER;
 use crate::observe::observe;
-use crate::plan::backup::moment;
 
 /// Pause after a backup could not be made.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);

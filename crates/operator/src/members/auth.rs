@@ -8,11 +8,11 @@ use etcd_api::etcdserverpb::{
     AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGetRequest,
     AuthUserGrantRoleRequest, AuthenticateRequest,
 };
+use planner::observed::{AuthReport, RootUser};
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 use super::{ASK_LIMIT, CHANGE_LIMIT, Member, TooEarly, is_denial, within};
-use crate::plan::auth::{AuthReport, RootUser};
 
 /// Name of the user who manages all others, and of the role that allows everything.
 const ROOT: &str = "root";
@@ -31,7 +31,7 @@ impl Member {
     /// # Errors
     ///
     /// If the member or a quorum does not answer.
-    pub async fn auth_report(&self) -> Result<AuthReport> {
+    pub(crate) async fn auth_report(&self) -> Result<AuthReport> {
         let mut client = self.auth();
         let status = client.auth_status(self.request(AuthStatusRequest {}));
         let is_enabled = within(ASK_LIMIT, status).await?.enabled;
@@ -48,7 +48,7 @@ impl Member {
     /// # Errors
     ///
     /// If the cluster refuses, or does not answer.
-    pub async fn add_root(&self, password: Option<&str>) -> Result<()> {
+    pub(crate) async fn add_root(&self, password: Option<&str>) -> Result<()> {
         let request = AuthUserAddRequest {
             name: ROOT.to_owned(),
             password: password.unwrap_or_default().to_owned(),
@@ -63,7 +63,7 @@ impl Member {
     /// # Errors
     ///
     /// If the cluster refuses, or does not answer.
-    pub async fn delete_root(&self) -> Result<()> {
+    pub(crate) async fn delete_root(&self) -> Result<()> {
         let request = self.request(AuthUserDeleteRequest { name: ROOT.to_owned() });
         change(self.auth().user_delete(request)).await
     }
@@ -74,7 +74,7 @@ impl Member {
     /// # Errors
     ///
     /// If the cluster refuses, or does not answer.
-    pub async fn change_root_password(&self, password: &str) -> Result<bool> {
+    pub(crate) async fn change_root_password(&self, password: &str) -> Result<bool> {
         let request = AuthUserChangePasswordRequest {
             name: ROOT.to_owned(),
             password: password.to_owned(),
@@ -99,7 +99,7 @@ impl Member {
     /// # Errors
     ///
     /// If the cluster refuses, or does not answer.
-    pub async fn grant_root(&self) -> Result<()> {
+    pub(crate) async fn grant_root(&self) -> Result<()> {
         let request = AuthUserGrantRoleRequest { user: ROOT.to_owned(), role: ROOT.to_owned() };
         change(self.auth().user_grant_role(self.request(request))).await
     }
@@ -109,7 +109,7 @@ impl Member {
     /// # Errors
     ///
     /// If the cluster refuses, or does not answer.
-    pub async fn enable_auth(&self) -> Result<()> {
+    pub(crate) async fn enable_auth(&self) -> Result<()> {
         change(self.auth().auth_enable(self.request(AuthEnableRequest {}))).await
     }
 
@@ -118,7 +118,7 @@ impl Member {
     /// # Errors
     ///
     /// If the cluster refuses, or does not answer.
-    pub async fn disable_auth(&self) -> Result<()> {
+    pub(crate) async fn disable_auth(&self) -> Result<()> {
         change(self.auth().auth_disable(self.request(AuthDisableRequest {}))).await
     }
 }
@@ -156,9 +156,10 @@ async fn change<T>(answer: impl Future<Output = Result<Response<T>, Status>>) ->
 
 #[cfg(test)]
 mod tests {
+    use planner::observed::MemberId;
+
     use super::*;
     use crate::fake_member::{Answer, start};
-    use crate::plan::id::MemberId;
 
     #[tokio::test]
     async fn token_goes_with_every_request() {

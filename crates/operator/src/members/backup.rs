@@ -8,11 +8,11 @@ use etcd_api::holdfast::{
     BackupState as State, BackupStatusRequest, CreateBackupRequest, CreateBackupResponse,
     ReleaseBackupRequest,
 };
+use planner::observed::{BackupReport, BackupState, moment};
 use tonic::transport::Channel;
 
 use super::{ASK_LIMIT, Member, within};
 use crate::cache::plain;
-use crate::plan::backup::{BackupReport, BackupState, moment};
 
 /// Timeout for a backup on demand, which stores everything. The member continues without the
 /// operator, and returns the same backup to the next request.
@@ -28,7 +28,7 @@ impl Member {
     /// # Errors
     ///
     /// If the member does not lead, or does not answer.
-    pub async fn backup_report(&self) -> Result<BackupReport> {
+    pub(crate) async fn backup_report(&self) -> Result<BackupReport> {
         let mut client = self.backups();
         let found = within(ASK_LIMIT, client.status(self.request(BackupStatusRequest {}))).await?;
         Ok(BackupReport {
@@ -47,7 +47,11 @@ impl Member {
     /// # Errors
     ///
     /// If the place refuses it, or the member does not lead or answer.
-    pub async fn create_backup(&self, name: &str, keep: Duration) -> Result<CreateBackupResponse> {
+    pub(crate) async fn create_backup(
+        &self,
+        name: &str,
+        keep: Duration,
+    ) -> Result<CreateBackupResponse> {
         let request = CreateBackupRequest { name: name.to_owned(), keep_seconds: keep.as_secs() };
         within(CREATION_LIMIT, self.backups().create(self.request(request))).await
     }
@@ -57,7 +61,7 @@ impl Member {
     /// # Errors
     ///
     /// If the place refuses it, or the member does not lead or answer.
-    pub async fn release_backup(&self, name: &str) -> Result<()> {
+    pub(crate) async fn release_backup(&self, name: &str) -> Result<()> {
         let request = ReleaseBackupRequest { name: name.to_owned() };
         within(ASK_LIMIT, self.backups().release(self.request(request))).await?;
         Ok(())

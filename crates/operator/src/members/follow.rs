@@ -7,13 +7,13 @@ use etcd_api::holdfast::following_client::FollowingClient;
 use etcd_api::holdfast::{
     CancelPromotionRequest, FollowState as State, FollowStatusRequest, PromoteRequest,
 };
+use planner::crd::FollowState;
+use planner::observed::FollowReport;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 use super::{ASK_LIMIT, Member, within};
 use crate::cache::plain;
-use crate::crd::FollowState;
-use crate::plan::follow::FollowReport;
 
 /// Timeout for a promotion and its checks, which read the whole store. The member continues without
 /// the operator, so a second request should not come too early.
@@ -29,7 +29,7 @@ impl Member {
     /// # Errors
     ///
     /// If it does not answer.
-    pub async fn follow_report(&self) -> Result<FollowReport> {
+    pub(crate) async fn follow_report(&self) -> Result<FollowReport> {
         let mut client = self.following();
         let found = within(ASK_LIMIT, client.status(self.request(FollowStatusRequest {}))).await?;
         // A lag of zero also means that the member does not know it.
@@ -48,7 +48,7 @@ impl Member {
     /// # Errors
     ///
     /// If it cannot be promoted, or does not answer.
-    pub async fn check_promotion(&self) -> Result<()> {
+    pub(crate) async fn check_promotion(&self) -> Result<()> {
         let request = self.request(PromoteRequest { dry_run: true, source_lost: false });
         change(self.following().promote(request)).await
     }
@@ -58,7 +58,7 @@ impl Member {
     /// # Errors
     ///
     /// If the promotion fails, or the cluster does not answer.
-    pub async fn promote_cluster(&self) -> Result<()> {
+    pub(crate) async fn promote_cluster(&self) -> Result<()> {
         let request = self.request(PromoteRequest { dry_run: false, source_lost: false });
         change(self.following().promote(request)).await
     }
@@ -68,7 +68,7 @@ impl Member {
     /// # Errors
     ///
     /// If the promotion fails, or the cluster does not answer.
-    pub async fn promote_without_source(&self) -> Result<()> {
+    pub(crate) async fn promote_without_source(&self) -> Result<()> {
         let request = self.request(PromoteRequest { dry_run: false, source_lost: true });
         change(self.following().promote(request)).await
     }
@@ -78,7 +78,7 @@ impl Member {
     /// # Errors
     ///
     /// If the cluster is promoted, or the source does not answer.
-    pub async fn cancel_promotion(&self) -> Result<()> {
+    pub(crate) async fn cancel_promotion(&self) -> Result<()> {
         let request = self.request(CancelPromotionRequest {});
         change(self.following().cancel_promotion(request)).await
     }

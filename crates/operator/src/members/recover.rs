@@ -4,16 +4,15 @@ use anyhow::Result;
 use etcd_api::holdfast::admission_client::AdmissionClient;
 use etcd_api::holdfast::{LatestBackupRequest, RecoverRequest, RetireRequest, StateResponse};
 use k8s_openapi::jiff::Timestamp;
+use planner::observed::{BackupEnd, ClusterId, LogReport, MemberId, moment};
+use planner::step::Survivor;
 
 use super::{CHANGE_LIMIT, Member, within};
 use crate::cache::plain;
-use crate::plan::backup::moment;
-use crate::plan::id::{ClusterId, MemberId};
-use crate::plan::recover::{BackupEnd, LogReport, Survivor};
 
 impl Member {
     /// Asks how far the backups of a lost cluster reach.
-    pub async fn latest_backup(&self, ClusterId(cluster_id): ClusterId) -> BackupEnd {
+    pub(crate) async fn latest_backup(&self, ClusterId(cluster_id): ClusterId) -> BackupEnd {
         let mut client = AdmissionClient::new(self.channel.clone());
         let request = self.request(LatestBackupRequest { cluster_id });
         match within(CHANGE_LIMIT, client.latest_backup(request)).await {
@@ -31,7 +30,7 @@ impl Member {
     /// # Errors
     ///
     /// If the member refuses, or does not answer.
-    pub async fn retire(&self, survivor: Survivor) -> Result<()> {
+    pub(crate) async fn retire(&self, survivor: Survivor) -> Result<()> {
         let mut client = AdmissionClient::new(self.channel.clone());
         let Survivor { cluster_id, member_id, .. } = survivor;
         let request = RetireRequest { cluster_id: cluster_id.0, member_id: member_id.0 };
@@ -44,7 +43,7 @@ impl Member {
     /// # Errors
     ///
     /// If the member refuses, or does not answer.
-    pub async fn recover(
+    pub(crate) async fn recover(
         &self,
         survivor: Survivor,
         approval: String,

@@ -4,15 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 use kube::Client;
+use planner::crd::RaftCluster;
+use planner::observed::{AuthReport, AuthSeen, LeaderReport, Ordinal, TokenSeen, Uid};
 
 use crate::auth;
 use crate::cache::Caches;
-use crate::crd::RaftCluster;
 use crate::members::Member;
 use crate::names::Site;
-use crate::plan::auth::{AuthReport, AuthSeen, TokenSeen};
-use crate::plan::id::{Ordinal, Uid};
-use crate::plan::observed::LeaderReport;
 
 /// Observes the Secrets. The members are asked by [`report`].
 ///

@@ -2,15 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use planner::crd::{RaftCluster, RaftClusterSpec};
+use planner::observed::{BackupReport, Child, ChildSeen, LeaderReport, Ordinal, RehearsalSeen};
+
 use crate::cache::Caches;
 use crate::children;
-use crate::crd::{RaftCluster, RaftClusterSpec};
 use crate::members::Member;
 use crate::names::Site;
-use crate::plan::backup::{BackupReport, RehearsalSeen};
-use crate::plan::id::Ordinal;
-use crate::plan::observed::{ChildSeen, LeaderReport};
-use crate::plan::step::Child;
 
 /// Asks the leader, which stores the backups. Clusters without backups are not asked.
 pub(super) async fn report(

@@ -4,16 +4,15 @@
 use anyhow::{Context as _, Result};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
+use planner::crd::RaftCluster;
+use planner::observed::{Audience, Uid};
 use tonic::metadata::AsciiMetadataValue;
 
 use crate::auth;
 use crate::cache::Caches;
 use crate::certificates::{self, Identity};
-use crate::crd::RaftCluster;
 use crate::members::{Access, Credentials, Login};
 use crate::names::{Site, Source, source};
-use crate::plan::certificate::Audience;
-use crate::plan::id::Uid;
 
 /// Returns which credentials are needed, with the versions of their Secrets.
 pub(super) fn needed(caches: &Caches, cluster: &RaftCluster, site: &Site) -> Access {

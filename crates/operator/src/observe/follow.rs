@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::crd::{RaftClusterSpec, RaftClusterStatus};
+use planner::crd::{RaftClusterSpec, RaftClusterStatus};
+use planner::observed::{FollowReport, LeaderReport, Ordinal, is_open};
+
 use crate::members::Member;
-use crate::plan::follow::{FollowReport, is_open};
-use crate::plan::id::Ordinal;
-use crate::plan::observed::LeaderReport;
 
 /// Asks the leader if possible, because it reads the source. Clusters that follow nothing are not
 /// asked.

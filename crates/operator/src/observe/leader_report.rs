@@ -6,12 +6,11 @@ use anyhow::Result;
 use etcd_api::etcdserverpb::{MemberListResponse, StatusResponse};
 use futures_util::future::join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use planner::observed::{ClusterId, Health, LeaderReport, MemberId, MemberSeen, Ordinal};
 
 use super::pods::Pods;
 use crate::members::{Denied, Member};
 use crate::names::Site;
-use crate::plan::id::{ClusterId, MemberId, Ordinal};
-use crate::plan::observed::{Health, LeaderReport, MemberSeen};
 
 /// A member's answer to a request for its status.
 enum Answer {

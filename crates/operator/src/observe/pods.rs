@@ -6,16 +6,14 @@ use anyhow::Result;
 use etcd_api::holdfast::StateResponse;
 use futures_util::future::join_all;
 use kube::Client;
+use planner::crd::RaftCluster;
+use planner::observed::{Admission, ClusterId, Domain, LogReport, MemberId, Ordinal, PodSeen};
 
 use super::credentials;
 use crate::cache::{Caches, plain};
-use crate::crd::RaftCluster;
 use crate::members::recover::log_report;
 use crate::members::{Dialer, Member, TlsFailure};
 use crate::names::Site;
-use crate::plan::id::{ClusterId, MemberId, Ordinal};
-use crate::plan::observed::{Admission, Domain, PodSeen};
-use crate::plan::recover::LogReport;
 
 /// The observed pods.
 #[derive(Default)]

@@ -6,14 +6,13 @@ use futures_util::future::join_all;
 use k8s_openapi::api::core::v1::Node;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client, ResourceExt as _};
+use planner::crd::{RaftClusterSpec, RaftClusterStatus};
+use planner::observed::{ClusterId, LogReport, NodeState, Ordinal, RecoverSeen, is_due};
 
 use super::volumes::{HOSTNAME, nodes_of};
 use crate::cache::Caches;
-use crate::crd::{RaftClusterSpec, RaftClusterStatus};
 use crate::members::Member;
 use crate::names::Site;
-use crate::plan::id::{ClusterId, Ordinal};
-use crate::plan::recover::{LogReport, NodeState, RecoverSeen, is_due};
 
 /// Taint of a node that somebody has switched off for good.
 const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";

@@ -6,15 +6,13 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
 use kube::api::{Api, ListParams};
 use kube::{Client, ResourceExt as _};
+use planner::crd::RaftCluster;
+use planner::observed::{Child, ChildSeen, Counts, Outcome, RevertSeen};
 use serde_json::Value;
 
 use crate::cache::{Row as _, own_status, plain};
 use crate::children;
-use crate::crd::RaftCluster;
 use crate::names::{Site, ours};
-use crate::plan::observed::ChildSeen;
-use crate::plan::revert::{Counts, Outcome, RevertSeen};
-use crate::plan::step::Child;
 
 /// Returns the Job, if there is one, and what it has done.
 pub(super) async fn look(

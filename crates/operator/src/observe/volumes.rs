@@ -5,13 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, Result};
 use k8s_openapi::api::core::v1::{NodeSelectorTerm, PersistentVolumeClaim};
 use kube::{Api, Client};
+use planner::crd::RaftCluster;
+use planner::observed::{Location, Mark, Ordinal, StorageSeen, VolumeSeen};
 
 use crate::cache::{Caches, ClaimRow, Row as _, VolumeRow};
-use crate::crd::RaftCluster;
 use crate::names::Site;
-use crate::plan::id::Ordinal;
-use crate::plan::observed::{Location, Mark, VolumeSeen};
-use crate::plan::volumes::StorageSeen;
 
 /// Label with a node's own hostname.
 pub(super) const HOSTNAME: &str = "kubernetes.io/hostname";

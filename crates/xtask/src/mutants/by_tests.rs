@@ -29,9 +29,9 @@ pub(super) struct Suite {
 
 /// The operator's decisions.
 pub(super) const PLANNER: Suite = Suite {
-    directory: "crates/operator/mutants/",
-    package: "operator",
-    target: &["--test", "operator"],
+    directory: "crates/planner/mutants/",
+    package: "planner",
+    target: &["--test", "planner"],
     hunters: &["without_faults", "scripts_print", "recovered_only_if", "survivor_that_missed"],
     slow_hunters: &["fault_at_every_write"],
 };

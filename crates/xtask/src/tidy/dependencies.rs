@@ -42,7 +42,8 @@ const ALLOWED: &[Allowed] = &[
         workspace: &["replica", "store", "mvcc", "raft", "wal", "disk", "etcd-api"],
         outside: Outside::Any,
     },
-    Allowed { name: "operator", workspace: &["etcd-api"], outside: Outside::Any },
+    Allowed { name: "planner", workspace: &[], outside: Outside::Blocking },
+    Allowed { name: "operator", workspace: &["planner", "etcd-api"], outside: Outside::Any },
     Allowed {
         name: "sim",
         workspace: &["replica", "store", "mvcc", "raft", "wal", "disk"],

@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::jiff::Timestamp;
+use planner::crd::{RaftClusterSpec, RaftClusterStatus};
+use planner::observed::{
+    AuthSeen, ClusterId, ClusterSeen, Health, LeaderReport, MemberId, MemberSeen, Observed,
+    RecoverSeen,
+};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::crd::{RaftClusterSpec, RaftClusterStatus};
 use crate::fake_api::FakeApi;
 use crate::members::Member;
 use crate::names::Site;
 use crate::observe::View;
-use crate::plan::auth::AuthSeen;
-use crate::plan::id::{ClusterId, MemberId};
-use crate::plan::observed::{ClusterSeen, Health, LeaderReport, MemberSeen, Observed};
-use crate::plan::recover::RecoverSeen;
 
 pub(in crate::apply) fn view() -> View {
     let cluster = ClusterSeen {

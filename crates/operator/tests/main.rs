@@ -1,7 +1,0 @@
-//! Tests of the operator from outside.
-#![expect(clippy::unwrap_used, reason = "what a test does not expect, ends it")]
-
-mod definition;
-mod manual;
-mod model;
-mod scripts;

@@ -1,0 +1,443 @@
+//! The custom resource `RaftCluster`: its specification and its status.
+//!
+//! The types here are the only source of the CustomResourceDefinition: [`definition()`] generates
+//! it, `manifests/crd/` holds a copy, and a test compares both. Validation rules (CEL) are beside
+//! the field that they check, with messages that say what to do. The API server evaluates them, so
+//! invalid specifications are refused without a webhook, and also while the operator is down.
+
+mod auth;
+mod backup;
+mod condition;
+mod definition;
+mod follow;
+mod raft_backup;
+mod recover;
+mod rule;
+mod serving;
+mod status;
+mod storage;
+mod tls;
+
+use k8s_openapi::api::core::v1::{
+    Affinity, LocalObjectReference, ResourceRequirements, Toleration, TopologySpreadConstraint,
+};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use kube::CustomResource;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+use rule::rules;
+
+pub use auth::{AuthSpec, PasswordRef};
+pub use backup::{
+    AwsRole, AzureApplication, BackupAuth, BackupSpec, BackupStatus, CaRef, EncryptionKeyRef,
+    KeepSpec, KeysRef, PlatformIdentity, Rehearsal, RestoreSpec, RevertSpec, RevertStatus,
+};
+pub use condition::{ConditionStatus, ConditionType, Reason};
+pub use definition::{
+    DEFINITION_DIRECTORIES, backup_definition, definition, definition_yaml, definitions,
+};
+pub use follow::{
+    FollowLogin, FollowSpec, FollowState, FollowStatus, FollowTls, SourcePasswordRef,
+};
+pub use raft_backup::{BackupCondition, RaftBackup, RaftBackupSpec, RaftBackupStatus};
+pub use recover::{EmptyVolume, ProposalStatus, RecoveryStatus};
+pub use serving::{AutoCompaction, CompactionMode, ServerSpec};
+pub use status::{
+    CertificateTimes, Condition, LeaderStatus, MemberPhase, MemberRole, MemberStatus, Operation,
+    OperationType, QuorumStatus, RaftClusterStatus, VersionStatus, VolumeGrowth, VolumeStatus,
+};
+pub use storage::{Retention, RetentionSpec, StorageSpec, in_bytes, quantity_of};
+pub use tls::{IssuerRef, OwnCertificates, Plaintext, SecretRef, TlsSource, TlsSpec};
+
+/// API group of `RaftCluster`, and prefix of the operator's labels and annotations.
+pub const GROUP: &str = "raft.holdfast.dev";
+
+/// Returns a label or annotation name in the operator's group.
+#[must_use]
+pub fn ours(name: &str) -> String {
+    format!("{GROUP}/{name}")
+}
+
+/// A replicated key-value store with etcd's API, which replaces lost members by itself.
+#[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[kube(
+    group = "raft.holdfast.dev",
+    version = "v1alpha1",
+    kind = "RaftCluster",
+    namespaced,
+    status = "RaftClusterStatus",
+    derive = "PartialEq",
+    shortname = "raft",
+    category = "all",
+    scale(
+        spec_replicas_path = ".spec.replicas",
+        status_replicas_path = ".status.replicas",
+        label_selector_path = ".status.selector"
+    ),
+    selectable = ".spec.version",
+    printcolumn(name = "Ready", type_ = "string", json_path = ".status.ready"),
+    printcolumn(
+        name = "Status",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type==\"Ready\")].reason"
+    ),
+    printcolumn(name = "Leader", type_ = "string", json_path = ".status.leader.name"),
+    printcolumn(name = "Term", type_ = "string", json_path = ".status.leader.term"),
+    printcolumn(name = "Version", type_ = "string", json_path = ".status.versions.current"),
+    printcolumn(
+        name = "Backup",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type==\"BackupReady\")].reason"
+    ),
+    printcolumn(
+        name = "Desired",
+        type_ = "integer",
+        json_path = ".spec.replicas",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Voters",
+        type_ = "integer",
+        json_path = ".status.quorum.voters",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Learners",
+        type_ = "integer",
+        json_path = ".status.quorum.learners",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Quorum",
+        type_ = "string",
+        json_path = ".status.quorum.summary",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Operation",
+        type_ = "string",
+        json_path = ".status.operation.type",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Storage",
+        type_ = "string",
+        json_path = ".status.volumes.desired",
+        priority = 1
+    ),
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
+    validation = Rule::new("self.metadata.name.size() <= 40").message(
+        "metadata.name is longer than 40 characters, and names of pods and labels are derived from \
+         it: choose a shorter name"
+    ),
+    validation = Rule::new("self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')").message(
+        "metadata.name is not a valid Service name: start with a letter, and use only lower-case \
+         letters, digits and hyphens"
+    )
+)]
+#[serde(default, rename_all = "camelCase")]
+#[schemars(extend("x-kubernetes-validations" = rules(rule::SPEC)))]
+pub struct RaftClusterSpec {
+    /// Number of members: 1, 3, 5, 7 or 9, or 0 to hibernate, which deletes the pods and keeps the
+    /// volumes.
+    #[schemars(range(min = 0))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::REPLICAS)))]
+    pub replicas: u32,
+    /// Version of Holdfast. It is also the tag of the image, unless `image.digest` is set.
+    #[schemars(length(max = 32))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::VERSION)))]
+    pub version: String,
+    /// Container image of the members.
+    pub image: ImageSpec,
+    /// Volume of each member.
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::STORAGE)))]
+    pub storage: StorageSpec,
+    /// Resource requests and limits of each member's container.
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::RESOURCES)))]
+    pub resources: ResourceRequirements,
+    /// Additions to the pods: labels, annotations and scheduling.
+    pub pod_template: PodTemplateSpec,
+    /// How members are spread over nodes or zones.
+    pub scheduling: SchedulingSpec,
+    /// TLS of connections to clients and between members.
+    pub tls: TlsSpec,
+    /// Authentication of clients. If it is removed, authentication stays as it is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub auth: Option<AuthSpec>,
+    /// Cluster to follow, the source: an etcd or Holdfast cluster. This cluster copies it revision
+    /// by revision, and takes no writes until it is promoted. Only for new clusters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub follow: Option<FollowSpec>,
+    /// Where and how the cluster is backed up: every moment can be restored.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupSpec>,
+    /// The state with which this cluster begins, from the backups of another one. Only for new
+    /// clusters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restore: Option<RestoreSpec>,
+    /// A moment to which this cluster, or a part of it, is put back by ordinary writes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub revert: Option<RevertSpec>,
+    /// Settings of the servers.
+    pub server: ServerSpec,
+    /// How changes are rolled out to the pods.
+    pub update: UpdateSpec,
+    /// When the operator replaces a lost member.
+    pub repair: RepairSpec,
+    /// PodDisruptionBudget, which limits evictions so that a quorum remains.
+    pub disruption_budget: DisruptionBudgetSpec,
+    /// Approval of `status.proposal`: its `id`. Another value has no effect.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::APPROVE)))]
+    pub approve: Option<String>,
+    /// Pods of members that are lost for good, such as `demo-0`. They must never start again with
+    /// their old data. Remove them from the list after the recovery.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 9), inner(length(max = 63)))]
+    pub lost: Vec<String>,
+    /// If true, the operator changes nothing and only updates the status.
+    pub paused: bool,
+    /// Seconds after which an unfinished operation is reported as stalled.
+    #[schemars(range(min = 30, max = 86400))]
+    pub progress_deadline_seconds: u32,
+}
+
+/// Container image of the members.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ImageSpec {
+    /// Registry and name of the image, without a tag.
+    #[schemars(length(max = 255))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::REPOSITORY)))]
+    pub repository: String,
+    /// Digest of the image (`sha256:…`), used instead of a tag.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 128))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::DIGEST)))]
+    pub digest: Option<String>,
+    /// When nodes pull the image.
+    pub pull_policy: PullPolicy,
+    /// Secrets with credentials for the registry.
+    #[schemars(length(max = 8))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::PULL_SECRETS)))]
+    pub pull_secrets: Vec<LocalObjectReference>,
+}
+
+/// When nodes pull the image.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PullPolicy {
+    /// At every start of a container.
+    Always,
+    /// If the node does not have it.
+    IfNotPresent,
+    /// Never. The image must be on the node already.
+    Never,
+}
+
+/// Additions to the pods: labels, annotations and scheduling.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PodTemplateSpec {
+    /// Labels and annotations of the pods.
+    pub metadata: PodMetadata,
+    /// Labels that a node must have to run members.
+    #[schemars(extend("maxProperties" = 16))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::NODE_SELECTOR)))]
+    pub node_selector: BTreeMap<String, String>,
+    /// Taints of nodes that the pods tolerate.
+    #[schemars(length(max = 32))]
+    pub tolerations: Vec<Toleration>,
+    /// Affinity rules of the pods, instead of those that `scheduling.antiAffinity` generates.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub affinity: Option<Affinity>,
+    /// Topology spread constraints of the pods, instead of the default spread over zones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 8))]
+    pub topology_spread_constraints: Option<Vec<TopologySpreadConstraint>>,
+    /// PriorityClass of the pods.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::PRIORITY_CLASS)))]
+    pub priority_class_name: Option<String>,
+    /// ServiceAccount of the pods, instead of the one that the operator creates, which has no
+    /// rights.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::SERVICE_ACCOUNT)))]
+    pub service_account_name: Option<String>,
+}
+
+/// Labels and annotations of the pods.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PodMetadata {
+    /// Labels, in addition to those of the operator.
+    #[schemars(extend("maxProperties" = 16))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::LABELS)))]
+    pub labels: BTreeMap<String, String>,
+    /// Annotations, in addition to those of the operator.
+    #[schemars(extend("maxProperties" = 16))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::ANNOTATIONS)))]
+    pub annotations: BTreeMap<String, String>,
+}
+
+/// How members are spread over nodes or zones.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(default, rename_all = "camelCase")]
+pub struct SchedulingSpec {
+    /// Whether two members may run on the same node, or in the same zone if `topologyKey` names
+    /// one.
+    pub anti_affinity: AntiAffinity,
+    /// Label of nodes by which members are kept apart, such as `kubernetes.io/hostname` or
+    /// `topology.kubernetes.io/zone`.
+    #[schemars(length(max = 317))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::TOPOLOGY_KEY)))]
+    pub topology_key: String,
+}
+
+/// Whether two members may run in the same topology domain.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AntiAffinity {
+    /// Only if no other domain has room.
+    Preferred,
+    /// Never. A member without a domain of its own stays pending.
+    Required,
+    /// Yes, without restriction.
+    None,
+}
+
+/// How changes are rolled out to the pods.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(default, rename_all = "camelCase")]
+pub struct UpdateSpec {
+    /// Whether the operator restarts the pods (`Automatic`), or waits for you to delete them
+    /// (`Supervised`).
+    pub strategy: UpdateStrategy,
+    /// Number of log entries that a member may be behind the leader and still count as caught up.
+    #[schemars(range(min = 0, max = 1_000_000))]
+    pub max_learner_lag_entries: u32,
+    /// Seconds that a restarted pod must be ready before the next one is restarted.
+    #[schemars(range(min = 0, max = 3600))]
+    pub stabilization_seconds: u32,
+    /// Seconds that the first restarted pod must be ready before the second one is restarted: time
+    /// to try a new version on one member. `stabilizationSeconds` applies to all others.
+    #[schemars(range(min = 0, max = 604_800))]
+    pub canary_seconds: u32,
+}
+
+/// Who restarts pods that are out of date.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UpdateStrategy {
+    /// The operator: broken pods first, the leader last, one at a time.
+    Automatic,
+    /// The user, by deleting pods. The status names the next one.
+    Supervised,
+}
+
+/// When the operator replaces a lost member.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RepairSpec {
+    /// Whether the operator replaces members whose volume or node is lost.
+    pub enabled: bool,
+    /// Seconds that a member whose volume or node is lost may be missing before it is replaced.
+    #[schemars(range(min = 10, max = 604_800))]
+    pub replace_after_seconds: u32,
+}
+
+/// PodDisruptionBudget, which limits evictions so that a quorum remains.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(default, rename_all = "camelCase")]
+pub struct DisruptionBudgetSpec {
+    /// Whether the operator creates a PodDisruptionBudget. Its limit follows from the number of
+    /// voters.
+    pub enabled: bool,
+}
+
+// === Defaults: a cluster fit for production ===
+
+impl Default for RaftClusterSpec {
+    fn default() -> RaftClusterSpec {
+        let quantities = |pairs: &[(&str, &str)]| {
+            let pairs = pairs.iter();
+            Some(
+                pairs
+                    .map(|(name, size)| ((*name).to_owned(), Quantity((*size).to_owned())))
+                    .collect(),
+            )
+        };
+        RaftClusterSpec {
+            replicas: 3,
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            image: ImageSpec::default(),
+            storage: StorageSpec::default(),
+            resources: ResourceRequirements {
+                requests: quantities(&[("cpu", "250m"), ("memory", "512Mi")]),
+                limits: quantities(&[("memory", "4Gi")]),
+                claims: None,
+            },
+            pod_template: PodTemplateSpec::default(),
+            scheduling: SchedulingSpec::default(),
+            tls: TlsSpec::default(),
+            auth: None,
+            follow: None,
+            backup: None,
+            restore: None,
+            revert: None,
+            server: ServerSpec::default(),
+            update: UpdateSpec::default(),
+            repair: RepairSpec::default(),
+            disruption_budget: DisruptionBudgetSpec::default(),
+            approve: None,
+            lost: Vec::new(),
+            paused: false,
+            progress_deadline_seconds: 600,
+        }
+    }
+}
+
+impl Default for ImageSpec {
+    fn default() -> ImageSpec {
+        ImageSpec {
+            repository: "ghcr.io/holdfast/holdfast".to_owned(),
+            digest: None,
+            pull_policy: PullPolicy::IfNotPresent,
+            pull_secrets: Vec::new(),
+        }
+    }
+}
+
+impl Default for SchedulingSpec {
+    fn default() -> SchedulingSpec {
+        SchedulingSpec {
+            anti_affinity: AntiAffinity::Preferred,
+            topology_key: "kubernetes.io/hostname".to_owned(),
+        }
+    }
+}
+
+impl Default for UpdateSpec {
+    fn default() -> UpdateSpec {
+        UpdateSpec {
+            strategy: UpdateStrategy::Automatic,
+            max_learner_lag_entries: 1000,
+            stabilization_seconds: 30,
+            canary_seconds: 0,
+        }
+    }
+}
+
+impl Default for RepairSpec {
+    fn default() -> RepairSpec {
+        RepairSpec { enabled: true, replace_after_seconds: 600 }
+    }
+}
+
+impl Default for DisruptionBudgetSpec {
+    fn default() -> DisruptionBudgetSpec {
+        DisruptionBudgetSpec { enabled: true }
+    }
+}

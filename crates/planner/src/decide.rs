@@ -1,0 +1,317 @@
+//! Decides the next step: runs a list of checks in order, and takes the first step that one of them
+//! returns.
+
+pub(crate) mod auth;
+pub(crate) mod autogrow;
+pub(crate) mod canary;
+pub(crate) mod certificate;
+pub(crate) mod follow;
+pub(crate) mod recover;
+pub(crate) mod refuse;
+pub(crate) mod relocate;
+mod repair;
+mod roll;
+mod scale;
+pub(crate) mod versions;
+pub(crate) mod volumes;
+
+use crate::crd::Retention;
+use crate::observed::{Admission, Child, Identity, Mark, Ordinal, View, quorum};
+use crate::step::{Next, Step};
+use refuse::Refusal;
+
+/// Seconds that a cluster waits for its first pod before another member may bootstrap it.
+const FOUNDER_PATIENCE_SECONDS: u32 = 20;
+
+/// The result of all checks.
+#[derive(Debug, Default)]
+pub(crate) struct Decision {
+    /// The next step.
+    pub(crate) step: Option<Step>,
+    /// Messages about what the operator is waiting for, the most urgent first.
+    pub(crate) waits: Vec<String>,
+    /// Why the operator does not follow the specification.
+    pub(crate) refusal: Option<Refusal>,
+}
+
+type Subject = fn(&View<'_>) -> Next;
+
+/// Checks while a leader answers, in this order.
+const SERVING: &[Subject] = &[
+    latch,
+    marks,
+    repair::lost_member,
+    scale::learner,
+    children,
+    certificates,
+    budget,
+    auth::token,
+    stateful_set,
+    repair::leftover_volume,
+    scale::next_member,
+    // Members that will be removed are removed before pods restart, so that they do not restart
+    // first.
+    scale::surplus_member,
+    volumes::growth,
+    roll::next_pod,
+    relocate::next_member,
+    scale::surplus_volume,
+    auth::switch,
+    follow::promotion,
+];
+
+/// Checks while no leader answers.
+///
+/// They change no members except in a recovery, and volumes only grow: full ones may be why there
+/// is no leader. A pod whose process does not run may be replaced: that costs no vote, and lets the
+/// user revert a change that broke it.
+const SILENT: &[Subject] = &[
+    latch,
+    marks,
+    recover::step,
+    children,
+    certificates,
+    budget,
+    auth::token,
+    stateful_set,
+    volumes::growth,
+    roll::broken_pod,
+    roll::refused_pod,
+];
+
+/// Checks before the cluster has been created.
+const NOT_FORMED: &[Subject] = &[
+    marks,
+    children,
+    certificates,
+    budget,
+    repair::unbound_volume,
+    auth::token,
+    stateful_set,
+    roll::broken_pod,
+    repair::pod_without_volume,
+    form,
+];
+
+/// Runs the checks that apply to the state of the cluster.
+pub(crate) fn decide(view: &View<'_>) -> Decision {
+    let mut decision = Decision { refusal: refuse::refusal(view), ..Decision::default() };
+    if view.seen.cluster.is_deleting || view.spec.paused {
+        return decision;
+    }
+    match decision.refusal {
+        Some(Refusal::Contradiction(_) | Refusal::Mismatch(_)) => return decision,
+        Some(Refusal::Version(..)) | None => {}
+    }
+    if view.is_preceded {
+        let name = &view.seen.cluster.name;
+        decision.waits.push(format!(
+            "waiting until Kubernetes has deleted the pods and volumes of the previous RaftCluster \
+             {name}"
+        ));
+        return decision;
+    }
+    if recover::new_id(view).is_some() {
+        decision.waits.push("waiting until the new cluster's ID is in the status".to_owned());
+        return decision;
+    }
+    let subjects = match (&view.identity, view.leader_report()) {
+        (Identity::Mixed(_), _) => return decision,
+        (Identity::NotFormed, _) => NOT_FORMED,
+        // Before a hibernation, pods are not updated.
+        (Identity::Known(_), Some(_)) if view.spec.replicas == 0 => SILENT,
+        (Identity::Known(_), Some(_)) => SERVING,
+        (Identity::Known(_), None) => SILENT,
+    };
+    for subject in subjects {
+        match subject(view) {
+            // The pods must restart before the step is possible, so later checks still run.
+            Next::Step(step) if auth::is_refused(view, &step) => {
+                decision.waits.push(auth::denial(view));
+            }
+            Next::Step(step) => {
+                decision.step = Some(step);
+                return decision;
+            }
+            Next::WaitFor(reason) => decision.waits.push(reason),
+            Next::Nothing => {}
+        }
+        // No other check may run before the cluster ID is in the status.
+        if view.identity != Identity::NotFormed && view.seen.cluster.status.cluster_id.is_none() {
+            return decision;
+        }
+    }
+    decision
+}
+
+/// Waits until the cluster ID has been read back from the status. There must be no second member
+/// before.
+fn latch(view: &View<'_>) -> Next {
+    match view.seen.cluster.status.cluster_id {
+        Some(_) => Next::Nothing,
+        None => Next::WaitFor("waiting until the cluster's ID is in the status".to_owned()),
+    }
+}
+
+/// Records on each volume claim which cluster and member its data belongs to.
+fn marks(view: &View<'_>) -> Next {
+    let is_owned = match view.spec.storage.retention.when_deleted {
+        Retention::Retain => false,
+        Retention::Delete => true,
+    };
+    for (ordinal, volume) in &view.seen.volumes {
+        let mut mark = volume.mark.clone();
+        mark.is_owned = is_owned;
+        let holds = view.pod(*ordinal).map(|pod| &pod.admission);
+        if let (Some(Admission::Member { cluster_id, member_id }), Some((seated, _))) =
+            (holds, view.member(*ordinal))
+            && *member_id == seated
+        {
+            mark.cluster_id = Some(*cluster_id);
+            mark.member_id = Some(seated);
+            mark.is_founder = false;
+        }
+        if (mark != volume.mark || !volume.is_labelled) && !volume.is_deleting {
+            return Next::Step(Step::MarkVolume {
+                ordinal: *ordinal,
+                uid: volume.uid.clone(),
+                mark,
+            });
+        }
+    }
+    Next::Nothing
+}
+
+/// Applies and deletes the objects that follow directly from the specification.
+fn children(view: &View<'_>) -> Next {
+    // If cert-manager or the right to use it is missing, everything else continues.
+    let issuer_error = view.seen.issuer_error.as_ref();
+    let is_possible = |child: &Child| match child {
+        Child::ClientCertificate | Child::PeerCertificate => issuer_error.is_none(),
+        Child::Rehearsal => view.seen.rehearsal.is_possible,
+        Child::ServiceAccount | Child::PeerService | Child::ClientService | Child::Revert => true,
+    };
+    for (child, digest) in view.seen.wanted.iter().filter(|(child, _)| is_possible(child)) {
+        match view.seen.children.get(child) {
+            Some(seen) if seen.digest == *digest => {}
+            // Kubernetes does not allow changes of a Job.
+            Some(seen) if *child == Child::Revert => {
+                return Next::Step(Step::DeleteChild(*child, seen.uid.clone()));
+            }
+            Some(_) | None => return Next::Step(Step::ApplyChild(*child)),
+        }
+    }
+    let unwanted =
+        view.seen.children.iter().find(|(child, _)| !view.seen.wanted.contains_key(child));
+    match unwanted {
+        Some((child, seen)) => Next::Step(Step::DeleteChild(*child, seen.uid.clone())),
+        None => issuer_error.map_or(Next::Nothing, |error| Next::WaitFor(error.clone())),
+    }
+}
+
+fn certificates(view: &View<'_>) -> Next {
+    match certificate::step(&view.seen.certificates, view.seen.now) {
+        Some(step) => Next::Step(Step::Certificate(step)),
+        None => Next::Nothing,
+    }
+}
+
+/// Keeps the PodDisruptionBudget at a quorum of the existing voters. Voters that are still to be
+/// added do not count, or the budget would block the draining of nodes without protecting anything.
+/// Kubernetes also counts the running pods of learners, which do not help the quorum, so the
+/// minimum is raised by their number.
+fn budget(view: &View<'_>) -> Next {
+    let known = view.seen.cluster.status.quorum.as_ref().map_or(0, |quorum| quorum.voters);
+    let known = usize::try_from(known).unwrap_or(usize::MAX);
+    let voters = if view.leader_report().is_some() { view.voters().count() } else { known };
+    if voters == 0 && view.identity != Identity::NotFormed {
+        // The number of voters is unknown.
+        return Next::Nothing;
+    }
+    // A single member could never be moved: the budget would only block the draining of its node.
+    let is_wanted = view.spec.disruption_budget.enabled && view.spec.replicas != 0 && 1 < voters;
+    let runs = |ordinal: Ordinal| view.pod(ordinal).is_some_and(|pod| pod.state.is_running());
+    let learners = view.learners().filter(|(_, member)| member.ordinal.is_some_and(runs)).count();
+    let available_min = u32::try_from(quorum(voters) + learners).unwrap_or(u32::MAX);
+    match &view.seen.budget {
+        Some(budget) if budget.available_min == Some(available_min) && is_wanted => Next::Nothing,
+        // `minAvailable` and `maxUnavailable` exclude each other, so a budget that someone else
+        // changed is deleted and created again.
+        Some(budget) if budget.available_min.is_none() || !is_wanted => {
+            Next::Step(Step::DeleteBudget(budget.uid.clone()))
+        }
+        None if !is_wanted => Next::Nothing,
+        Some(_) | None => Next::Step(Step::ApplyBudget { available_min }),
+    }
+}
+
+/// Applies the StatefulSet: the pod template and the number of pods.
+fn stateful_set(view: &View<'_>) -> Next {
+    if auth::is_token_new(view) {
+        return Next::WaitFor("waiting until the operator's token is in the status".to_owned());
+    }
+    let replicas = view.pods_wanted();
+    let set = view.seen.stateful_set.as_ref();
+    let is_same = set.is_some_and(|set| set.digest == view.seen.wanted_pods);
+    if is_same && set.is_some_and(|set| set.replicas == replicas) {
+        return Next::Nothing;
+    }
+    // Volume claim templates cannot be changed. As long as there is no data, the StatefulSet is
+    // deleted and created again, so that a mistake can be corrected.
+    let is_chosen = view.seen.volumes.values().any(|volume| volume.mark.is_founder);
+    if view.identity == Identity::NotFormed
+        && !is_chosen
+        && let Some(set) = set
+        && set.claims.as_ref().is_some_and(|claims| *claims != view.seen.wanted_claims)
+    {
+        return Next::Step(Step::DeleteStatefulSet(set.uid.clone()));
+    }
+    match refuse::refusal(view) {
+        Some(Refusal::Version(_, why)) if !is_same => Next::WaitFor(why),
+        Some(Refusal::Version(..) | Refusal::Contradiction(_) | Refusal::Mismatch(_)) | None => {
+            Next::Step(volumes::apply_stateful_set(view, replicas))
+        }
+    }
+}
+
+/// Bootstraps the cluster with one member. This runs only if no volume and no member belongs to a
+/// cluster. The chosen member is recorded on its volume first. No other member is chosen
+/// afterwards, because the first one may have bootstrapped the cluster and be unable to report it.
+fn form(view: &View<'_>) -> Next {
+    if view.spec.replicas == 0 || view.seen.stateful_set.is_none() {
+        return Next::Nothing;
+    }
+    match view.seen.volumes.iter().find(|(_, volume)| volume.mark.is_founder) {
+        None => choose_founder(view),
+        Some((ordinal, _)) => match view.pod(*ordinal) {
+            Some(pod) if pod.is_restoring => {
+                let doing = view.why_not_serving(*ordinal).unwrap_or("restoring a backup");
+                Next::WaitFor(format!("waiting for pod {}: {doing}", view.pod_name(*ordinal)))
+            }
+            Some(pod) if view.awaits_admission(*ordinal) => Next::Step(Step::Form {
+                ordinal: *ordinal,
+                pod: pod.uid.clone(),
+                token: view.seen.cluster.token(),
+            }),
+            Some(_) | None => Next::WaitFor(view.awaited(*ordinal)),
+        },
+    }
+}
+
+/// Chooses the first member that waits on an empty volume. For a short time only ordinal 0 is
+/// considered, so that it is usually the first member.
+fn choose_founder(view: &View<'_>) -> Next {
+    let operation = view.seen.cluster.status.operation.as_ref();
+    let is_late = operation
+        .is_some_and(|operation| view.has_passed(operation.started_at.0, FOUNDER_PATIENCE_SECONDS));
+    let mut candidates = view.wanted().take(if is_late { usize::MAX } else { 1 });
+    let founder = candidates.find(|ordinal| view.awaits_admission(*ordinal));
+    match founder.and_then(|ordinal| Some((ordinal, view.volume(ordinal)?))) {
+        Some((ordinal, volume)) => Next::Step(Step::MarkVolume {
+            ordinal,
+            uid: volume.uid.clone(),
+            mark: Mark { is_founder: true, ..volume.mark.clone() },
+        }),
+        None => Next::WaitFor(view.awaited(Ordinal(0))),
+    }
+}

@@ -1,0 +1,176 @@
+//! Decides how authentication is turned on and off.
+//!
+//! ```text
+//!  spec.auth ─► token in a Secret ─► its UID in the status ─► pods with the token, one at a time
+//!                                                                            │
+//!            authentication on ◄─ role `root` granted ◄─ user `root` added ◄─┘
+//! ```
+//!
+//! The token gives the operator all rights, whatever users there are. It stays when `spec.auth` is
+//! removed, because authentication may still be on.
+//!
+//! Users can also turn authentication on themselves. Without a token, the operator then cannot
+//! change members any more. `spec.auth` gives it a token: the pods restart although the members
+//! refuse the operator, and as long as their probes show that the others serve.
+
+use super::follow;
+use crate::crd::{ConditionStatus, ConditionType};
+use crate::observed::{Applied, AuthReport, Ordinal, Password, RootUser, View};
+use crate::step::{AuthStep, Next, Step};
+
+/// What the operator cannot do without rights, for the status.
+const DENIED: &str = "authentication is on, and the members refuse the operator";
+
+/// Creates the operator's token for clusters with `spec.auth`, and restores it for those that had
+/// it.
+pub(super) fn token(view: &View<'_>) -> Next {
+    match &view.seen.auth.token {
+        Some(token) if token.is_owned => Next::Nothing,
+        Some(_) => Next::Step(Step::Auth(AuthStep::ApplyToken)),
+        None if is_token_wanted(view) => Next::Step(Step::Auth(AuthStep::ApplyToken)),
+        None => Next::Nothing,
+    }
+}
+
+/// Tells whether members must have a token: because of `spec.auth`, because users may come from a
+/// source, or because they had one.
+fn is_token_wanted(view: &View<'_>) -> bool {
+    view.spec.auth.is_some()
+        || view.spec.follow.is_some()
+        || view.seen.cluster.status.operator_token.is_some()
+}
+
+/// Tells whether the wanted pods do not yet have the operator's token, because they are built from
+/// the status.
+pub(super) fn is_token_new(view: &View<'_>) -> bool {
+    let known = view.seen.cluster.status.operator_token.as_ref();
+    view.seen.auth.token.as_ref().is_some_and(|token| Some(&token.uid.0) != known)
+}
+
+/// Tells whether all pods have the operator's token. Otherwise the operator would lose its rights
+/// when authentication is turned on.
+fn has_every_pod_the_token(view: &View<'_>) -> bool {
+    view.seen.auth.token.is_some()
+        && !is_token_new(view)
+        && view.revision().is_some()
+        && view.outdated().next().is_none()
+}
+
+/// Turns authentication on or off as the specification asks. This is the last check, because a
+/// member that cannot start may delay it for long.
+pub(super) fn switch(view: &View<'_>) -> Next {
+    let Some(auth) = &view.spec.auth else { return Next::Nothing };
+    if follow::owns_users(view) {
+        return Next::Nothing;
+    }
+    let Some(report) = view.seen.auth.report else {
+        return if is_pending(view) {
+            Next::WaitFor("waiting for a member to report its users".to_owned())
+        } else {
+            Next::Nothing
+        };
+    };
+    match report.root {
+        RootUser::Unsupported if auth.enabled => {
+            return Next::WaitFor(format!(
+                "waiting for a release with users: version {} has none; change spec.version",
+                view.spec.version
+            ));
+        }
+        RootUser::Hidden => return Next::WaitFor(format!("{DENIED} until they have its token")),
+        RootUser::Unsupported | RootUser::Absent | RootUser::Ordinary | RootUser::Administrator => {
+        }
+    }
+    match (auth.enabled, report.is_enabled) {
+        (false, false) => Next::Nothing,
+        (false, true) => Next::Step(Step::Auth(AuthStep::Disable)),
+        (true, false) if !has_every_pod_the_token(view) => {
+            Next::WaitFor("waiting until all pods have the operator's token".to_owned())
+        }
+        (true, _) => root(view, report),
+    }
+}
+
+/// Prepares the user `root`, and then turns authentication on.
+fn root(view: &View<'_>, report: AuthReport) -> Next {
+    let auth = &view.seen.auth;
+    let step = |step| Next::Step(Step::Auth(step));
+    let applied = auth.token.as_ref().and_then(|token| token.applied.as_ref());
+    let is_current = match (&auth.password, applied) {
+        (Some(Password::Missing(_)), _) if report.is_enabled => true,
+        (Some(Password::Missing(why)), _) => return Next::WaitFor(why.clone()),
+        (Some(Password::Digest(wanted)), Some(Applied::Digest(applied))) => wanted == applied,
+        (Some(Password::Digest(_)), Some(Applied::NoPassword) | None) => false,
+        (None, _) => true,
+    };
+    match report.root {
+        RootUser::Unsupported | RootUser::Hidden => Next::Nothing,
+        RootUser::Absent => step(AuthStep::AddRoot),
+        RootUser::Ordinary | RootUser::Administrator if !is_current => {
+            match (report.is_enabled, applied) {
+                // A user without password never gets one, so the user is added again. That is
+                // impossible while authentication is on: the condition then says what to do.
+                (false, _) => step(AuthStep::DeleteRoot),
+                (true, Some(Applied::NoPassword)) => Next::Nothing,
+                (true, Some(Applied::Digest(_)) | None) => step(AuthStep::ChangePassword),
+            }
+        }
+        RootUser::Ordinary => step(AuthStep::GrantRoot),
+        RootUser::Administrator if !report.is_enabled => step(AuthStep::Enable),
+        RootUser::Administrator => Next::Nothing,
+    }
+}
+
+/// Tells whether authentication is not yet as the specification asks.
+pub(crate) fn is_pending(view: &View<'_>) -> bool {
+    let Some(auth) = &view.spec.auth else { return false };
+    if follow::owns_users(view) {
+        return false;
+    }
+    let before = view.seen.cluster.status.conditions.iter();
+    let mut before = before.filter(|found| found.r#type == ConditionType::AuthEnabled);
+    let was_enabled = || before.next().is_some_and(|found| found.status == ConditionStatus::True);
+    let is_enabled = view.seen.auth.report.map_or_else(was_enabled, |report| report.is_enabled);
+    is_enabled != auth.enabled
+}
+
+/// Tells whether authentication is on and the operator has no rights.
+pub(crate) fn is_denied(view: &View<'_>) -> bool {
+    view.seen.auth.report.is_some_and(|report| report.root == RootUser::Hidden)
+}
+
+/// Tells whether the members would refuse a step, because the operator lacks the right to it.
+pub(super) fn is_refused(view: &View<'_>, step: &Step) -> bool {
+    match step {
+        Step::AddLearner(_) | Step::Promote(..) | Step::RemoveMember(..) => is_denied(view),
+        Step::TransferLeadership { from, .. } => refuses(view, *from),
+        Step::Follow(_) | Step::Recover(_) => is_denied(view),
+        Step::Storage(step) => step.changes_members() && is_denied(view),
+        Step::Auth(_)
+        | Step::ApplyChild(_)
+        | Step::DeleteChild(..)
+        | Step::ApplyBudget { .. }
+        | Step::DeleteBudget(_)
+        | Step::Certificate(_)
+        | Step::ApplyStatefulSet { .. }
+        | Step::DeleteStatefulSet(_)
+        | Step::MarkVolume { .. }
+        | Step::Form { .. }
+        | Step::DeletePod(..)
+        | Step::DeleteVolume(..) => false,
+    }
+}
+
+/// Tells whether a member refuses requests that only administrators may make.
+pub(super) fn refuses(view: &View<'_>, ordinal: Ordinal) -> bool {
+    is_denied(view) || view.seen.auth.distrusting.contains(&ordinal)
+}
+
+/// Describes why the operator has no rights, and what to do.
+pub(crate) fn denial(view: &View<'_>) -> String {
+    if is_token_wanted(view) {
+        format!("{DENIED} until their pods have restarted with its token")
+    } else {
+        format!("{DENIED}: add spec.auth, which gives it a token with all rights")
+    }
+}

@@ -1,0 +1,66 @@
+//! Decides when to issue and renew the certificates that the operator manages.
+//!
+//! ```text
+//!  authority   ├──────────── A ────────────┤
+//!                              ├──────────── B ──────────── …   added to the bundle beside A, and
+//!                                                               shared with clients at once
+//!  certificates  ├─ by A ─┤├─ by A ─┤  ├─ by B ─┤              once all pods have read the bundle
+//!                                         A leaves the bundle   once all pods have read those
+//! ```
+//!
+//! At any moment, both sides of a connection have the authority of the other side in their bundle.
+//! Members read changed files again without a restart.
+
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+
+use crate::observed::{Audience, AudienceSeen, CertificatesSeen};
+use crate::step::CertificateStep;
+
+/// Time within which every node updates a changed Secret in its pods, and every pod reads it.
+const SETTLE: SignedDuration = SignedDuration::from_mins(5);
+
+/// Returns the next step for the certificates, if one is due.
+pub(super) fn step(seen: &CertificatesSeen, now: Timestamp) -> Option<CertificateStep> {
+    seen.iter().find_map(|(audience, seen)| step_for(*audience, seen, now))
+}
+
+/// Returns the next step for one audience, if one is due.
+#[must_use]
+pub fn step_for(
+    audience: Audience,
+    seen: &AudienceSeen,
+    now: Timestamp,
+) -> Option<CertificateStep> {
+    let Some(newest) = seen.authorities.last() else {
+        return Some(CertificateStep::AddAuthority(audience));
+    };
+    if !seen.is_owned {
+        return Some(CertificateStep::OwnAuthorities(audience));
+    }
+    let Some(leaf) = &seen.leaf else {
+        return Some(CertificateStep::IssueLeaf(audience));
+    };
+    if newest.is_due(now) {
+        return Some(CertificateStep::AddAuthority(audience));
+    }
+    // Without delay, because clients must know the next authority before it signs.
+    if !leaf.is_bundle_shared {
+        return Some(CertificateStep::ShareBundle(audience));
+    }
+    let is_bundle_read = seen.bundle_since.is_none_or(|since| SETTLE <= now.duration_since(since));
+    if leaf.is_by_newest {
+        let is_leaf_read = SETTLE <= now.duration_since(leaf.validity.not_before);
+        if 1 < seen.authorities.len() && is_bundle_read && is_leaf_read && leaf.is_complete {
+            return Some(CertificateStep::RetireAuthorities(audience));
+        }
+        let is_renewed = leaf.validity.is_due(now) || !leaf.is_complete;
+        return is_renewed.then_some(CertificateStep::IssueLeaf(audience));
+    }
+    // The authority of this certificate is being replaced, and the next one may not be known
+    // everywhere yet. If the certificate has expired, there is nothing to lose by renewing it.
+    let is_lost = leaf.validity.not_after <= now;
+    (is_bundle_read || is_lost).then_some(CertificateStep::IssueLeaf(audience))
+}
+
+#[cfg(test)]
+mod tests;

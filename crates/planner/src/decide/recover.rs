@@ -1,0 +1,281 @@
+//! Decides how a cluster continues whose majority is lost for good.
+//!
+//! ```text
+//!  no leader for long ─► guard ─► status.proposal ─► spec.approve ─► status.recovery
+//!                                                                          │
+//!  places of the old cluster ◄─ status.clusterID changes ◄─ survivor ◄─ other survivors retire
+//!  are emptied and join again                               begins alone
+//! ```
+//!
+//! The survivor with the newest last entry continues: it has every committed entry that any of them
+//! has. All others retire first.
+//!
+//! If the backups reach further than that survivor, it begins the new cluster with them. Without
+//! any survivor, a pod with an empty volume does (`restore`). In all cases `guard` makes sure that
+//! only one cluster takes writes.
+
+mod guard;
+mod restore;
+
+use std::cmp::Reverse;
+
+use k8s_openapi::jiff::Timestamp;
+
+use crate::crd::{ProposalStatus, RecoveryStatus};
+use crate::observed::{
+    Admission, BackupEnd, ClusterId, Identity, LogReport, MemberId, Ordinal, View, has_former_data,
+    hash, is_due, is_open, quorum,
+};
+use crate::step::{Next, RecoverStep, Step, Survivor};
+use guard::{Guard, gone_for, ordinal_of};
+
+/// What the operator can do about a cluster without a leader.
+pub(crate) enum Outlook {
+    /// Nothing: the cluster is not lost, or nobody can continue.
+    None,
+    /// Something must be settled first. Says what.
+    Uncertain(String),
+    /// This recovery is possible, if the user approves it.
+    Proposal(ProposalStatus, Box<RecoveryStatus>),
+}
+
+/// A lost cluster, as the survivor that is to continue knows it.
+struct Lost<'a> {
+    heir: Survivor,
+    report: &'a LogReport,
+    /// The other survivors that support a recovery, with their last entries.
+    others: Vec<(Survivor, (u64, u64))>,
+    guard: Guard,
+    /// What the survivor reports about the backups.
+    backup: Option<&'a BackupEnd>,
+}
+
+impl<'a> Lost<'a> {
+    /// Collects the facts. `heir` is the survivor that was chosen before. `None` if it, or every
+    /// survivor, is silent.
+    fn of(view: &View<'a>, heir: Option<MemberId>) -> Option<Lost<'a>> {
+        let Identity::Known(cluster_id) = view.identity else { return None };
+        let reports = view.seen.recover.reports.iter();
+        let mut survivors: Vec<(Survivor, &LogReport)> = reports
+            .filter_map(|(ordinal, report)| match view.pod(*ordinal)?.admission {
+                Admission::Member { cluster_id: found, member_id } if found == cluster_id => {
+                    Some((Survivor { ordinal: *ordinal, cluster_id, member_id }, report))
+                }
+                Admission::Member { .. } | Admission::Silent | Admission::Awaiting(_) => None,
+            })
+            .collect();
+        survivors.sort_by_key(|(survivor, report)| (Reverse(report.last), survivor.ordinal));
+        let is_heir = |(survivor, _): &(Survivor, &LogReport)| {
+            heir.is_none_or(|heir| survivor.member_id == heir)
+        };
+        let (heir, report) = survivors.remove(survivors.iter().position(is_heir)?);
+        let ids = survivors.iter().map(|(other, _)| other.member_id).chain([heir.member_id]);
+        let guard = Guard::of(view, report.voters.clone(), &ids.collect::<Vec<MemberId>>());
+        let backup = view.seen.recover.backups.get(&heir.ordinal);
+        let others = survivors.iter().map(|(other, report)| (*other, report.last)).collect();
+        Some(Lost { heir, report, others, guard, backup })
+    }
+
+    /// Tells whether the survivors are a majority, so that they only need to reach each other.
+    fn is_majority(&self) -> bool {
+        let voters = &self.report.voters;
+        let others = self.others.iter().map(|(other, _)| other.member_id);
+        let alive = others.chain([self.heir.member_id]).filter(|id| voters.contains(id)).count();
+        quorum(voters.len()) <= alive
+    }
+
+    /// Tells whether another survivor has newer entries than the chosen one.
+    fn is_outdated(&self) -> bool {
+        self.others.iter().any(|(_, last)| self.report.last < *last)
+    }
+
+    /// Returns revision and time of the backups, if they reach further than the survivor's data.
+    fn newer_backup(&self) -> Option<(i64, Timestamp)> {
+        let (revision, until) = self.backup?.stored().ok()?;
+        (self.report.revision < revision).then_some((revision, until))
+    }
+
+    /// Returns the ID of the proposal.
+    fn id(&self) -> String {
+        let Survivor { cluster_id, member_id, .. } = self.heir;
+        let (last, others, gone) = (self.report.last, &self.others, &self.guard.gone);
+        let backup = self.newer_backup().map(|(revision, _)| format!(" {revision}"));
+        let backup = backup.unwrap_or_default();
+        proposal_id(&format!("{cluster_id} {member_id} {last:?} {others:?} {gone:?}{backup}"))
+    }
+
+    fn text(&self, view: &View<'_>, id: &str) -> String {
+        let (name, own) = (view.pod_name(self.heir.ordinal), self.report.revision);
+        let text = if let Some((revision, until)) = self.newer_backup() {
+            let text = restore::text(view, self.heir.ordinal, revision, until);
+            format!("{text} Its own data ends at revision {own}.")
+        } else {
+            let last_led = self.report.leader_heard_at.or_else(|| last_seen(view));
+            let time = last_led.map_or("an unknown time".to_owned(), |time| format!("{time:.0}"));
+            let backups = match self.backup.map(BackupEnd::stored) {
+                Some(Ok((revision, _))) => format!(" The backups end at revision {revision}."),
+                Some(Err(why)) => format!(" No backup is used, because {why}."),
+                None => String::new(),
+            };
+            format!(
+                "{name} can continue alone as a new cluster, with its data up to revision {own}. \
+                 It had a leader until {time}: later writes are lost, and earlier ones that had \
+                 not reached it.{backups}"
+            )
+        };
+        let others: Vec<Ordinal> = self.others.iter().map(|(other, _)| other.ordinal).collect();
+        text + &self.guard.consequences(view, &others, id)
+    }
+
+    /// Says which members must return or be declared lost.
+    fn uncertainty(&self, view: &View<'_>) -> String {
+        let name = view.pod_name(self.heir.ordinal);
+        self.guard.uncertainty(view, &format!("{name} could continue alone"))
+    }
+}
+
+/// Returns the ID of a proposal: a hash of its facts.
+fn proposal_id(facts: &str) -> String {
+    format!("recover-{:08x}", hash(&[facts.as_bytes()]) >> 32)
+}
+
+/// Returns the revision of the backups that an approved recovery uses.
+fn backup_revision(recovery: &RecoveryStatus) -> Option<i64> {
+    recovery.backup_revision.as_ref()?.parse().ok()
+}
+
+/// Returns when the operator last saw a leader.
+fn last_seen(view: &View<'_>) -> Option<Timestamp> {
+    let members = view.seen.cluster.status.members.iter();
+    members.filter_map(|member| member.last_seen.as_ref().map(|time| time.0)).max()
+}
+
+// === Decisions ===
+
+/// Returns what can be done about a lost majority.
+pub(crate) fn outlook(view: &View<'_>) -> Outlook {
+    let status = &view.seen.cluster.status;
+    if view.leader_report().is_some()
+        || view.spec.replicas == 0
+        || status.recovery.is_some()
+        || !is_due(view.spec, status, view.seen.now)
+    {
+        return Outlook::None;
+    }
+    let Some(lost) = Lost::of(view, None) else { return restore::outlook(view) };
+    let is_led = view.seen.recover.reports.values().any(|report| report.has_leader);
+    if is_led || lost.is_majority() {
+        return Outlook::None;
+    }
+    if is_open(view.spec, status) {
+        return Outlook::Uncertain(
+            "it copies another cluster: delete it with its volumes, and create it again".to_owned(),
+        );
+    }
+    if lost.guard.could_return() {
+        return Outlook::Uncertain(lost.uncertainty(view));
+    }
+    if view.spec.backup.is_some() && lost.backup.is_none() {
+        // The next observation asks about the backups.
+        return Outlook::None;
+    }
+    let id = lost.id();
+    let text = lost.text(view, &id);
+    let recovery = RecoveryStatus {
+        id: id.clone(),
+        member: view.pod_name(lost.heir.ordinal),
+        member_id: lost.heir.member_id.to_string(),
+        backup_revision: lost.newer_backup().map(|(revision, _)| revision.to_string()),
+        ..RecoveryStatus::default()
+    };
+    Outlook::Proposal(ProposalStatus { id, text }, Box::new(recovery))
+}
+
+/// Continues an approved recovery.
+pub(crate) fn step(view: &View<'_>) -> Next {
+    let Some(recovery) = &view.seen.cluster.status.recovery else {
+        return match outlook(view) {
+            Outlook::Proposal(proposal, _) if view.spec.approve.as_ref() == Some(&proposal.id) => {
+                Next::WaitFor("waiting until the approval is in the status".to_owned())
+            }
+            Outlook::Proposal(..) | Outlook::Uncertain(_) | Outlook::None => Next::Nothing,
+        };
+    };
+    if recovery.empty_volume.is_some() {
+        return restore::step(view, recovery);
+    }
+    let Some(lost) = Lost::of(view, MemberId::parse(&recovery.member_id)) else {
+        return Next::WaitFor(format!("waiting for {} to continue alone", recovery.member));
+    };
+    if is_void(view, recovery, Some(&lost)) {
+        return Next::WaitFor("the approved recovery does not fit any more".to_owned());
+    }
+    if let Some((other, _)) = lost.others.first() {
+        return Next::Step(Step::Recover(RecoverStep::Retire(*other)));
+    }
+    if lost.guard.could_return() {
+        return Next::WaitFor(lost.uncertainty(view));
+    }
+    if !recovery.started {
+        return Next::WaitFor("waiting until the start is in the status".to_owned());
+    }
+    Next::Step(Step::Recover(RecoverStep::Begin {
+        survivor: lost.heir,
+        approval: recovery.id.clone(),
+        last: lost.report.last,
+        gone: lost.guard.to_recheck(),
+        backup: backup_revision(recovery),
+    }))
+}
+
+/// Returns the next state of an approved recovery. `None` if it must not continue.
+pub(crate) fn continued(view: &View<'_>, recovery: &RecoveryStatus) -> Option<RecoveryStatus> {
+    if recovery.empty_volume.is_some() {
+        return restore::continued(view, recovery);
+    }
+    let lost = Lost::of(view, MemberId::parse(&recovery.member_id));
+    if is_void(view, recovery, lost.as_ref()) {
+        return None;
+    }
+    let is_ready = lost.is_some_and(|lost| lost.others.is_empty() && !lost.guard.could_return());
+    let started = recovery.started || (is_ready && !view.spec.paused);
+    Some(RecoveryStatus { started, ..recovery.clone() })
+}
+
+/// Tells whether an approved recovery must not continue: the old cluster has a leader again, the
+/// chosen survivor is gone or has failed to restore the backups, or another one that has newer
+/// entries returned in time.
+fn is_void(view: &View<'_>, recovery: &RecoveryStatus, lost: Option<&Lost<'_>>) -> bool {
+    let is_gone = || {
+        let id = MemberId::parse(&recovery.member_id)?;
+        gone_for(view, ordinal_of(view, id)?, id)
+    };
+    let has_failed = matches!(lost.and_then(|lost| lost.backup), Some(BackupEnd::Unrestorable(_)));
+    view.leader_report().is_some()
+        || (recovery.backup_revision.is_some() && has_failed)
+        || (lost.is_none() && is_gone().is_some())
+        || (!recovery.started && lost.is_some_and(Lost::is_outdated))
+}
+
+// === The new cluster ===
+
+/// Returns the ID of the new cluster until it is in the status. Nothing else is done before.
+pub(crate) fn new_id(view: &View<'_>) -> Option<ClusterId> {
+    let Identity::Known(id) = view.identity else { return None };
+    let latched = view.seen.cluster.status.cluster_id.as_ref()?;
+    (*latched != id.to_string()).then_some(id)
+}
+
+/// Tells whether data of a lost cluster must stay for now: places are emptied one after the other.
+pub(super) fn keeps_data(view: &View<'_>, ordinal: Ordinal) -> bool {
+    let is_filled = |place: Ordinal| {
+        let is_vacant = view.member(place).is_none() && view.problem(place).is_none();
+        let is_old = has_former_data(view, place)
+            && view.volume(place).is_some_and(|volume| !volume.is_deleting);
+        place != ordinal && is_vacant && !is_old
+    };
+    has_former_data(view, ordinal)
+        && view.volume(ordinal).is_some_and(|volume| !volume.is_deleting)
+        && !view.is_overdue()
+        && (view.learners().next().is_some() || view.wanted().any(is_filled))
+}

@@ -1,0 +1,165 @@
+//! The guard against two clusters: a new one begins only if the voters that may return are no
+//! quorum of the old one. So they can never elect a leader. A member that does not answer may
+//! return, unless it is certainly gone.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use crate::observed::{Location, MemberId, NodeState, Ordinal, View, VolumeSeen, quorum};
+
+/// Why a member certainly does not return with its data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Gone {
+    Declared,
+    Empty,
+    NodeDeleted,
+    OutOfService,
+    ClaimDeleted,
+}
+
+/// The members of a lost cluster that take no part in its recovery.
+pub(super) struct Guard {
+    pub(super) gone: BTreeMap<Ordinal, Gone>,
+    /// Members that may return.
+    missing: Vec<(MemberId, Option<Ordinal>)>,
+    /// The members that a leader last reported to the operator. There may be a learner among them.
+    known: BTreeSet<MemberId>,
+    /// The voters in the log of the survivor that continues.
+    voters: BTreeSet<MemberId>,
+}
+
+impl Guard {
+    /// Collects the facts. `survivors` will retire or begin the new cluster.
+    pub(super) fn of(view: &View<'_>, voters: BTreeSet<MemberId>, survivors: &[MemberId]) -> Guard {
+        let (mut gone, mut missing) = (BTreeMap::new(), Vec::new());
+        let known = view.seen.cluster.status.members.iter();
+        let known = known.filter_map(|member| MemberId::parse(member.member_id.as_ref()?));
+        let known: BTreeSet<MemberId> = known.collect();
+        for id in known.union(&voters).filter(|id| !survivors.contains(id)) {
+            let ordinal = ordinal_of(view, *id);
+            match ordinal.and_then(|ordinal| Some((ordinal, gone_for(view, ordinal, *id)?))) {
+                Some((ordinal, why)) => drop(gone.insert(ordinal, why)),
+                None => missing.push((*id, ordinal)),
+            }
+        }
+        Guard { gone, missing, known, voters }
+    }
+
+    /// Returns how many of the missing members must be certainly gone, so that the others can never
+    /// elect a leader without a survivor.
+    ///
+    /// The survivors may have missed the last changes of the configuration, so the members that the
+    /// operator knows count too. If their number is even, one of them may be a learner.
+    fn surplus(&self) -> usize {
+        let surplus = |members: &BTreeSet<MemberId>, quorum: usize| {
+            let missing = self.missing.iter().filter(|(id, _)| members.contains(id)).count();
+            (missing + 1).saturating_sub(quorum)
+        };
+        let voters = &self.voters;
+        let known = surplus(&self.known, self.known.len().div_ceil(2));
+        surplus(voters, quorum(voters.len())).max(known)
+    }
+
+    /// Tells whether the members that may return could elect a leader without any survivor.
+    pub(super) fn could_return(&self) -> bool {
+        0 < self.surplus()
+    }
+
+    /// Returns the places that count as gone because of cached objects, which may be stale.
+    pub(super) fn to_recheck(&self) -> Vec<Ordinal> {
+        let relies_on_cache = |why: &Gone| matches!(why, Gone::NodeDeleted | Gone::ClaimDeleted);
+        self.gone.iter().filter(|(_, why)| relies_on_cache(why)).map(|(at, _)| *at).collect()
+    }
+
+    /// Returns the end of a proposal's text: who is lost, who loses data, and how to approve it.
+    pub(super) fn consequences(&self, view: &View<'_>, retiring: &[Ordinal], id: &str) -> String {
+        let mut text = String::new();
+        for (ordinal, why) in &self.gone {
+            text.push_str(&format!(" {} counts as lost: {why}.", view.pod_name(*ordinal)));
+        }
+        let missing = self.missing.iter().filter_map(|(_, at)| *at);
+        let others: BTreeSet<Ordinal> = retiring.iter().copied().chain(missing).collect();
+        if !others.is_empty() {
+            let others: Vec<String> = others.into_iter().map(|at| view.pod_name(at)).collect();
+            text.push_str(&format!(" Others lose their data and join: {}.", others.join(", ")));
+        }
+        text + &format!(" To start this, set spec.approve to {id}")
+    }
+
+    /// Says which members must return or be declared lost.
+    pub(super) fn uncertainty(&self, view: &View<'_>, possibility: &str) -> String {
+        let members = self.missing.iter().map(|(id, ordinal)| {
+            let Some(ordinal) = ordinal else { return format!("member {id}") };
+            let node = view.before(*ordinal).and_then(|before| before.data_node.as_ref());
+            let node = node.map(|node| format!(" (last on node {node})")).unwrap_or_default();
+            format!("{}{node}", view.pod_name(*ordinal))
+        });
+        let surplus = self.surplus();
+        format!(
+            "{possibility}, but the members that do not answer may still form a quorum: \
+             start them again; or make sure that {surplus} of {} cannot return, and delete the \
+             node, taint it with node.kubernetes.io/out-of-service, or name the pod in spec.lost",
+            members.collect::<Vec<String>>().join(", ")
+        )
+    }
+}
+
+/// Returns the place of a member of a lost cluster.
+pub(super) fn ordinal_of(view: &View<'_>, id: MemberId) -> Option<Ordinal> {
+    let text = id.to_string();
+    let mut known = view.seen.cluster.status.members.iter();
+    let known = known.find(|member| member.member_id.as_ref() == Some(&text));
+    let is_marked = |(_, volume): &(&Ordinal, &VolumeSeen)| volume.mark.member_id == Some(id);
+    let marked = || view.seen.volumes.iter().find(is_marked).map(|(ordinal, _)| *ordinal);
+    known.map(|member| Ordinal(member.ordinal)).or_else(marked)
+}
+
+/// Returns why a silent member is certainly gone, if it is. A pod that was deleted by force from a
+/// node that is cut off still runs, so a missing pod says nothing.
+pub(super) fn gone_for(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Option<Gone> {
+    if view.seen.recover.reports.contains_key(&ordinal) {
+        // It runs on its data, whatever `spec.lost` says.
+        return None;
+    }
+    if view.spec.lost.contains(&view.pod_name(ordinal)) {
+        return Some(Gone::Declared);
+    }
+    let is_empty = view.pod(ordinal).is_some_and(|pod| pod.admission.is_awaiting());
+    match view.volume(ordinal) {
+        Some(volume) if volume.mark.member_id == Some(id) => {
+            if is_empty {
+                return Some(Gone::Empty);
+            }
+            if volume.location == Location::Gone {
+                return Some(Gone::NodeDeleted);
+            }
+            view.seen.recover.out_of_service.contains(&ordinal).then_some(Gone::OutOfService)
+        }
+        // The record may have been removed by hand, and the volume hold the data.
+        Some(volume) if volume.mark.member_id.is_none() && !is_empty => None,
+        Some(_) | None => {
+            let node = view.before(ordinal)?.data_node.as_ref()?;
+            without_claim(view, node)
+        }
+    }
+}
+
+/// Returns whether a process is gone that ran on this node, on a volume claim that was deleted.
+pub(super) fn without_claim(view: &View<'_>, node: &str) -> Option<Gone> {
+    match view.seen.recover.nodes.get(node)? {
+        NodeState::Ready | NodeState::Absent => Some(Gone::ClaimDeleted),
+        NodeState::Silent => None,
+    }
+}
+
+impl fmt::Display for Gone {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Gone::Declared => "spec.lost names it",
+            Gone::Empty => "its volume is empty",
+            Gone::NodeDeleted => "its node was deleted",
+            Gone::OutOfService => "its node is out of service",
+            Gone::ClaimDeleted => "its volume claim was deleted",
+        })
+    }
+}

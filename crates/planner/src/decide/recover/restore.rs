@@ -1,0 +1,150 @@
+//! Recovers a cluster without survivors: a pod with an empty volume restores the backups.
+//!
+//! The recovery is tied to that volume. Once the pod may have been told to begin, no other volume
+//! is used unless this one is certainly gone, because the pod may serve where the operator cannot
+//! see it.
+
+use std::collections::BTreeSet;
+
+use k8s_openapi::jiff::Timestamp;
+
+use super::guard::{Guard, without_claim};
+use super::{Outlook, backup_revision, last_seen, proposal_id};
+use crate::crd::{EmptyVolume, ProposalStatus, RecoveryStatus};
+use crate::observed::{Identity, Location, Ordinal, View, VolumeSeen, is_open};
+use crate::step::{Next, RecoverStep, Step};
+
+const POSSIBILITY: &str = "the backups could be restored";
+
+fn guard(view: &View<'_>) -> Guard {
+    Guard::of(view, BTreeSet::new(), &[])
+}
+
+/// Tells whether a pod answers that has data, or is about to.
+fn is_data_there(view: &View<'_>) -> bool {
+    view.seen.pods.values().any(|pod| pod.admission.cluster_id().is_some() || pod.is_restoring)
+}
+
+/// Returns what can be done about a cluster of which no survivor answers.
+pub(super) fn outlook(view: &View<'_>) -> Outlook {
+    let Identity::Known(cluster_id) = view.identity else { return Outlook::None };
+    let is_copy = is_open(view.spec, &view.seen.cluster.status);
+    let guard = guard(view);
+    if view.spec.backup.is_none() || is_copy || is_data_there(view) || guard.gone.is_empty() {
+        return Outlook::None;
+    }
+    if guard.could_return() {
+        return Outlook::Uncertain(guard.uncertainty(view, POSSIBILITY));
+    }
+    let founder = view.wanted().filter(|at| view.awaits_admission(*at)).find_map(|at| {
+        let (claim_uid, node) = (view.volume(at)?.uid.0.clone(), view.pod(at)?.node.clone()?);
+        Some((at, EmptyVolume { claim_uid, node }))
+    });
+    let Some((ordinal, volume)) = founder else {
+        let gone: Vec<String> = guard.gone.keys().map(|at| view.pod_name(*at)).collect();
+        return Outlook::Uncertain(format!(
+            "{POSSIBILITY}, but no pod runs on an empty volume: delete the volume claim and the \
+             pod of one of {}",
+            gone.join(", ")
+        ));
+    };
+    let (revision, until) = match view.seen.recover.backups.get(&ordinal).map(|end| end.stored()) {
+        Some(Ok(end)) => end,
+        Some(Err(why)) => return Outlook::Uncertain(why),
+        None => return Outlook::None,
+    };
+    let id = proposal_id(&format!("{cluster_id} {} {revision} {:?}", volume.claim_uid, guard.gone));
+    let text = text(view, ordinal, revision, until) + &guard.consequences(view, &[], &id);
+    let recovery = RecoveryStatus {
+        id: id.clone(),
+        member: view.pod_name(ordinal),
+        backup_revision: Some(revision.to_string()),
+        empty_volume: Some(volume),
+        ..RecoveryStatus::default()
+    };
+    Outlook::Proposal(ProposalStatus { id, text }, Box::new(recovery))
+}
+
+/// Says what is lost if a pod begins a new cluster with the backups.
+pub(super) fn text(view: &View<'_>, ordinal: Ordinal, revision: i64, until: Timestamp) -> String {
+    let seen = last_seen(view).map(|time| format!(" No leader has answered since {time:.0}."));
+    format!(
+        "{} can begin a new cluster with the backups, up to revision {revision} of {until:.0}: \
+         later writes are lost.{}",
+        view.pod_name(ordinal),
+        seen.unwrap_or_default()
+    )
+}
+
+/// Returns the approved volume and its place, if its claim still exists.
+fn volume<'a>(view: &View<'a>, recovery: &RecoveryStatus) -> Option<(Ordinal, &'a VolumeSeen)> {
+    let ordinal = Ordinal::of_pod(&recovery.member, &view.seen.cluster.name)?;
+    let approved = &recovery.empty_volume.as_ref()?.claim_uid;
+    Some((ordinal, view.volume(ordinal).filter(|volume| volume.uid.0 == *approved)?))
+}
+
+/// Returns the next state of an approved recovery. `None` if it must not continue: the old cluster
+/// has a leader again, the volume is gone, or a survivor returned in time.
+pub(super) fn continued(view: &View<'_>, recovery: &RecoveryStatus) -> Option<RecoveryStatus> {
+    let is_gone = match volume(view, recovery) {
+        Some((ordinal, volume)) => {
+            volume.location == Location::Gone || view.seen.recover.out_of_service.contains(&ordinal)
+        }
+        None => {
+            let node = &recovery.empty_volume.as_ref()?.node;
+            !recovery.started || without_claim(view, node).is_some()
+        }
+    };
+    if view.leader_report().is_some() || is_gone || (!recovery.started && is_data_there(view)) {
+        return None;
+    }
+    let mut next = recovery.clone();
+    next.started |= !view.spec.paused;
+    // A volume on the network moves with its pod.
+    let pod = volume(view, recovery).and_then(|(ordinal, _)| view.pod(ordinal));
+    if let Some(node) =
+        pod.filter(|pod| pod.admission.is_awaiting()).and_then(|pod| pod.node.clone())
+    {
+        next.empty_volume.as_mut()?.node = node;
+    }
+    Some(next)
+}
+
+/// Continues an approved recovery.
+pub(super) fn step(view: &View<'_>, recovery: &RecoveryStatus) -> Next {
+    if !recovery.started || continued(view, recovery).as_ref() != Some(recovery) {
+        return Next::WaitFor("waiting until the start is in the status".to_owned());
+    }
+    let name = &recovery.member;
+    let (Some((ordinal, volume)), Some(revision), &Identity::Known(cluster_id)) =
+        (volume(view, recovery), backup_revision(recovery), &view.identity)
+    else {
+        let node = recovery.empty_volume.as_ref().map_or("", |volume| &volume.node);
+        return Next::WaitFor(format!(
+            "{name} may have begun the new cluster on node {node}: bring the node back, or switch \
+             it off and delete it"
+        ));
+    };
+    let Some(pod) = view.pod(ordinal).filter(|_| view.awaits_admission(ordinal)) else {
+        return Next::WaitFor(view.awaited(ordinal));
+    };
+    if pod.is_restoring {
+        return Next::WaitFor(format!("waiting for {name} to restore the backups"));
+    }
+    // An outdated pod may have the token of an earlier cluster, and would refuse the order.
+    if view.outdated().any(|(at, _)| at == ordinal) {
+        return Next::Step(Step::DeletePod(ordinal, pod.uid.clone()));
+    }
+    let guard = guard(view);
+    if guard.could_return() {
+        return Next::WaitFor(guard.uncertainty(view, POSSIBILITY));
+    }
+    Next::Step(Step::Recover(RecoverStep::Restore {
+        ordinal,
+        claim: volume.uid.clone(),
+        cluster_id,
+        approval: recovery.id.clone(),
+        revision,
+        gone: guard.to_recheck(),
+    }))
+}

@@ -1,0 +1,108 @@
+//! Specifications that the operator refuses to follow because they are unsafe.
+
+use std::collections::BTreeSet;
+
+use super::versions;
+use crate::crd::Reason;
+use crate::observed::{ClusterId, Identity, View};
+
+/// Why the operator does not follow the specification.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    /// The specification is invalid. The operator changes nothing.
+    Contradiction(String),
+    /// Members or volumes belong to several clusters. The operator changes nothing.
+    Mismatch(String),
+    /// The running version cannot be changed to the requested one. The operator does not update the
+    /// pods.
+    Version(Reason, String),
+}
+
+impl Refusal {
+    pub(crate) fn reason(&self) -> Reason {
+        match self {
+            Refusal::Contradiction(_) => Reason::InvalidSpec,
+            Refusal::Mismatch(_) => Reason::Mismatch,
+            Refusal::Version(reason, _) => *reason,
+        }
+    }
+
+    pub(crate) fn message(&self) -> &str {
+        match self {
+            Refusal::Contradiction(text) | Refusal::Mismatch(text) | Refusal::Version(_, text) => {
+                text
+            }
+        }
+    }
+}
+
+/// Returns the most severe reason not to follow the specification.
+pub(super) fn refusal(view: &View<'_>) -> Option<Refusal> {
+    if let Identity::Mixed(ids) = &view.identity {
+        return Some(Refusal::Mismatch(mismatch(ids)));
+    }
+    let replicas = view.spec.replicas;
+    if 9 < replicas || (replicas != 0 && replicas.is_multiple_of(2)) {
+        return Some(Refusal::Contradiction(format!(
+            "replicas is {replicas}: set it to 1, 3, 5, 7 or 9, or to 0 to hibernate"
+        )));
+    }
+    let Some(wanted) = versions::parse(&view.spec.version) else {
+        return Some(Refusal::Contradiction(format!(
+            "version is {:?}: use three numbers, like 0.4.0",
+            view.spec.version
+        )));
+    };
+    if let Some(refusal) = tls_over_volumes(view) {
+        return Some(refusal);
+    }
+    let running = versions::running(view);
+    if let Some(lowest) = running.first()
+        && (wanted[0] != lowest[0] || lowest[1] + 1 < wanted[1])
+    {
+        return Some(Refusal::Version(
+            Reason::UnsupportedVersion,
+            format!(
+                "version {} cannot follow the running version {}: upgrade by one minor version at \
+                 a time, and wait for each upgrade to finish",
+                versions::text(&wanted),
+                versions::text(lowest)
+            ),
+        ));
+    }
+    let floor = versions::floor(view)?;
+    (wanted < floor).then(|| {
+        let (wanted, floor) = (versions::text(&wanted), versions::text(&floor));
+        let text = format!(
+            "version {wanted} cannot read the data, and {floor} is the oldest version that can: go \
+             back no further than that, or restore a snapshot into a new cluster"
+        );
+        Refusal::Version(Reason::DowngradeForbidden, text)
+    })
+}
+
+/// Refuses to switch TLS between members on or off while they have data: the stored addresses of
+/// the members contain the scheme, and members with and without TLS cannot connect to each other.
+fn tls_over_volumes(view: &View<'_>) -> Option<Refusal> {
+    let is_plain = view.seen.is_plain.filter(|_| !view.is_preceded)?;
+    let is_disabled = view.spec.tls.peer.disabled.is_some();
+    let (found, asked, change) = match (is_plain, is_disabled) {
+        (true, false) => ("without", "enables it", "with"),
+        (false, true) => ("with", "disables it", "without"),
+        (true, true) | (false, false) => return None,
+    };
+    Some(Refusal::Contradiction(format!(
+        "the existing members connect {found} TLS, but spec.tls.peer {asked}: set \
+         storage.retention.whenDeleted to Retain, delete the RaftCluster, and create it again \
+         {change} tls.peer.disabled"
+    )))
+}
+
+fn mismatch(ids: &BTreeSet<ClusterId>) -> String {
+    let ids: Vec<String> = ids.iter().map(ClusterId::to_string).collect();
+    format!(
+        "members and volumes belong to different clusters ({}): remove the foreign volumes; until \
+         then the operator changes nothing",
+        ids.join(", ")
+    )
+}

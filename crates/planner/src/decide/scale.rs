@@ -1,0 +1,114 @@
+//! Adds and removes members, one at a time.
+
+use crate::crd::Retention;
+use crate::observed::{Mark, Ordinal, View};
+use crate::step::{Next, Step};
+
+/// Promotes the learner once it has caught up. Removes it if it is no longer wanted, or if it has
+/// been silent for long while another pod could join in its place.
+pub(super) fn learner(view: &View<'_>) -> Next {
+    let mut wait = Next::Nothing;
+    for (ordinal, id, member) in view.members().filter(|(.., member)| member.is_learner) {
+        let is_wanted = ordinal.0 < view.spec.replicas || view.spec.replicas == 0;
+        if !is_wanted {
+            return Next::Step(Step::RemoveMember(ordinal, id));
+        }
+        // A voter must be identifiable by its volume alone, even if everything else is lost.
+        let is_marked = view
+            .volume(ordinal)
+            .is_some_and(|volume| volume.mark.member_id == Some(id) && !volume.is_deleting);
+        if member.has_started && is_marked && view.is_caught_up(member) {
+            return Next::Step(Step::Promote(ordinal, id));
+        }
+        let is_silent = !member.health.is_serving()
+            && view.silent_since(ordinal, id).is_some_and(|since| {
+                view.has_passed(since, view.spec.repair.replace_after_seconds)
+            });
+        if is_silent && vacant(view).any(|place| view.awaits_admission(place)) {
+            return Next::Step(Step::RemoveMember(ordinal, id));
+        }
+        let name = view.pod_name(ordinal);
+        wait = Next::WaitFor(match view.why_not_serving(ordinal) {
+            Some(why) => format!("waiting for {name} to join: {why}"),
+            None => format!("waiting for {name} to catch up"),
+        });
+    }
+    wait
+}
+
+/// Returns the requested places that have no member.
+fn vacant(view: &View<'_>) -> impl Iterator<Item = Ordinal> {
+    view.wanted().filter(|ordinal| view.member(*ordinal).is_none())
+}
+
+/// Adds the first requested place without a member whose pod waits with an empty volume. A pod that
+/// cannot run does not block the others.
+pub(super) fn next_member(view: &View<'_>) -> Next {
+    let Some(leader_report) = view.leader_report() else { return Next::Nothing };
+    if view.learners().next().is_some() {
+        return Next::Nothing;
+    }
+    let Some(first) = vacant(view).next() else { return Next::Nothing };
+    let ready = vacant(view).find(|ordinal| view.awaits_admission(*ordinal));
+    let Some((ordinal, volume)) = ready.and_then(|place| Some((place, view.volume(place)?))) else {
+        return Next::WaitFor(view.awaited(first));
+    };
+    if volume.mark.cluster_id.is_none() {
+        return Next::Step(Step::MarkVolume {
+            ordinal,
+            uid: volume.uid.clone(),
+            mark: Mark { cluster_id: Some(leader_report.cluster_id), ..volume.mark.clone() },
+        });
+    }
+    Next::Step(Step::AddLearner(ordinal))
+}
+
+/// Removes the highest member that is no longer wanted. Its pod is removed afterwards.
+pub(super) fn surplus_member(view: &View<'_>) -> Next {
+    if view.spec.replicas == 0 {
+        return Next::Nothing;
+    }
+    let last = view.members().next_back();
+    let Some((ordinal, id, _)) = last.filter(|(ordinal, ..)| view.spec.replicas <= ordinal.0)
+    else {
+        return Next::Nothing;
+    };
+    let name = view.pod_name(ordinal);
+    if !view.can_spare_member(id) {
+        return Next::WaitFor(format!(
+            "waiting until the other members form a quorum without {name}"
+        ));
+    }
+    let leads = view.leader_report().is_some_and(|leader_report| leader_report.leader == id);
+    if leads && !view.is_overdue() {
+        return match view.successor(id) {
+            Some((to, successor)) => {
+                Next::Step(Step::TransferLeadership { from: ordinal, to, successor })
+            }
+            None => Next::WaitFor(format!("waiting for a member that can lead instead of {name}")),
+        };
+    }
+    Next::Step(Step::RemoveMember(ordinal, id))
+}
+
+/// Deletes the volumes of places that are no longer wanted, if `storage.retention.whenScaled` says
+/// so.
+pub(super) fn surplus_volume(view: &View<'_>) -> Next {
+    let (Some(leader_report), Some(set)) = (view.leader_report(), &view.seen.stateful_set) else {
+        return Next::Nothing;
+    };
+    let is_wished = match view.spec.storage.retention.when_scaled {
+        Retention::Retain => false,
+        Retention::Delete => view.spec.replicas != 0,
+    };
+    let pods = set.replicas.max(view.pods_wanted());
+    for (ordinal, volume) in view.seen.volumes.iter().rev() {
+        let is_beyond = pods <= ordinal.0 && view.pod(*ordinal).is_none();
+        let is_needed =
+            volume.mark.member_id.is_some_and(|id| leader_report.members.contains_key(&id));
+        if is_wished && is_beyond && !is_needed && !volume.is_deleting {
+            return Next::Step(Step::DeleteVolume(*ordinal, volume.uid.clone()));
+        }
+    }
+    Next::Nothing
+}

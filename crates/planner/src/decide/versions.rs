@@ -1,0 +1,50 @@
+//! Which versions can read the data of the members.
+//!
+//! A version reads the data of the next minor version, and no later ones. Log entries and snapshots
+//! pass from member to member as they were written, so what counts is the highest version that has
+//! ever run in the cluster. The status remembers it.
+
+use std::collections::BTreeSet;
+
+use crate::observed::{PodSeen, PodState, View};
+
+/// Major, minor and patch version.
+pub(crate) type Version = [u32; 3];
+
+pub(super) fn parse(text: &str) -> Option<Version> {
+    let mut numbers = text.split('.').map(|number| number.parse::<u32>().ok());
+    let version = [numbers.next()??, numbers.next()??, numbers.next()??];
+    let is_sane = version.iter().all(|number| *number < 1_000_000);
+    (numbers.next().is_none() && is_sane).then_some(version)
+}
+
+pub(crate) fn text([major, minor, patch]: &Version) -> String {
+    format!("{major}.{minor}.{patch}")
+}
+
+/// Returns the versions of the members that answer.
+pub(crate) fn running(view: &View<'_>) -> BTreeSet<Version> {
+    let members = view.leader_report().into_iter().flat_map(|report| report.members.values());
+    members.filter_map(|member| parse(member.health.version()?)).collect()
+}
+
+/// Returns the oldest version that can read the data.
+pub(crate) fn floor(view: &View<'_>) -> Option<Version> {
+    let known = view.seen.cluster.status.versions.floor.as_deref().and_then(parse);
+    let started = parse(&view.spec.version).filter(|_| has_started(view));
+    let highest = running(view).last().copied().max(started);
+    let oldest = highest.map(|[major, minor, _]| [major, minor.saturating_sub(1), 0]);
+    known.max(oldest)
+}
+
+/// Tells whether a process of the requested version has run, and may have written data, although it
+/// does not answer.
+fn has_started(view: &View<'_>) -> bool {
+    let ran = |pod: &PodSeen| match &pod.state {
+        PodState::Running => true,
+        PodState::Waiting(why) => matches!(why.as_str(), "CrashLoopBackOff" | "Error"),
+    };
+    let pods = view.seen.pods.values();
+    let mut changed = pods.filter(|pod| view.revision() == Some(&pod.revision));
+    changed.any(ran)
+}

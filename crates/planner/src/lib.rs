@@ -1,0 +1,81 @@
+//! The decisions of the Kubernetes operator, as a pure function.
+//!
+//! [`plan()`] takes the specification of a [`crd::RaftCluster`] and its [`observed::Observed`]
+//! state. It returns at most one [`step::Step`], the new status, and events. The crate `operator`
+//! observes, executes the step, and calls it again. This crate has no Kubernetes client, so scripts
+//! and a model of Kubernetes test every decision without one.
+//!
+//! Each module imports only those above it:
+//!
+//! ```text
+//!   crd        RaftCluster and RaftBackup: specification, status, validation rules
+//!   observed   the input: pods, volumes, the member list, …, and queries about them
+//!   step       the output: steps and events
+//!   decide     the order of the checks, and one file for each: roll, scale, repair, recover, …
+//!   status     conditions, the operation in progress, and events about their changes
+//!   plan       spec + Observed ─► decide ─► status ─► Plan
+//! ```
+//!
+//! # Contract
+//!
+//! 1. Equal input gives equal plans. The planner has no memory except the status, and no clock
+//!    except [`observed::Observed::now`].
+//! 2. A step leaves nothing to decide. The caller may crash before or after it, or execute it
+//!    twice: objects to delete are named by UID, members by an ID that is never reused.
+//! 3. Observed Kubernetes objects may be stale. The member list may not: a leader confirmed it
+//!    during the same observation, or it is absent.
+//! 4. The caller writes the status on the condition that the object has not changed, so that a
+//!    stale view never overwrites a newer one.
+//!
+//! # Invariants
+//!
+//! - A cluster is bootstrapped only if no cluster ID exists: not in the status, not on a volume,
+//!   not in a member. No other step follows before the ID is in the status. The first member is
+//!   recorded on its volume beforehand, and no other is chosen while that one may have bootstrapped
+//!   the cluster.
+//! - A member is removed only if the remaining ones form a quorum. A pod is restarted only if a
+//!   quorum serves without it, except the pod of a single member, where waiting would not help.
+//! - A volume is deleted only if its member is not in the member list of the same observation.
+//! - Data counts as lost only if its volume claim is gone, or if it was on a single node that is
+//!   gone. Unknown or unreadable data does not count as lost.
+//! - There is at most one learner, and the operator makes at most one pod unavailable. The leader's
+//!   pod restarts last, after leadership has been transferred.
+//! - Only the specification sets the goal, never the observed state. No state is final.
+//! - Without a leader, members stay as they are, and volumes only grow. Only a pod whose process
+//!   does not run is replaced, so that the user can revert a bad change. If all members refuse the
+//!   operator, their probes replace the member list for restarts (`decide::auth`).
+//! - A survivor of a lost majority begins a new cluster only if the user approved it, and if the
+//!   others can never elect a leader (`decide::recover`).
+//! - Volumes grow one at a time, the leader's last. They are never asked to be smaller than they
+//!   are.
+//! - A member moves to a volume of another StorageClass only if the specification has changed, and
+//!   while all other members are healthy.
+//! - No version runs that cannot read the data of the highest version that ever ran.
+//! - Authentication is turned on only when all pods have the operator's token.
+//! - A cluster that follows another one is promoted only while `spec.follow.promote` is true, and
+//!   the attempt is in the status before the other cluster stops taking writes.
+//!
+//! # Decisions
+//!
+//! - **Pods before members.** A pod with an empty volume waits to be added, so that the member list
+//!   never contains a learner that cannot start.
+//! - **Any pod that is ready is added.** A pod that cannot run blocks neither the bootstrap nor the
+//!   members after it.
+//! - **Same place, new identity.** A member that lost its data is removed, and a new member joins
+//!   under the same pod name, because StatefulSets cannot have gaps.
+//! - **Leadership transfers have a deadline.** The operator retries a transfer until the operation
+//!   is overdue. Then it restarts the leader anyway: an election costs less than an operation that
+//!   never ends.
+//! - **Rounded lag.** The status shows a negligible lag as zero, and others as a power of two.
+//!   Otherwise each write to the cluster would also change the status.
+
+pub mod crd;
+mod decide;
+pub mod observed;
+mod plan;
+mod status;
+pub mod step;
+
+pub use decide::certificate::step_for as certificate_step;
+pub use plan::{Pause, Plan, plan};
+pub use status::unknown;

@@ -1,0 +1,140 @@
+//! The observed state of a cluster: the only input of the planner besides the specification.
+//!
+//! Kubernetes objects come from caches and may be stale; preconditions on UIDs make that harmless.
+//! Data from members is requested each time: the member list is read linearizably, or is absent.
+
+mod auth;
+mod backup;
+mod certificate;
+mod child;
+mod follow;
+mod id;
+mod member;
+mod pod;
+mod recover;
+mod revert;
+mod view;
+mod volume;
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+
+use k8s_openapi::jiff::Timestamp;
+
+use crate::crd::RaftClusterStatus;
+
+pub use auth::{Applied, AuthReport, AuthSeen, Password, RootUser, TokenSeen};
+pub use backup::{BackupReport, BackupState, RehearsalSeen, moment};
+pub use certificate::{Audience, AudienceSeen, CertificatesSeen, Issued, LeafSeen, Validity};
+pub use child::{BudgetSeen, Child, ChildSeen, StatefulSetSeen};
+pub use follow::{FollowReport, is_open};
+pub use id::{ClusterId, MemberId, Ordinal, Uid, hash};
+pub use member::{Health, LeaderReport, MemberSeen};
+pub use pod::{Admission, Domain, PodSeen, PodState};
+pub use recover::{BackupEnd, LogReport, NodeState, RecoverSeen, is_due};
+pub use revert::{Counts, Outcome, RevertSeen};
+pub use volume::{Location, Mark, RefusedSize, Resize, StorageSeen, VolumeSeen};
+
+pub(crate) use certificate::first_to_expire;
+pub(crate) use view::{Identity, Loss, View, has_former_data, quorum};
+
+/// The observed state of a cluster.
+#[derive(Clone, Debug)]
+pub struct Observed {
+    /// Time of the observation. The planner has no other clock.
+    pub now: Timestamp,
+    /// The `RaftCluster`, without its specification.
+    pub cluster: ClusterSeen,
+    /// Digests of the children that the specification asks for. A child without an entry must not
+    /// exist.
+    pub wanted: BTreeMap<Child, String>,
+    /// Digest of the wanted StatefulSet, without its number of pods.
+    pub wanted_pods: String,
+    /// Digest of the wanted volume claim templates, which are part of `wanted_pods`. They cannot be
+    /// changed in an existing StatefulSet.
+    pub wanted_claims: String,
+    /// Children that exist.
+    pub children: BTreeMap<Child, ChildSeen>,
+    /// The PodDisruptionBudget, if it exists.
+    pub budget: Option<BudgetSeen>,
+    /// The StatefulSet, if it exists.
+    pub stateful_set: Option<StatefulSetSeen>,
+    /// Pods that exist.
+    pub pods: BTreeMap<Ordinal, PodSeen>,
+    /// Volumes that exist, including those without a pod.
+    pub volumes: BTreeMap<Ordinal, VolumeSeen>,
+    /// Certificates that the operator manages.
+    pub certificates: CertificatesSeen,
+    /// Certificates from cert-manager, or from a Secret that the specification names.
+    pub issued: BTreeMap<Audience, Issued>,
+    /// Why the operator cannot create Certificates for cert-manager, if it cannot.
+    pub issuer_error: Option<String>,
+    /// Users and the operator's token.
+    pub auth: AuthSeen,
+    /// A member's report about following. `None` if no member answers, or if the cluster does not
+    /// follow another one.
+    pub follow: Option<FollowReport>,
+    /// The leader's report about backups. `None` if no leader answers, or without `spec.backup`.
+    pub backup: Option<BackupReport>,
+    /// The last trials to restore backups.
+    pub rehearsal: RehearsalSeen,
+    /// The Job that puts keys back to an earlier moment.
+    pub revert: RevertSeen,
+    /// Kubernetes' explanations for pods and volumes that it could not create or start.
+    pub problems: BTreeMap<Ordinal, String>,
+    /// Error of the last step, if it failed.
+    pub setback: Option<String>,
+    /// Whether the existing members use peer addresses without TLS. `None` if unknown, or if a
+    /// leader answers, because it does not matter then.
+    pub is_plain: Option<bool>,
+    /// Logs and nodes of a cluster without a leader.
+    pub recover: RecoverSeen,
+    /// The report of a leader. `None` if no leader confirmed its role during this observation.
+    pub leader_report: Option<LeaderReport>,
+}
+
+impl Observed {
+    /// Returns a hash of everything except the time and the members' progress. Equal hashes mean
+    /// that nothing relevant changed. The hash is only valid within this process.
+    #[must_use]
+    pub fn fingerprint(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        self.cluster.generation.hash(&mut hasher);
+        (&self.wanted, &self.wanted_pods).hash(&mut hasher);
+        (&self.children, &self.budget, &self.stateful_set).hash(&mut hasher);
+        (&self.pods, &self.volumes, &self.certificates, &self.issued).hash(&mut hasher);
+        (&self.issuer_error, &self.auth, &self.problems, &self.setback).hash(&mut hasher);
+        self.leader_report.is_some().hash(&mut hasher);
+        self.follow.as_ref().map(|report| report.state).hash(&mut hasher);
+        self.backup.as_ref().map(|report| report.state).hash(&mut hasher);
+        (&self.rehearsal, &self.revert).hash(&mut hasher);
+        hasher.finish()
+    }
+}
+
+/// The `RaftCluster`, without its specification.
+#[derive(Clone, Debug)]
+pub struct ClusterSeen {
+    /// Name of the `RaftCluster`.
+    pub name: String,
+    /// Namespace of the `RaftCluster`.
+    pub namespace: String,
+    /// UID of the `RaftCluster`.
+    pub uid: Uid,
+    /// Generation of the specification.
+    pub generation: i64,
+    /// Whether the object is being deleted.
+    pub is_deleting: bool,
+    /// The status that was last written.
+    pub status: RaftClusterStatus,
+}
+
+impl ClusterSeen {
+    /// Returns the input for the cluster ID, which makes the ID unique. Once it is in the status,
+    /// that value is used.
+    #[must_use]
+    pub fn token(&self) -> String {
+        let made = || format!("{}-{}-{}", self.name, self.namespace, self.uid);
+        self.status.token.clone().unwrap_or_else(made)
+    }
+}

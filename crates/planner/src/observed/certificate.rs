@@ -1,0 +1,111 @@
+//! Observed certificates and certificate authorities.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::hash::Hash;
+
+use k8s_openapi::jiff::Timestamp;
+
+/// A certificate is renewed when a third of its lifetime is left.
+const RENEWAL_PART: i32 = 3;
+
+/// The connections that a certificate is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Audience {
+    /// Connections between members.
+    Peer,
+    /// Connections between clients and members.
+    Client,
+}
+
+/// Existing certificates. Only audiences whose certificates the operator manages have an entry.
+pub type CertificatesSeen = BTreeMap<Audience, AudienceSeen>;
+
+/// The observed certificates of one audience.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct AudienceSeen {
+    /// Authorities in the bundle, from oldest to newest. The newest one signs.
+    pub authorities: Vec<Validity>,
+    /// When the bundle last changed. `None` if it does not exist.
+    pub bundle_since: Option<Timestamp>,
+    /// Whether the Secret with the authorities is deleted with the cluster. True if it does not
+    /// exist.
+    pub is_owned: bool,
+    /// The certificate, if it exists.
+    pub leaf: Option<LeafSeen>,
+}
+
+impl Default for AudienceSeen {
+    fn default() -> AudienceSeen {
+        AudienceSeen { authorities: Vec::new(), bundle_since: None, is_owned: true, leaf: None }
+    }
+}
+
+/// An observed certificate.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct LeafSeen {
+    /// Validity of the certificate.
+    pub validity: Validity,
+    /// Whether the newest authority signed it.
+    pub is_by_newest: bool,
+    /// Whether it contains all names under which members are reached.
+    pub is_complete: bool,
+    /// Whether its Secret contains the current bundle, which clients read there.
+    pub is_bundle_shared: bool,
+}
+
+/// Validity of a certificate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Validity {
+    /// Start of the validity.
+    pub not_before: Timestamp,
+    /// End of the validity.
+    pub not_after: Timestamp,
+}
+
+/// Returns the earliest expiry of all certificates.
+pub(crate) fn first_to_expire(seen: &CertificatesSeen) -> Option<Timestamp> {
+    let lives = seen.values().flat_map(|seen| {
+        seen.authorities.last().into_iter().chain(seen.leaf.as_ref().map(|leaf| &leaf.validity))
+    });
+    lives.map(|life| life.not_after).min()
+}
+
+impl Validity {
+    /// Tells whether the certificate is due for renewal.
+    pub(crate) fn is_due(self, now: Timestamp) -> bool {
+        let life = self.not_after.duration_since(self.not_before);
+        self.not_after.duration_since(now) <= life / RENEWAL_PART
+    }
+}
+
+impl fmt::Display for Audience {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Audience::Peer => "peer",
+            Audience::Client => "client",
+        })
+    }
+}
+
+/// A certificate that the operator does not issue itself.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Issued {
+    /// The Secret does not exist yet.
+    Absent,
+    /// The Secret cannot be used. Holds its name and the reason.
+    Flawed(String, String),
+    /// The certificate can be used within this time.
+    Valid(Validity),
+}
+
+impl Issued {
+    /// Returns the validity of the certificate. `None` if it cannot be used.
+    #[must_use]
+    pub fn validity(&self) -> Option<Validity> {
+        match self {
+            Issued::Valid(validity) => Some(*validity),
+            Issued::Absent | Issued::Flawed(..) => None,
+        }
+    }
+}

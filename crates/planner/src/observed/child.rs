@@ -1,0 +1,75 @@
+//! Observed Kubernetes objects that belong to a cluster, other than pods and volumes.
+
+use std::fmt;
+use std::hash::Hash;
+
+use super::id::Uid;
+
+/// An observed child.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct ChildSeen {
+    /// UID of the object.
+    pub uid: Uid,
+    /// Digest of the specification that the object was built from.
+    pub digest: String,
+}
+
+/// An observed PodDisruptionBudget.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct BudgetSeen {
+    /// UID of the object.
+    pub uid: Uid,
+    /// Minimum number of available pods. `None` if someone else changed the budget.
+    pub available_min: Option<u32>,
+}
+
+/// An observed StatefulSet.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct StatefulSetSeen {
+    /// UID of the object.
+    pub uid: Uid,
+    /// Digest of the specification that it was built from, without the number of pods.
+    pub digest: String,
+    /// Requested number of pods.
+    pub replicas: u32,
+    /// Revision that new pods get. `None` until Kubernetes has processed the last change.
+    pub revision: Option<String>,
+    /// Digest of the volume claim templates. `None` if an older operator created the StatefulSet.
+    pub claims: Option<String>,
+    /// Whether volumes grow to the requested size. Not so if an older operator applied the
+    /// StatefulSet last.
+    pub follows_size: bool,
+}
+
+/// An object that follows directly from the specification.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Child {
+    /// The ServiceAccount of the pods.
+    ServiceAccount,
+    /// The headless Service that gives each pod a DNS name.
+    PeerService,
+    /// The Service that clients connect to.
+    ClientService,
+    /// The cert-manager Certificate for connections to clients.
+    ClientCertificate,
+    /// The cert-manager Certificate for connections between members.
+    PeerCertificate,
+    /// The CronJob that restores backups on trial.
+    Rehearsal,
+    /// The Job that puts keys back to an earlier moment.
+    Revert,
+}
+
+impl fmt::Display for Child {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Child::ServiceAccount => "service-account",
+            Child::PeerService => "peer-service",
+            Child::ClientService => "client-service",
+            Child::ClientCertificate => "client-certificate",
+            Child::PeerCertificate => "peer-certificate",
+            Child::Rehearsal => "rehearsal",
+            Child::Revert => "revert",
+        })
+    }
+}

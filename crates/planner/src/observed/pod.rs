@@ -1,0 +1,103 @@
+//! Observed pods, and the processes in them.
+
+use std::hash::Hash;
+
+use k8s_openapi::jiff::Timestamp;
+
+use super::id::{ClusterId, MemberId, Uid};
+
+/// An observed pod.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct PodSeen {
+    /// UID of the pod.
+    pub uid: Uid,
+    /// Whether the pod is being deleted.
+    pub is_deleting: bool,
+    /// Revision of the StatefulSet that the pod was created from.
+    pub revision: String,
+    /// Whether the server's process runs.
+    pub state: PodState,
+    /// Kubernetes' explanation why the pod is not ready. `None` if the pod is ready or only needs
+    /// time.
+    pub problem: Option<String>,
+    /// Error of TLS between the operator and the pod, if there is one.
+    pub tls_error: Option<String>,
+    /// Topology domain of the pod's node.
+    pub domain: Domain,
+    /// When the pod became ready. `None` if it is not ready.
+    pub ready_since: Option<Timestamp>,
+    /// Node of the pod, if it has one.
+    pub node: Option<String>,
+    /// The process's report about itself.
+    pub admission: Admission,
+    /// Whether the process is restoring the backup with which the cluster begins.
+    pub is_restoring: bool,
+}
+
+/// Topology domain of a node: the value of the label `spec.scheduling.topologyKey`.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Domain {
+    /// The pod has no node, or the node is unknown.
+    Unknown,
+    /// The node does not have the label.
+    Unlabelled,
+    /// Value of the label.
+    Is(String),
+}
+
+/// Whether the server's process in a pod runs.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum PodState {
+    /// The process runs, according to the node.
+    Running,
+    /// The process does not run: the pod lacks a node, an image or a volume, or the process failed
+    /// and waits for its restart. Holds Kubernetes' reason.
+    Waiting(String),
+}
+
+/// A process's report about itself.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Admission {
+    /// It does not answer.
+    Silent,
+    /// Its volume is empty, and it waits to be added to a cluster. Holds its explanation.
+    Awaiting(String),
+    /// It has the data of a member.
+    Member {
+        /// ID of its cluster.
+        cluster_id: ClusterId,
+        /// ID of the member.
+        member_id: MemberId,
+    },
+}
+
+impl Admission {
+    /// Returns the cluster that the process has data of.
+    #[must_use]
+    pub fn cluster_id(&self) -> Option<ClusterId> {
+        match self {
+            Admission::Silent | Admission::Awaiting(_) => None,
+            Admission::Member { cluster_id, .. } => Some(*cluster_id),
+        }
+    }
+
+    /// Tells whether the process reports an empty volume.
+    #[must_use]
+    pub fn is_awaiting(&self) -> bool {
+        match self {
+            Admission::Awaiting(_) => true,
+            Admission::Silent | Admission::Member { .. } => false,
+        }
+    }
+}
+
+impl PodState {
+    /// Tells whether the process runs.
+    #[must_use]
+    pub fn is_running(&self) -> bool {
+        match self {
+            PodState::Running => true,
+            PodState::Waiting(_) => false,
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! Observed volume claims and their volumes.
+
+use std::hash::Hash;
+
+use k8s_openapi::jiff::Timestamp;
+
+use super::id::{ClusterId, MemberId, Uid};
+use crate::crd::in_bytes;
+
+/// An observed volume claim, with the volume that it is bound to.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct VolumeSeen {
+    /// UID of the claim.
+    pub uid: Uid,
+    /// Whether the claim is being deleted.
+    pub is_deleting: bool,
+    /// Whether the claim has the label by which the operator watches it.
+    pub is_labelled: bool,
+    /// Whether the claim belongs to a deleted `RaftCluster` of the same name, with which Kubernetes
+    /// deletes it.
+    pub is_leftover: bool,
+    /// What the operator recorded on the claim.
+    pub mark: Mark,
+    /// Whether the data can be reached.
+    pub location: Location,
+    /// Size of the volume, if known.
+    pub size: Option<String>,
+    /// Requested size and StorageClass.
+    pub storage: StorageSeen,
+}
+
+/// The operator's record on a volume claim, which survives the loss of everything else.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Mark {
+    /// Cluster whose data the volume may hold. Written before the member gets any data, except on
+    /// the volume of the first member, because the cluster ID is not known before.
+    pub cluster_id: Option<ClusterId>,
+    /// Member whose data the volume holds. Written once that member runs.
+    pub member_id: Option<MemberId>,
+    /// Whether the claim is deleted together with the `RaftCluster`.
+    pub is_owned: bool,
+    /// Whether this member was chosen to bootstrap the cluster. Written before the member is asked
+    /// to, so that no other one is chosen afterwards.
+    pub is_founder: bool,
+}
+
+/// Whether the data of a volume can be reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Location {
+    /// The claim is not bound yet, so there is no data.
+    Unbound,
+    /// The data can be reached, as far as Kubernetes knows.
+    Present,
+    /// The volume does not exist any more, or it was only reachable from a node that does not exist
+    /// any more. A volume in a zone without nodes does not count: a new node can reach it.
+    Gone,
+}
+
+/// Size and StorageClass of a volume claim.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct StorageSeen {
+    /// Requested size in bytes, if known.
+    pub requested: Option<u64>,
+    /// StorageClass of the claim.
+    pub class: Option<String>,
+    /// When the claim was created.
+    pub created: Option<Timestamp>,
+    /// Whether the StorageClass allows volumes to grow, if known.
+    pub is_expandable: Option<bool>,
+    /// Whether less than a fifth of the volume is free. Only known with `storage.maxSize`.
+    pub is_nearly_full: bool,
+    /// Progress of a change of the size.
+    pub resize: Resize,
+    /// The size that was refused last.
+    pub refused: Option<RefusedSize>,
+}
+
+/// Progress of a change of a volume's size.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub enum Resize {
+    /// Kubernetes reports nothing.
+    #[default]
+    Quiet,
+    /// The volume has grown, and its file system has not, since this time.
+    AwaitsNode(Timestamp),
+    /// The storage driver tries again after an error.
+    Failing(String),
+    /// The storage driver cannot provide the size. Holds its explanation.
+    Infeasible(String),
+}
+
+/// A size that Kubernetes or the storage driver refused, as recorded on the claim.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct RefusedSize {
+    /// The size in bytes.
+    pub size: u64,
+    /// Explanation of Kubernetes or the driver.
+    pub why: String,
+}
+
+impl VolumeSeen {
+    /// Tells whether the volume is smaller than its claim requests.
+    #[must_use]
+    pub fn is_growing(&self) -> bool {
+        let capacity = self.size.as_deref().and_then(in_bytes);
+        capacity.is_some_and(|capacity| Some(capacity) < self.storage.requested)
+    }
+}

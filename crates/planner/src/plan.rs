@@ -1,0 +1,70 @@
+//! Joins the decision, the status and the events into a plan.
+
+use std::time::Duration;
+
+use crate::crd::{Operation, RaftClusterSpec, RaftClusterStatus};
+use crate::observed::{Observed, View};
+use crate::step::{Event, Step};
+use crate::{decide, status};
+
+/// Polling while a leader answers: members do not announce a change of leader.
+const SERVED: Pause = Pause { first: Duration::from_secs(2), longest: Duration::from_secs(2) };
+
+/// Polling while a leader answers and an operation is in progress.
+const BUSY: Pause = Pause { first: Duration::from_secs(1), longest: Duration::from_secs(2) };
+
+/// Polling while processes run and no leader answers: members do not announce that they are ready
+/// to answer.
+const UNHEARD: Pause = Pause { first: Duration::from_millis(500), longest: Duration::from_secs(8) };
+
+/// Polling while no process runs: changes of pods arrive as watch events, so only nodes, volumes
+/// and time need polling.
+const ASLEEP: Pause = Pause { first: Duration::from_secs(1), longest: Duration::from_secs(30) };
+
+/// Time until the next reconciliation if no watch event comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Pause {
+    /// Pause after the first observation of a state. It doubles with each observation of the same
+    /// state.
+    pub first: Duration,
+    /// Upper limit of the pause.
+    pub longest: Duration,
+}
+
+/// The result of planning.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Plan {
+    /// The next step, if there is one. Everything is observed again after it.
+    pub step: Option<Step>,
+    /// The new status. If it equals the observed one, it is not written.
+    pub status: RaftClusterStatus,
+    /// Events to publish.
+    pub events: Vec<Event>,
+    /// Time until the next reconciliation if there is no step.
+    pub again: Pause,
+}
+
+/// Plans the next step, the status and the events for a cluster. Pure, total and deterministic.
+#[must_use]
+pub fn plan(spec: &RaftClusterSpec, observed: &Observed) -> Plan {
+    let view = View::new(spec, observed);
+    let decision = decide::decide(&view);
+    let status = status::status(&view, &decision);
+    let events = status::events(&view, decision.step.as_ref(), &status);
+    let again = pause(observed, status.operation.as_ref());
+    Plan { step: decision.step, status, events, again }
+}
+
+fn pause(observed: &Observed, operation: Option<&Operation>) -> Pause {
+    if observed.leader_report.is_some() {
+        return if operation.is_some() { BUSY } else { SERVED };
+    }
+    if observed.pods.values().any(|pod| pod.state.is_running()) {
+        return UNHEARD;
+    }
+    // The status must change when the operation passes its deadline.
+    let left = operation.map(|operation| operation.deadline.0.duration_since(observed.now));
+    let left = left.and_then(|left| Duration::try_from(left).ok());
+    let left = left.map(|left| left + Duration::from_secs(1));
+    Pause { longest: left.map_or(ASLEEP.longest, |left| left.min(ASLEEP.longest)), ..ASLEEP }
+}

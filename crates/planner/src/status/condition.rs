@@ -1,0 +1,463 @@
+//! Computes the conditions of the status, with reasons and messages.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::SignedDuration;
+
+use super::{auth, backup, follow, recover, volumes};
+use crate::crd::{
+    AntiAffinity, Condition, ConditionStatus, ConditionType, MemberPhase, MemberRole,
+    OperationType, RaftClusterStatus, Reason, TlsSource, UpdateStrategy,
+};
+use crate::decide::refuse::Refusal;
+use crate::decide::{self, Decision};
+use crate::observed::{Audience, Domain, Identity, Issued, Ordinal, View, first_to_expire, quorum};
+
+/// Remaining lifetime at which a certificate counts as expiring.
+const EXPIRY: SignedDuration = SignedDuration::from_hours(24);
+
+/// Maximum number of pods whose problems are named in one message.
+const TROUBLES_MAX: usize = 3;
+
+/// Status, reason and message of one condition.
+#[derive(Clone)]
+struct Verdict(ConditionStatus, Reason, String);
+
+/// Computes all conditions. The transition time of a condition changes only with its status.
+pub(super) fn conditions(
+    view: &View<'_>,
+    decision: &Decision,
+    status: &RaftClusterStatus,
+) -> Vec<Condition> {
+    let told = |(state, reason, text)| Verdict(state, reason, text);
+    let Verdict(state, reason, text) = available(view);
+    let available = told(recover::explain(view, (state, reason, text)));
+    let approval = awaited_approval(view, status);
+    let verdict = |kind| match kind {
+        ConditionType::Ready => ready(view, decision, status, &available),
+        ConditionType::Available => available.clone(),
+        ConditionType::Progressing => progressing(view, decision, status),
+        ConditionType::Degraded => degraded(view, status),
+        ConditionType::MembersUpdated => updated(view, decision),
+        ConditionType::ScaleComplete => scaled(view),
+        ConditionType::StorageReady => told(volumes::condition(view)),
+        ConditionType::TLSReady => tls(view),
+        ConditionType::AuthEnabled => {
+            let doing = status.operation.as_ref().map_or("", |operation| &operation.message);
+            told(auth::condition(view, doing))
+        }
+        ConditionType::Following => told(follow::following(view, status)),
+        ConditionType::Promoted => told(follow::promoted(view, decision, status)),
+        ConditionType::BackupReady => told(backup::condition(view, status)),
+        ConditionType::ClusterIDConsistent => consistent(decision),
+        ConditionType::Stalled => stalled(view, decision, status, &available),
+        ConditionType::ApprovalNeeded => yes(Reason::WaitingForUser, approval.unwrap_or_default()),
+    };
+    let before = &view.seen.cluster.status.conditions;
+    let make = |kind: &ConditionType| {
+        let Verdict(state, reason, message) = verdict(*kind);
+        let same = before.iter().find(|found| found.r#type == *kind && found.status == state);
+        Condition {
+            r#type: *kind,
+            status: state,
+            observed_generation: view.seen.cluster.generation,
+            last_transition_time: same
+                .map_or(Time(view.seen.now), |found| found.last_transition_time.clone()),
+            reason,
+            message,
+        }
+    };
+    let is_shown = |kind: &&ConditionType| {
+        follow::is_shown(view, status, **kind)
+            && backup::is_shown(view, **kind)
+            && (**kind != ConditionType::ApprovalNeeded || approval.is_some())
+    };
+    ConditionType::ALL.iter().filter(is_shown).map(make).collect()
+}
+
+/// Describes what the user is asked to approve.
+fn awaited_approval<'a>(view: &View<'_>, status: &'a RaftClusterStatus) -> Option<&'a str> {
+    let revert = status
+        .revert
+        .as_ref()
+        .filter(|revert| !revert.finished && revert.id.is_some() && revert.id != view.spec.approve);
+    let recovery = status.proposal.as_ref().map(|proposal| &*proposal.text);
+    recovery.or(revert.map(|revert| &*revert.text))
+}
+
+fn yes(reason: Reason, message: &str) -> Verdict {
+    Verdict(ConditionStatus::True, reason, message.to_owned())
+}
+
+fn no(reason: Reason, message: &str) -> Verdict {
+    Verdict(ConditionStatus::False, reason, message.to_owned())
+}
+
+fn ready(
+    view: &View<'_>,
+    decision: &Decision,
+    status: &RaftClusterStatus,
+    Verdict(is_available, why, text): &Verdict,
+) -> Verdict {
+    if let Some(refusal) = &decision.refusal {
+        return no(refusal.reason(), refusal.message());
+    }
+    let is_complete = view.spec.replicas == status.ready_members;
+    if view.spec.paused {
+        let text = "spec.paused is true: the operator changes nothing";
+        return if is_complete { yes(Reason::Paused, text) } else { no(Reason::Paused, text) };
+    }
+    let operation = status.operation.as_ref();
+    if view.spec.replicas == 0 {
+        let text = "spec.replicas is 0: the cluster hibernates, and its volumes are kept";
+        return match operation {
+            None => yes(Reason::Hibernated, text),
+            Some(_) => no(Reason::Hibernated, "stopping all members; their volumes are kept"),
+        };
+    }
+    let resumes = operation.is_some_and(|operation| {
+        operation.r#type == OperationType::Resume && view.seen.now <= operation.deadline.0
+    });
+    if *is_available != ConditionStatus::True {
+        if resumes && *why != Reason::DataLost {
+            let text = "waiting for the members to start on their volumes";
+            return no(Reason::Bootstrapping, &format!("{text}{}", troubles(view)));
+        }
+        let doing = operation.filter(|_| *why == Reason::Bootstrapping);
+        let text = doing.map_or(text, |operation| &operation.message);
+        return Verdict(ConditionStatus::False, *why, text.clone());
+    }
+    let Some(operation) = operation else {
+        return if is_complete {
+            yes(Reason::Healthy, "all members serve")
+        } else {
+            no(Reason::Repairing, &missing(view, status))
+        };
+    };
+    let reason = match operation.r#type {
+        OperationType::Bootstrap | OperationType::Resume => Reason::Bootstrapping,
+        OperationType::ScaleOut | OperationType::ScaleIn | OperationType::Hibernate => {
+            Reason::Scaling
+        }
+        OperationType::Update => Reason::Updating,
+        OperationType::Resize => Reason::Resizing,
+        OperationType::Replace => Reason::Repairing,
+    };
+    no(reason, &operation.message)
+}
+
+/// Names the members that do not serve, and why, if that is known.
+fn missing(view: &View<'_>, status: &RaftClusterStatus) -> String {
+    let missing = status.members.iter().filter(|member| !member.ready || !is_fit(member.phase));
+    let names = missing.map(|member| match view.problem(Ordinal(member.ordinal)) {
+        Some(problem) => format!("{} ({problem})", member.name),
+        None => member.name.clone(),
+    });
+    format!("not serving: {}", names.collect::<Vec<String>>().join(", "))
+}
+
+/// Lists the known problems of pods, to be appended to a message.
+fn troubles(view: &View<'_>) -> String {
+    let problems = view.wanted().filter_map(|ordinal| {
+        let problem = view.problem(ordinal)?;
+        Some(format!("; {}: {problem}", view.pod_name(ordinal)))
+    });
+    problems.take(TROUBLES_MAX).collect()
+}
+
+fn is_fit(phase: MemberPhase) -> bool {
+    match phase {
+        MemberPhase::Ready => true,
+        MemberPhase::Pending
+        | MemberPhase::Joining
+        | MemberPhase::Syncing
+        | MemberPhase::Unhealthy
+        | MemberPhase::Replacing
+        | MemberPhase::Leaving => false,
+    }
+}
+
+fn available(view: &View<'_>) -> Verdict {
+    if view.leader_report().is_some() {
+        return yes(Reason::QuorumHealthy, "a quorum follows the leader");
+    }
+    if view.spec.replicas == 0 {
+        return no(Reason::Hibernated, "spec.replicas is 0: the cluster hibernates");
+    }
+    if view.identity == Identity::NotFormed || is_first_alone(view) {
+        return no(Reason::Bootstrapping, "waiting for the first member to bootstrap the cluster");
+    }
+    if decide::auth::is_denied(view) {
+        return Verdict(
+            ConditionStatus::Unknown,
+            Reason::OperatorDenied,
+            decide::auth::denial(view),
+        );
+    }
+    let known = &view.seen.cluster.status.quorum;
+    let voters = known.as_ref().map_or(view.spec.replicas, |quorum| quorum.voters);
+    let voters = usize::try_from(voters).unwrap_or(usize::MAX).max(1);
+    let pods = || view.seen.pods.values();
+    let empty = pods().filter(|pod| pod.admission.is_awaiting()).count();
+    if voters < empty + quorum(voters) {
+        let text = format!(
+            "{empty} of {voters} members have empty volumes, and a quorum needs {} with data: \
+             restore the volumes; the operator does not create an empty cluster",
+            quorum(voters)
+        );
+        return no(Reason::DataLost, &text);
+    }
+    let runs = pods().filter(|pod| pod.state.is_running() && !pod.is_deleting).count();
+    if runs < quorum(voters) {
+        let text = format!(
+            "{runs} of {voters} members run, and a quorum needs {}: waiting for more members to \
+             start{}",
+            quorum(voters),
+            troubles(view)
+        );
+        return no(Reason::QuorumLost, &text);
+    }
+    let serving = pods().filter(|pod| pod.ready_since.is_some() && !pod.is_deleting).count();
+    if quorum(voters) <= serving {
+        let text = "the members are ready, but none answers the operator: check whether a \
+                    NetworkPolicy blocks it";
+        let text = format!("{text}{}", troubles(view));
+        return Verdict(ConditionStatus::Unknown, Reason::Unreachable, text);
+    }
+    no(Reason::NoLeader, &format!("the members run, but have no leader{}", troubles(view)))
+}
+
+/// Tells whether the first member has been bootstrapped, but has not led yet. The empty volumes of
+/// the others are no loss then.
+fn is_first_alone(view: &View<'_>) -> bool {
+    let mut founders = view.seen.volumes.iter().filter(|(_, volume)| volume.mark.is_founder);
+    view.seen.cluster.status.quorum.is_none()
+        && founders.any(|(ordinal, _)| !view.awaits_admission(*ordinal))
+}
+
+fn progressing(view: &View<'_>, decision: &Decision, status: &RaftClusterStatus) -> Verdict {
+    if let Some(refusal) = &decision.refusal {
+        return no(refusal.reason(), refusal.message());
+    }
+    if view.spec.paused {
+        return no(Reason::Paused, "spec.paused is true");
+    }
+    let Some(operation) = &status.operation else {
+        return no(Reason::Reconciled, "the cluster matches its specification");
+    };
+    if operation.deadline.0 < view.seen.now {
+        return no(Reason::DeadlineExceeded, &operation.message);
+    }
+    let reason = match operation.r#type {
+        OperationType::Bootstrap | OperationType::Resume => Reason::Bootstrapping,
+        OperationType::ScaleOut => Reason::ScalingOut,
+        OperationType::ScaleIn | OperationType::Hibernate => Reason::ScalingIn,
+        OperationType::Update => Reason::Updating,
+        OperationType::Resize => Reason::Resizing,
+        OperationType::Replace => Reason::Repairing,
+    };
+    yes(reason, &operation.message)
+}
+
+fn degraded(view: &View<'_>, status: &RaftClusterStatus) -> Verdict {
+    if view.leader_report().is_none() && decide::auth::is_denied(view) {
+        return Verdict(
+            ConditionStatus::Unknown,
+            Reason::OperatorDenied,
+            decide::auth::denial(view),
+        );
+    }
+    if view.leader_report().is_none() {
+        return no(Reason::NoLeader, "clients are not served: there is no leader");
+    }
+    if view.voters().any(|(_, member)| !member.health.is_serving()) {
+        return yes(Reason::MemberDown, &missing(view, status));
+    }
+    let overdue =
+        status.operation.as_ref().is_some_and(|operation| operation.deadline.0 < view.seen.now);
+    let learner = status.members.iter().find(|member| member.role == MemberRole::Learner);
+    if let Some(learner) = learner.filter(|_| overdue) {
+        let why = view.why_not_serving(Ordinal(learner.ordinal));
+        let why = why.map(|why| format!(": {why}")).unwrap_or_default();
+        return yes(Reason::LearnerStuck, &format!("{} does not catch up{why}", learner.name));
+    }
+    // A requested voter that cannot start counts as missing too.
+    let votes = |ordinal| view.member(ordinal).is_some_and(|(_, member)| !member.is_learner);
+    let mut absent = view.wanted().filter(|ordinal| !votes(*ordinal));
+    if absent.any(|ordinal| overdue || view.problem(ordinal).is_some()) {
+        return yes(Reason::MemberDown, &missing(view, status));
+    }
+    match spread(view) {
+        Some(text) => yes(Reason::SpreadViolated, &text),
+        None => no(Reason::AllMembersServe, "all voters serve"),
+    }
+}
+
+/// Describes members that share a topology domain, or could come to share one, although
+/// `antiAffinity` is `Required`. Kubernetes treats each node without the label as a domain of its
+/// own.
+fn spread(view: &View<'_>) -> Option<String> {
+    let scheduling = &view.spec.scheduling;
+    match scheduling.anti_affinity {
+        AntiAffinity::Required if view.spec.pod_template.affinity.is_none() => {}
+        AntiAffinity::Required | AntiAffinity::Preferred | AntiAffinity::None => return None,
+    }
+    let key = &scheduling.topology_key;
+    let mut taken = BTreeMap::new();
+    for (ordinal, pod) in &view.seen.pods {
+        let name = view.pod_name(*ordinal);
+        match &pod.domain {
+            Domain::Unknown => {}
+            Domain::Unlabelled => {
+                return Some(format!(
+                    "scheduling.antiAffinity is Required, but node {} of {name} has no label \
+                     {key}: members may share a node; label the nodes, or set \
+                     scheduling.topologyKey to a label that they have",
+                    pod.node.as_deref().unwrap_or_default()
+                ));
+            }
+            Domain::Is(value) => {
+                if let Some(other) = taken.insert(value, name.clone()) {
+                    return Some(format!(
+                        "scheduling.antiAffinity is Required, but {other} and {name} both run \
+                         where {key} is {value}: delete one of the pods to move it, with its \
+                         volume claim if the volume is tied to the node"
+                    ));
+                }
+            }
+        }
+    }
+    None
+}
+
+fn updated(view: &View<'_>, decision: &Decision) -> Verdict {
+    if let Some(Refusal::Version(reason, text)) = &decision.refusal {
+        return no(*reason, text);
+    }
+    let outdated: Vec<String> =
+        view.outdated().map(|(ordinal, _)| view.pod_name(ordinal)).collect();
+    if outdated.is_empty() && (view.revision().is_some() || view.spec.replicas == 0) {
+        return yes(Reason::AllUpdated, "all pods match the specification");
+    }
+    let set = view.seen.stateful_set.as_ref();
+    let is_applied = set.is_some_and(|set| set.digest == view.seen.wanted_pods);
+    let text = match (outdated.is_empty(), is_applied) {
+        (true, true) => "waiting for Kubernetes to process the changed StatefulSet".to_owned(),
+        (true, false) => "waiting for the operator to apply the StatefulSet".to_owned(),
+        (false, _) => format!("pods that need a restart: {}", outdated.join(", ")),
+    };
+    match view.spec.update.strategy {
+        UpdateStrategy::Supervised => no(Reason::WaitingForUser, &text),
+        UpdateStrategy::Automatic if decision.step.is_none() => {
+            let wait = decision.waits.first().map_or("", String::as_str);
+            let text = if wait == text { text } else { format!("{text}; {wait}") };
+            no(Reason::WaitingForQuorum, &text)
+        }
+        UpdateStrategy::Automatic => no(Reason::Updating, &text),
+    }
+}
+
+fn scaled(view: &View<'_>) -> Verdict {
+    let asked = usize::try_from(view.spec.replicas).unwrap_or(usize::MAX);
+    if asked == 0 {
+        return yes(Reason::Hibernated, "spec.replicas is 0: the cluster hibernates");
+    }
+    if view.leader_report().is_none() {
+        let text = "no leader reports the voters".to_owned();
+        return Verdict(ConditionStatus::Unknown, Reason::NoLeader, text);
+    }
+    let voters = view.voters().count();
+    let text = format!("{voters} of {asked} voters");
+    let has_learner = view.learners().next().is_some();
+    if voters < asked {
+        no(Reason::ScalingOut, &text)
+    } else if asked < voters || has_learner {
+        no(Reason::ScalingIn, &text)
+    } else {
+        yes(Reason::AsRequested, &text)
+    }
+}
+
+fn tls(view: &View<'_>) -> Verdict {
+    let is_off = |source: &TlsSource| source.disabled.is_some();
+    if is_off(&view.spec.tls.client) && is_off(&view.spec.tls.peer) {
+        return yes(Reason::Off, "TLS is disabled in the specification");
+    }
+    let certificates = &view.seen.certificates;
+    if certificates.values().any(|seen| seen.leaf.is_none()) {
+        return no(Reason::Missing, "waiting for the operator to issue certificates");
+    }
+    let mut ends = Vec::new();
+    for (audience, issued) in &view.seen.issued {
+        match issued {
+            Issued::Absent => return no(Reason::Missing, &missing_issue(view, *audience)),
+            Issued::Flawed(secret, flaw) => {
+                return no(Reason::Invalid, &format!("Secret {secret} cannot be used: {flaw}"));
+            }
+            Issued::Valid(validity) => ends.push(validity.not_after),
+        }
+    }
+    let mut pods = view.seen.pods.iter();
+    let failure = pods.find_map(|(ordinal, pod)| Some((ordinal, pod.tls_error.as_ref()?)));
+    if let Some((ordinal, error)) = failure {
+        return no(Reason::Invalid, &format!("{}: {error}", view.pod_name(*ordinal)));
+    }
+    match ends.into_iter().chain(first_to_expire(certificates)).min() {
+        Some(end) if end <= view.seen.now => {
+            no(Reason::Expiring, "a certificate has expired: renew it")
+        }
+        Some(end) if end.duration_since(view.seen.now) <= EXPIRY => {
+            no(Reason::Expiring, "a certificate expires within a day")
+        }
+        Some(_) | None => yes(Reason::Valid, "certificates are valid"),
+    }
+}
+
+/// Describes what is missing before the certificates of an audience can be issued.
+fn missing_issue(view: &View<'_>, audience: Audience) -> String {
+    let source = match audience {
+        Audience::Peer => &view.spec.tls.peer,
+        Audience::Client => &view.spec.tls.client,
+    };
+    match &source.secret_ref {
+        Some(secret) => format!(
+            "waiting for Secret {}: create it with ca.crt, tls.crt and tls.key",
+            secret.name
+        ),
+        None => view.seen.issuer_error.clone().unwrap_or_else(|| {
+            "waiting for cert-manager to issue the certificates: its Certificate objects say why \
+             they are missing"
+                .to_owned()
+        }),
+    }
+}
+
+fn stalled(
+    view: &View<'_>,
+    decision: &Decision,
+    status: &RaftClusterStatus,
+    Verdict(_, why, text): &Verdict,
+) -> Verdict {
+    if let Some(refusal) = &decision.refusal {
+        return yes(refusal.reason(), refusal.message());
+    }
+    if *why == Reason::DataLost {
+        return yes(*why, text);
+    }
+    match &status.operation {
+        Some(operation) if operation.deadline.0 < view.seen.now && !view.spec.paused => {
+            yes(Reason::DeadlineExceeded, &operation.message)
+        }
+        Some(_) | None => no(Reason::Reconciled, "the operator can continue"),
+    }
+}
+
+fn consistent(decision: &Decision) -> Verdict {
+    match &decision.refusal {
+        Some(Refusal::Mismatch(text)) => no(Reason::Mismatch, text),
+        Some(Refusal::Contradiction(_) | Refusal::Version(..)) | None => {
+            yes(Reason::Consistent, "all members and volumes belong to the same cluster")
+        }
+    }
+}

@@ -1,0 +1,225 @@
+//! Derives the events to publish from changes of the status and from the step.
+
+use super::{recover, revert, volumes};
+use crate::crd::{ConditionStatus, ConditionType, OperationType, RaftClusterStatus, Reason};
+use crate::observed::View;
+use crate::step::{AuthStep, Event, EventReason, Follows, Severity, Step};
+
+/// Returns the events for a plan.
+pub(crate) fn events(
+    view: &View<'_>,
+    step: Option<&Step>,
+    status: &RaftClusterStatus,
+) -> Vec<Event> {
+    let mut events = changes(&view.seen.cluster.status, status);
+    events.extend(recover::changes(view, status));
+    events.extend(step.and_then(|step| step_event(view, step)));
+    events
+}
+
+fn event(reason: EventReason, severity: Severity, message: String) -> Event {
+    Event { reason, severity, message, follows: Follows::Status }
+}
+
+/// Returns status, reason and message of a condition.
+fn state(
+    status: &RaftClusterStatus,
+    kind: ConditionType,
+) -> Option<(ConditionStatus, Reason, &str)> {
+    let found = status.conditions.iter().find(|found| found.r#type == kind)?;
+    Some((found.status, found.reason, &found.message))
+}
+
+fn changes(before: &RaftClusterStatus, after: &RaftClusterStatus) -> Vec<Event> {
+    let mut events = Vec::new();
+    if let (None, Some(id)) = (&before.cluster_id, &after.cluster_id) {
+        let (reason, text) = match before.operation.as_ref().map(|operation| operation.r#type) {
+            Some(OperationType::Bootstrap) => (EventReason::ClusterBootstrapped, "was created"),
+            Some(_) | None => (EventReason::ClusterAdopted, "was found on existing volumes"),
+        };
+        events.push(event(reason, Severity::Normal, format!("cluster {id} {text}")));
+    }
+    if let (Some(old), Some(new)) = (&before.leader, &after.leader)
+        && old.member_id != new.member_id
+    {
+        let text = format!("leader changed from {} to {} in term {}", old.name, new.name, new.term);
+        events.push(event(EventReason::LeaderChanged, Severity::Normal, text));
+    }
+    let turned = |kind| (state(before, kind), state(after, kind));
+    if let (Some(old), Some(new)) = turned(ConditionType::Available) {
+        let was_served = old.0 == ConditionStatus::True;
+        let is_served = new.0 == ConditionStatus::True;
+        let is_meant = matches!(new.1, Reason::Hibernated | Reason::OperatorDenied);
+        if was_served && !is_served && !is_meant {
+            events.push(event(EventReason::QuorumLost, Severity::Warning, new.2.to_owned()));
+        }
+        let is_first = matches!(old.1, Reason::Bootstrapping | Reason::OperatorDenied);
+        if !was_served && is_served && !is_first {
+            events.push(event(EventReason::QuorumRestored, Severity::Normal, new.2.to_owned()));
+        }
+    }
+    if let (Some(old), Some(new)) = turned(ConditionType::Promoted)
+        && old.0 != ConditionStatus::True
+        && new.0 == ConditionStatus::True
+    {
+        let text = "the cluster was promoted, and takes writes".to_owned();
+        events.push(event(EventReason::ClusterPromoted, Severity::Normal, text));
+    }
+    events.extend(backup_resumed(turned(ConditionType::BackupReady)));
+    events.extend(revert::changes(before, after));
+    let warnings = [
+        (ConditionType::BackupReady, Reason::Late, EventReason::BackupFailing),
+        (ConditionType::BackupReady, Reason::Denied, EventReason::BackupFailing),
+        (ConditionType::BackupReady, Reason::NotRestorable, EventReason::BackupFailing),
+        (ConditionType::Degraded, Reason::LearnerStuck, EventReason::LearnerStuck),
+        (ConditionType::Degraded, Reason::SpreadViolated, EventReason::SpreadViolated),
+        (ConditionType::TLSReady, Reason::Expiring, EventReason::CertificateExpiring),
+        (ConditionType::TLSReady, Reason::Invalid, EventReason::CertificateInvalid),
+        (ConditionType::AuthEnabled, Reason::PasswordMissing, EventReason::PasswordMissing),
+        (ConditionType::AuthEnabled, Reason::OperatorDenied, EventReason::OperatorDenied),
+        (ConditionType::Following, Reason::Parted, EventReason::FollowingParted),
+        (ConditionType::StorageReady, Reason::ResizeRefused, EventReason::VolumeResizeRefused),
+        (ConditionType::ClusterIDConsistent, Reason::Mismatch, EventReason::RefusedUnsafeAction),
+        (ConditionType::Ready, Reason::UnsupportedVersion, EventReason::RefusedUnsafeAction),
+        (ConditionType::Ready, Reason::DowngradeForbidden, EventReason::RefusedUnsafeAction),
+        (ConditionType::Ready, Reason::InvalidSpec, EventReason::RefusedUnsafeAction),
+        (ConditionType::Ready, Reason::DataLost, EventReason::RefusedUnsafeAction),
+    ];
+    for (kind, why, reason) in warnings {
+        let (old, new) = turned(kind);
+        if let Some((_, found, text)) = new
+            && found == why
+            && old.is_none_or(|(_, was, said)| was != why || said != text)
+        {
+            events.push(event(reason, Severity::Warning, text.to_owned()));
+        }
+    }
+    events.extend(volumes::events(before, after));
+    operations(before, after, &mut events);
+    events
+}
+
+type State<'a> = Option<(ConditionStatus, Reason, &'a str)>;
+
+/// Returns the event for backups that work again.
+fn backup_resumed((old, new): (State<'_>, State<'_>)) -> Option<Event> {
+    let failed = matches!(old?.1, Reason::Late | Reason::Denied | Reason::NotRestorable);
+    let (_, reason, text) = new?;
+    let is_back = failed && reason == Reason::Current;
+    is_back.then(|| event(EventReason::BackupResumed, Severity::Normal, text.to_owned()))
+}
+
+/// Adds the events of operations that began, finished or stalled.
+fn operations(before: &RaftClusterStatus, after: &RaftClusterStatus, events: &mut Vec<Event>) {
+    let old = before.operation.as_ref().map(|operation| operation.r#type);
+    let new = after.operation.as_ref().map(|operation| operation.r#type);
+    if old != new {
+        if let Some(reason) = old.and_then(|kind| edge(kind, EventReason::ScaleFinished)) {
+            let voters = after.quorum.as_ref().map_or(0, |quorum| quorum.voters);
+            let text = if reason == EventReason::ScaleFinished {
+                // The last member to join may not have been seen ready yet.
+                format!("the cluster has {voters} voters")
+            } else {
+                format!("{} members are ready", after.ready)
+            };
+            events.push(event(reason, Severity::Normal, text));
+        }
+        if let Some(reason) = new.and_then(|kind| edge(kind, EventReason::ScaleStarted)) {
+            let text = after.operation.as_ref().map_or("", |operation| &operation.message);
+            events.push(event(reason, Severity::Normal, text.to_owned()));
+        }
+    }
+    let is_stuck = |status: &RaftClusterStatus| {
+        state(status, ConditionType::Progressing)
+            .is_some_and(|(_, reason, _)| reason == Reason::DeadlineExceeded)
+    };
+    if !is_stuck(before) && is_stuck(after) && new == Some(OperationType::Update) {
+        let text = after.operation.as_ref().map_or("", |operation| &operation.message);
+        events.push(event(EventReason::UpdateBlocked, Severity::Warning, text.to_owned()));
+    }
+}
+
+/// Returns the reason of the event for the start or the end of an operation. `scale` is the reason
+/// for scaling, and tells which of the two is meant.
+fn edge(kind: OperationType, scale: EventReason) -> Option<EventReason> {
+    match kind {
+        OperationType::ScaleOut | OperationType::ScaleIn => Some(scale),
+        OperationType::Update if scale == EventReason::ScaleStarted => {
+            Some(EventReason::UpdateStarted)
+        }
+        OperationType::Update => Some(EventReason::UpdateFinished),
+        OperationType::Bootstrap
+        | OperationType::Replace
+        | OperationType::Resize
+        | OperationType::Hibernate
+        | OperationType::Resume => None,
+    }
+}
+
+/// Returns the event for a step, to be published when it has succeeded.
+fn step_event(view: &View<'_>, step: &Step) -> Option<Event> {
+    let (reason, text) = match step {
+        Step::AddLearner(ordinal) => {
+            (EventReason::MemberAdded, format!("added learner {}", view.pod_name(*ordinal)))
+        }
+        Step::Promote(ordinal, id) => {
+            let text = format!("promoted member {id} ({}) to a voter", view.pod_name(*ordinal));
+            (EventReason::MemberPromoted, text)
+        }
+        Step::RemoveMember(ordinal, id) => {
+            let text = format!("removed member {id} ({})", view.pod_name(*ordinal));
+            let is_wanted = ordinal.0 < view.spec.replicas;
+            let reason =
+                if is_wanted { EventReason::MemberReplaced } else { EventReason::MemberRemoved };
+            (reason, text)
+        }
+        Step::TransferLeadership { from, to, .. } => {
+            let (from, to) = (view.pod_name(*from), view.pod_name(*to));
+            (
+                EventReason::LeadershipTransferred,
+                format!("transferred leadership from {from} to {to}"),
+            )
+        }
+        Step::DeletePod(ordinal, _) => {
+            let text = format!("deleted pod {} to replace it", view.pod_name(*ordinal));
+            (EventReason::PodRecreated, text)
+        }
+        Step::DeleteVolume(ordinal, _) => {
+            let old = recover::old_data(view, *ordinal);
+            let text = format!("deleted the volume of {}{old}", view.pod_name(*ordinal));
+            (EventReason::VolumeDeleted, text)
+        }
+        Step::Auth(step) => auth_event(*step)?,
+        Step::Storage(step) => volumes::storage_event(step, view)?,
+        Step::Follow(_)
+        | Step::Recover(_)
+        | Step::ApplyChild(_)
+        | Step::DeleteChild(..)
+        | Step::ApplyBudget { .. }
+        | Step::DeleteBudget(_)
+        | Step::Certificate(_)
+        | Step::ApplyStatefulSet { .. }
+        | Step::DeleteStatefulSet(_)
+        | Step::MarkVolume { .. }
+        | Step::Form { .. } => return None,
+    };
+    Some(Event { reason, severity: Severity::Normal, message: text, follows: Follows::Step })
+}
+
+/// Returns reason and text of the event for a step that changes authentication.
+fn auth_event(step: AuthStep) -> Option<(EventReason, String)> {
+    let (reason, text) = match step {
+        AuthStep::ApplyToken => return None,
+        AuthStep::AddRoot => (EventReason::RootUserChanged, "added user root"),
+        AuthStep::DeleteRoot => {
+            (EventReason::RootUserChanged, "deleted user root, to add it with a password")
+        }
+        AuthStep::ChangePassword => {
+            (EventReason::RootUserChanged, "changed the password of user root")
+        }
+        AuthStep::GrantRoot => (EventReason::RootUserChanged, "granted the role root to user root"),
+        AuthStep::Enable => (EventReason::AuthEnabled, "clients must authenticate now"),
+        AuthStep::Disable => (EventReason::AuthDisabled, "clients need not authenticate any more"),
+    };
+    Some((reason, text.to_owned()))
+}

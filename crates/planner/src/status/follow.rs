@@ -1,0 +1,152 @@
+//! Computes `status.follow` and the conditions `Following` and `Promoted`.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+
+use crate::crd::{
+    ConditionStatus, ConditionType, FollowState, FollowStatus, RaftClusterStatus, Reason,
+};
+use crate::decide::Decision;
+use crate::decide::follow::{
+    is_in_step, is_independent, is_promotion_wanted, lag_seconds, obstacle,
+};
+use crate::observed::View;
+use crate::step::Step;
+
+/// Interval at which the status shows new numbers. Otherwise each write to the source would also
+/// change the status.
+const RENEWAL_SECONDS: u32 = 30;
+
+/// Returns the new `status.follow`. It changes only if something important has changed, or if the
+/// numbers are old.
+pub(super) fn status(view: &View<'_>) -> Option<FollowStatus> {
+    let before = view.seen.cluster.status.follow.as_ref();
+    let is_followed = view.spec.follow.is_some();
+    let Some(report) = &view.seen.follow else {
+        // No member answers, or the cluster has been promoted.
+        let is_over = |before: &FollowStatus| before.state == FollowState::Promoted;
+        return before.filter(|before| is_followed || !is_over(before)).cloned();
+    };
+    if !is_followed && is_independent(report.state) && !has_any_pod_flags(view) {
+        return None;
+    }
+    let lag = lag_seconds(report);
+    let mut status = FollowStatus {
+        state: report.state,
+        explanation: report.explanation.clone(),
+        revision: report.revision.to_string(),
+        source_revision: report.source_revision.map(|revision| revision.to_string()),
+        lag: lag.map(span),
+        lag_seconds: lag,
+        updated_at: Time(view.seen.now),
+        promoting: before.is_some_and(|before| before.promoting) && !is_independent(report.state),
+    };
+    let Some(before) = before else { return Some(status) };
+    let is_in_step = |status: &FollowStatus| is_in_step(status.state, status.lag_seconds);
+    let is_news = before.state != status.state || is_in_step(before) != is_in_step(&status);
+    if !is_news && !view.has_passed(before.updated_at.0, RENEWAL_SECONDS) {
+        return Some(FollowStatus { promoting: status.promoting, ..before.clone() });
+    }
+    // An idle source does not change the status.
+    let updated_at = std::mem::replace(&mut status.updated_at, before.updated_at.clone());
+    if status != *before {
+        status.updated_at = updated_at;
+    }
+    Some(status)
+}
+
+/// Tells whether pods may still run with the flags of a `spec.follow` that was removed.
+fn has_any_pod_flags(view: &View<'_>) -> bool {
+    view.revision().is_none() || view.outdated().next().is_some()
+}
+
+/// Returns a time span with one unit, like `kubectl get` shows an age.
+fn span(seconds: u32) -> String {
+    match seconds {
+        0..120 => format!("{seconds}s"),
+        120..7200 => format!("{}m", seconds / 60),
+        7200..172_800 => format!("{}h", seconds / 3600),
+        _ => format!("{}d", seconds / 86_400),
+    }
+}
+
+/// Tells whether a condition is shown. Those about following are absent in all other clusters.
+pub(super) fn is_shown(view: &View<'_>, status: &RaftClusterStatus, kind: ConditionType) -> bool {
+    let is_about_following = matches!(kind, ConditionType::Following | ConditionType::Promoted);
+    !is_about_following || view.spec.follow.is_some() || status.follow.is_some()
+}
+
+/// Returns status, reason and message of the condition `Following`.
+pub(super) fn following(
+    view: &View<'_>,
+    status: &RaftClusterStatus,
+) -> (ConditionStatus, Reason, String) {
+    let is_known = |follow: &&FollowStatus| {
+        view.seen.follow.is_some() || follow.state == FollowState::Promoted
+    };
+    let Some(follow) = status.follow.as_ref().filter(is_known) else {
+        let text = "no member reports whether the cluster follows the source";
+        return (ConditionStatus::Unknown, Reason::NoLeader, text.to_owned());
+    };
+    let no = |reason, text| (ConditionStatus::False, reason, text);
+    let told = follow.explanation.clone();
+    let lag = follow.lag.as_deref();
+    match follow.state {
+        FollowState::Promoted => no(Reason::Promoted, told),
+        // It was removed in the moment in which the members began.
+        state if view.spec.follow.is_none() && !is_independent(state) => no(
+            Reason::NotRequested,
+            "spec.follow was removed, but the members follow the source: add it again".to_owned(),
+        ),
+        FollowState::Following if is_in_step(follow.state, follow.lag_seconds) => {
+            let text = "the cluster has what the source has".to_owned();
+            (ConditionStatus::True, Reason::InStep, text)
+        }
+        FollowState::Following => {
+            let text = match lag {
+                Some(lag) => format!("the cluster is {lag} behind the source"),
+                None => "the cluster is catching up with the source".to_owned(),
+            };
+            no(Reason::Behind, text)
+        }
+        FollowState::CutOff => {
+            let age = lag.map(|lag| format!("; reads return data of {lag} ago"));
+            no(Reason::CutOff, told + &age.unwrap_or_default())
+        }
+        FollowState::Parted => {
+            let text = format!(
+                "the cluster stopped following the source: {told}; `holdfast follow restart` \
+                 replaces everything here by a new copy"
+            );
+            no(Reason::Parted, text)
+        }
+        FollowState::NotFollowing => no(Reason::NotFollowing, told),
+        FollowState::Copying => no(Reason::Copying, told),
+        FollowState::CopyingAgain => no(Reason::CopyingAgain, told),
+    }
+}
+
+/// Returns status, reason and message of the condition `Promoted`.
+pub(super) fn promoted(
+    view: &View<'_>,
+    decision: &Decision,
+    status: &RaftClusterStatus,
+) -> (ConditionStatus, Reason, String) {
+    let follow = status.follow.as_ref();
+    let state = follow.map_or(FollowState::NotFollowing, |follow| follow.state);
+    if state == FollowState::Promoted {
+        let text = "the cluster takes writes: remove spec.follow when it is convenient, which \
+                    restarts the pods one at a time";
+        return (ConditionStatus::True, Reason::Promoted, text.to_owned());
+    }
+    let no = |reason, text: &str| (ConditionStatus::False, reason, text.to_owned());
+    if let Some(step @ Step::Follow(_)) = &decision.step {
+        let doing = view.seen.setback.clone().unwrap_or_else(|| step.to_string());
+        return no(Reason::Promoting, &doing);
+    }
+    if !is_promotion_wanted(view) {
+        return no(Reason::NotRequested, "set spec.follow.promote to true to promote the cluster");
+    }
+    let lag = follow.and_then(|follow| follow.lag_seconds);
+    let other = "waiting until the cluster matches the rest of its specification";
+    no(Reason::Promoting, obstacle(view, state, lag).unwrap_or(other))
+}

@@ -1,0 +1,132 @@
+//! Reports the recovery of a lost majority, in the status and in events.
+
+use crate::crd::{ConditionStatus, MemberStatus, RaftClusterStatus, Reason, RecoveryStatus};
+use crate::decide::recover::{Outlook, continued, new_id, outlook, step};
+use crate::observed::{Admission, Ordinal, PodSeen, View, has_former_data};
+use crate::step::{Event, EventReason, Follows, Next, Severity};
+
+/// Fills in the fields of the status about a recovery.
+pub(super) fn report(view: &View<'_>, status: &mut RaftClusterStatus) {
+    let before = &view.seen.cluster.status;
+    status.former_cluster_ids.clone_from(&before.former_cluster_ids);
+    if let Some(id) = new_id(view) {
+        status.former_cluster_ids.extend(before.cluster_id.clone());
+        status.cluster_id = Some(id.to_string());
+        let cluster = &view.seen.cluster;
+        let approval = before.recovery.as_ref().map_or("recovered", |recovery| &recovery.id);
+        // Another input than before, so that no member gets the ID of an old one.
+        let token = format!("{}-{}-{}-{approval}", cluster.name, cluster.namespace, cluster.uid);
+        status.token = Some(token);
+        return;
+    }
+    let outlook = outlook(view);
+    status.recovery = match (&before.recovery, &outlook) {
+        (Some(recovery), _) => continued(view, recovery),
+        (None, Outlook::Proposal(proposal, recovery))
+            if view.spec.approve.as_ref() == Some(&proposal.id) && !view.spec.paused =>
+        {
+            Some(RecoveryStatus::clone(recovery))
+        }
+        (None, Outlook::Proposal(..) | Outlook::Uncertain(_) | Outlook::None) => None,
+    };
+    if let (Outlook::Proposal(proposal, _), None) = (outlook, &status.recovery) {
+        status.proposal = Some(proposal);
+    }
+}
+
+/// Returns the node on which a member last answered.
+pub(super) fn data_node(
+    pod: Option<&PodSeen>,
+    before: Option<&MemberStatus>,
+    member_id: Option<&String>,
+) -> Option<String> {
+    let is_it = |pod: &&PodSeen| match &pod.admission {
+        Admission::Member { member_id: found, .. } => Some(&found.to_string()) == member_id,
+        Admission::Silent | Admission::Awaiting(_) => false,
+    };
+    let last = before.filter(|before| before.member_id.as_ref() == member_id);
+    let last = || last.and_then(|before| before.data_node.clone());
+    member_id?;
+    pod.filter(is_it).and_then(|pod| pod.node.clone()).or_else(last)
+}
+
+/// Adds what can be done about a lost majority to the condition `Available`.
+pub(super) fn explain(
+    view: &View<'_>,
+    (state, reason, text): (ConditionStatus, Reason, String),
+) -> (ConditionStatus, Reason, String) {
+    if state == ConditionStatus::True {
+        return (state, reason, text);
+    }
+    if let Some(recovery) = &view.seen.cluster.status.recovery {
+        let text = match step(view) {
+            Next::WaitFor(wait) => wait,
+            Next::Step(_) | Next::Nothing => {
+                format!("{} continues alone as a new cluster", recovery.member)
+            }
+        };
+        return (ConditionStatus::False, Reason::Recovering, text);
+    }
+    let text = match outlook(view) {
+        Outlook::None => text,
+        Outlook::Uncertain(what) => format!("{text}; {what}"),
+        Outlook::Proposal(proposal, _) => match &view.spec.approve {
+            Some(other) if *other != proposal.id => format!(
+                "{text}; {}, not to {other}, which approves nothing at present",
+                proposal.text
+            ),
+            Some(_) | None => format!("{text}; {}", proposal.text),
+        },
+    };
+    (state, reason, text)
+}
+
+/// Returns the events for changes of the status.
+pub(super) fn changes(view: &View<'_>, after: &RaftClusterStatus) -> Vec<Event> {
+    let before = &view.seen.cluster.status;
+    let mut events = Vec::new();
+    let mut add = |reason, severity, message| {
+        events.push(Event { reason, severity, message, follows: Follows::Status });
+    };
+    let is_same = |id: &String| before.proposal.as_ref().is_some_and(|known| known.id == *id);
+    if let Some(proposal) = &after.proposal {
+        if !is_same(&proposal.id) {
+            let text = proposal.text.clone();
+            add(EventReason::RecoveryProposed, Severity::Warning, text);
+        }
+        let is_new = before.observed_generation != after.observed_generation;
+        let is_other = |id: &&String| is_new && **id != proposal.id;
+        if let Some(other) = view.spec.approve.as_ref().filter(is_other) {
+            let text = format!("spec.approve is {other}, but the proposal is {}", proposal.id);
+            add(EventReason::RefusedUnsafeAction, Severity::Warning, text);
+        }
+    }
+    match (&before.recovery, &after.recovery) {
+        (None, Some(recovery)) => {
+            let text = format!("{} continues alone: {} is approved", recovery.member, recovery.id);
+            add(EventReason::RecoveryApproved, Severity::Warning, text);
+        }
+        (Some(recovery), None) if before.cluster_id == after.cluster_id => {
+            let text =
+                format!("{} was called off: the members or the backups have changed", recovery.id);
+            add(EventReason::RefusedUnsafeAction, Severity::Warning, text);
+        }
+        (Some(recovery), None) => {
+            let id = after.cluster_id.as_deref().unwrap_or_default();
+            let text = format!("{} began cluster {id}; the others join it", recovery.member);
+            add(EventReason::ClusterRecovered, Severity::Normal, text);
+        }
+        (None, None) | (Some(_), Some(_)) => {}
+    }
+    events
+}
+
+/// Describes the data of a lost cluster that a volume holds, if a member has reported it.
+pub(super) fn old_data(view: &View<'_>, ordinal: Ordinal) -> String {
+    match view.seen.recover.reports.get(&ordinal) {
+        Some(report) if has_former_data(view, ordinal) => {
+            format!(", which had the lost cluster's data up to revision {}", report.revision)
+        }
+        Some(_) | None => String::new(),
+    }
+}

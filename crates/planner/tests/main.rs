@@ -1,0 +1,7 @@
+//! Tests of the planner from outside.
+#![expect(clippy::unwrap_used, reason = "what a test does not expect, ends it")]
+
+mod definition;
+mod manual;
+mod model;
+mod scripts;

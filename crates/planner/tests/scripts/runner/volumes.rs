@@ -1,0 +1,61 @@
+//! Commands about volumes.
+
+use planner::crd::quantity_of;
+use planner::observed::{
+    ClusterId, Location, Mark, MemberId, Ordinal, Resize, StorageSeen, Uid, VolumeSeen,
+};
+
+use super::{CLUSTER, ScriptRunner, id};
+
+impl ScriptRunner {
+    pub(super) fn volume(&mut self, ordinal: u32, word: &str) {
+        let at = Ordinal(ordinal);
+        if word == "absent" {
+            self.seen.volumes.remove(&at);
+            return;
+        }
+        let volume = self.seen.volumes.entry(at).or_insert_with(|| new_volume(ordinal));
+        match word {
+            "fresh" => *volume = new_volume(ordinal),
+            "gone" => volume.location = Location::Gone,
+            "deleting" => volume.is_deleting = true,
+            "unlabelled" => volume.is_labelled = false,
+            "leftover" => volume.is_leftover = true,
+            "unmade" => volume.location = Location::Unbound,
+            "founder" => volume.mark.is_founder = true,
+            "unmarked" => volume.mark = Mark::default(),
+            "marked" => volume.mark.cluster_id = Some(CLUSTER),
+            "member" => volume.mark.member_id = Some(id(ordinal)),
+            "stranger" => volume.mark.member_id = Some(MemberId(0xff)),
+            "foreign" => volume.mark.cluster_id = Some(ClusterId(0xdead)),
+            "owned" => volume.mark.is_owned = true,
+            "nearly-full" => volume.storage.is_nearly_full = true,
+            "rigid" => volume.storage.is_expandable = Some(false),
+            "infeasible" => volume.storage.resize = Resize::Infeasible("no space".to_owned()),
+            "awaits-node" => volume.storage.resize = Resize::AwaitsNode(self.seen.now),
+            "grown" => {
+                volume.size = volume.storage.requested.map(quantity_of);
+                volume.storage.resize = Resize::Quiet;
+            }
+            other => panic!("no such volume: {other}"),
+        }
+    }
+}
+
+pub(super) fn new_volume(ordinal: u32) -> VolumeSeen {
+    VolumeSeen {
+        uid: Uid(format!("v{ordinal}")),
+        is_deleting: false,
+        is_labelled: true,
+        is_leftover: false,
+        mark: Mark::default(),
+        location: Location::Present,
+        size: Some("8Gi".to_owned()),
+        storage: StorageSeen {
+            requested: Some(8 << 30),
+            class: Some("standard".to_owned()),
+            is_expandable: Some(true),
+            ..StorageSeen::default()
+        },
+    }
+}
