@@ -3,8 +3,8 @@ name: holdfast-operator
 description: Runs Holdfast, an etcd-compatible replicated key-value store, on Kubernetes.
 type: application
 # The version of the workspace. A test compares them.
-version: 0.1.0
-appVersion: 0.1.0
+version: 0.2.0
+appVersion: 0.2.0
 kubeVersion: ">=1.30.0-0"
 home: https://holdfast.dev
 sources:
@@ -24,9 +24,9 @@ annotations:
   artifacthub.io/prerelease: "true"
   artifacthub.io/images: |
     - name: holdfast-operator
-      image: ghcr.io/holdfast/holdfast-operator:0.1.0
+      image: ghcr.io/holdfast/holdfast-operator:0.2.0
     - name: holdfast
-      image: ghcr.io/holdfast/holdfast:0.1.0
+      image: ghcr.io/holdfast/holdfast:0.2.0
   artifacthub.io/crds: |
     - kind: RaftCluster
       version: v1alpha1
@@ -47,7 +47,9 @@ annotations:
         replicas: 3
   artifacthub.io/changes: |
     - kind: added
-      description: The first version
+      description: Users and roles, backups, following another cluster, and recovery of a lost majority
+    - kind: changed
+      description: New clusters run version 0.2.0. Existing ones keep their spec.version, and no pod restarts
   artifacthub.io/links: |
     - name: runbooks
       url: https://github.com/holdfast/holdfast/tree/main/charts/holdfast-operator/runbooks

@@ -13,7 +13,7 @@ metadata:
   name: production
 spec:
   replicas: 5
-  version: 0.1.0
+  version: 0.2.0
   storage:
     size: 32Gi
     # Use your fastest class: each write waits for a majority of disks.

@@ -139,7 +139,7 @@ impl Caches {
     }
 
     /// Returns the cache of CronJobs for rehearsals. The watch starts with the first call: roles of
-    /// earlier releases do not allow it.
+    /// version 0.1.0 may not allow it.
     #[must_use]
     pub(crate) fn rehearsals(&self) -> &Table<RehearsalRow> {
         self.rehearsals.get_or_init(|| self.scope.follow::<CronJob, _>())

@@ -29,7 +29,7 @@ pub async fn assigns_users(client: &Client) -> Result<bool> {
 ///
 /// # Errors
 ///
-/// If the API server refuses that of `RaftCluster`. Roles of earlier releases do not allow the
+/// If the API server refuses that of `RaftCluster`. Roles of version 0.1.0 may not allow the
 /// operator to install that of `RaftBackup`, and clusters work without it.
 pub async fn install_kinds(client: &Client) -> Result<()> {
     install_kind(client, definition()).await?;

@@ -24,6 +24,8 @@
 //! | `forget`, `delete`, `after 600` | clears the status; deletes the cluster; passes 600 s |
 //! | `change v2`, `apply` | changes the pod template; applies it, not processed by Kubernetes yet |
 //! | `complaint 0 …`, `setback …` | Kubernetes' explanation for pod 0; error of the last step |
+//! | `earlier-status`, `earlier-set` | status or StatefulSet as an early 0.1.0 wrote them |
+//! | `versions` | prints the versions and the pod template in the status |
 //! | `plan`, `plan 3` | plans once, or three times, and stores the status each time |
 
 mod lost;

@@ -12,8 +12,8 @@ const PATH: &str = "/etc/holdfast/follow";
 /// Name of the volume.
 const VOLUME: &str = "follow";
 
-/// Returns the flags of the server. A release that does not know them refuses to start; with
-/// environment variables it would start, and take writes.
+/// Returns the flags of the server. Early builds of version 0.1.0 do not know them, and refuse to
+/// start; with environment variables they would start, and take writes.
 pub(super) fn arguments(follow: &FollowSpec) -> Vec<String> {
     let mut arguments = vec![format!("--follow={}", follow.endpoints.join(","))];
     if let Some(tls) = &follow.tls {

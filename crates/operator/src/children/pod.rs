@@ -5,7 +5,7 @@
 //! ones when their `spec.version` changes. Earlier templates are built exactly as they were.
 //!
 //! ```text
-//! 1   as first released
+//! 1   as in the first builds of version 0.1.0
 //! 2   user IDs are left to a platform that assigns them; no proxy of a service mesh in front of
 //!     members, which have mutual TLS; Linux nodes only; a default that `spec.resources` leaves out
 //!     still holds
@@ -150,8 +150,8 @@ fn container(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
     if operator_token(cluster).is_some() {
         let name = "operator-token";
         mounts.push(json!({"name": name, "mountPath": TOKEN_PATH, "readOnly": true}));
-        // The variable of `--operator-token-file`: a release that does not know it starts with a
-        // warning, but would refuse to start with an unknown flag.
+        // The variable of `--operator-token-file`: early builds of version 0.1.0 warn about an
+        // unknown variable, but refuse to start with an unknown flag.
         let file = format!("{TOKEN_PATH}/token");
         env.push(json!({"name": "HOLDFAST_OPERATOR_TOKEN_FILE", "value": file}));
     }

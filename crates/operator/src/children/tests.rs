@@ -14,6 +14,12 @@ fn site() -> Site {
     }
 }
 
+/// Returns the specification that the API server has stored for a cluster that was created with
+/// the defaults of version 0.1.0. If its objects change, an upgrade of the operator restarts pods.
+fn stored_spec() -> RaftClusterSpec {
+    RaftClusterSpec { version: "0.1.0".to_owned(), ..RaftClusterSpec::default() }
+}
+
 /// Compares an object with its golden file. `UPDATE_GOLDENFILES=1` writes the file instead: read
 /// the difference.
 fn compare(name: &str, object: &Value) {
@@ -28,7 +34,7 @@ fn compare(name: &str, object: &Value) {
 
 #[test]
 fn children_are_as_in_the_golden_files() {
-    let cluster = RaftCluster::new("demo", RaftClusterSpec::default());
+    let cluster = RaftCluster::new("demo", stored_spec());
     let site = site();
     for (child, object) in wanted(&cluster, &site) {
         compare(&child.to_string(), &object);
@@ -40,7 +46,7 @@ fn children_are_as_in_the_golden_files() {
 
 #[test]
 fn members_have_the_token_of_the_operator_once_it_is_in_the_status() {
-    let spec = RaftClusterSpec { auth: Some(AuthSpec::default()), ..RaftClusterSpec::default() };
+    let spec = RaftClusterSpec { auth: Some(AuthSpec::default()), ..stored_spec() };
     let mut cluster = RaftCluster::new("demo", spec);
     let without = stateful_set(&cluster, &site(), "demo-shop-0a1b");
     cluster.spec.auth = None;
@@ -83,7 +89,7 @@ fn members_have_flags_and_files_for_the_cluster_that_they_follow() {
     );
 }
 
-/// Returns the cluster as the first release left it.
+/// Returns the cluster as the first builds of version 0.1.0 left it.
 fn released(cluster: &RaftCluster) -> RaftCluster {
     let status = json!({"token": "demo-shop-0a1b", "versions": {"current": cluster.spec.version}});
     let status = serde_json::from_value(status).expect("it is a status");

@@ -73,7 +73,8 @@ pub(super) fn switch(view: &View<'_>) -> Next {
     match report.root {
         RootUser::Unsupported if auth.enabled => {
             return Next::WaitFor(format!(
-                "waiting for a release with users: version {} has none; change spec.version",
+                "waiting for all members to run version 0.2.0 or later, which supports users \
+                 (spec.version is {})",
                 view.spec.version
             ));
         }

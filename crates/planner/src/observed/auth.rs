@@ -60,7 +60,7 @@ pub struct AuthReport {
 /// The user `root`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RootUser {
-    /// The members run a release without users.
+    /// The members run a build of version 0.1.0 that does not support users.
     Unsupported,
     /// Authentication is on, and the members refuse to tell the operator.
     Hidden,

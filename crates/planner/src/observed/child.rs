@@ -34,10 +34,11 @@ pub struct StatefulSetSeen {
     pub replicas: u32,
     /// Revision that new pods get. `None` until Kubernetes has processed the last change.
     pub revision: Option<String>,
-    /// Digest of the volume claim templates. `None` if an older operator created the StatefulSet.
+    /// Digest of the volume claim templates. `None` if the StatefulSet has none, as early builds
+    /// of version 0.1.0 created it.
     pub claims: Option<String>,
-    /// Whether volumes grow to the requested size. Not so if an older operator applied the
-    /// StatefulSet last.
+    /// Whether volumes grow to the requested size. False if an early build of version 0.1.0
+    /// applied the StatefulSet last.
     pub follows_size: bool,
 }
 

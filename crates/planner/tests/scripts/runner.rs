@@ -39,6 +39,9 @@ fn word(argument: &Argument) -> Word<'_> {
 
 pub(super) const CLUSTER: ClusterId = ClusterId(0xc1);
 
+/// Version of the members, unless a script sets another. It stays when the default is raised.
+const VERSION: &str = "0.1.0";
+
 /// The report about the users of a new cluster.
 const OFF: AuthReport = AuthReport { is_enabled: false, root: RootUser::Absent };
 
@@ -89,7 +92,8 @@ impl ScriptRunner {
             recover: RecoverSeen::default(),
             leader_report: None,
         };
-        ScriptRunner { spec: RaftClusterSpec::default(), seen, silenced: None }
+        let spec = RaftClusterSpec { version: VERSION.to_owned(), ..RaftClusterSpec::default() };
+        ScriptRunner { spec, seen, silenced: None }
     }
 
     /// Creates the objects for so many pods, all in their wanted state.
@@ -382,6 +386,16 @@ impl ScriptRunner {
         self.seen.budget = Some(BudgetSeen { uid: Uid("b".to_owned()), available_min });
     }
 
+    /// Describes the versions and the generation of the pod template in the status.
+    fn versions(&self) -> String {
+        let status = &self.seen.cluster.status;
+        let versions = &status.versions;
+        let [current, target, floor] = [&versions.current, &versions.target, &versions.floor]
+            .map(|version| version.as_deref().unwrap_or("-"));
+        let template = status.template.unwrap();
+        format!("current {current}, target {target}, floor {floor}, template {template}\n")
+    }
+
     fn plan(&mut self) -> String {
         let made = plan(&self.spec, &self.seen);
         let mut text = match &made.step {
@@ -466,6 +480,11 @@ impl Runner for ScriptRunner {
             "member" => words[1..].iter().for_each(|word| self.member(number(), *word)),
             // An operator that could not grow volumes applied the StatefulSet.
             "earlier-set" => self.seen.stateful_set.as_mut().unwrap().follows_size = false,
+            // An operator that knew only the first pod template wrote the status.
+            "earlier-status" => {
+                self.seen.cluster.status.template = None;
+                self.seen.cluster.status.versions.floor = None;
+            }
             "request" => {
                 let volume = self.seen.volumes.get_mut(&Ordinal(number())).unwrap();
                 volume.storage.requested = in_bytes(words[1].1);
@@ -490,6 +509,7 @@ impl Runner for ScriptRunner {
                 set.digest.clone_from(&self.seen.wanted_pods);
                 set.revision = None;
             }
+            "versions" => return Ok(self.versions()),
             "claims" => self.seen.wanted_claims = first.to_owned(),
             "complaint" => {
                 self.seen.problems.insert(Ordinal(number()), words[1].1.to_owned());

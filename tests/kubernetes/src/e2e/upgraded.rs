@@ -13,7 +13,7 @@ use crate::e2e::probe_client::Seen;
 use crate::e2e::target::{NAME, Target};
 
 /// The previous version. It differs only in its version number and in `COLUMN`.
-const OLDER: &str = "0.0.9";
+const OLDER: &str = "0.1.0";
 const CURRENT: &str = env!("CARGO_PKG_VERSION");
 /// A printer column that the previous version does not have.
 const COLUMN: &str = "        - jsonPath: \".status.leader.term\"

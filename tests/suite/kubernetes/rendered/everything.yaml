@@ -8,10 +8,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 spec:
   maxUnavailable: 1
   # A pod that is not ready must not block the draining of its node.
@@ -31,10 +31,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 automountServiceAccountToken: false
 
 ---
@@ -47,10 +47,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 rules:
   # The operator never changes a specification.
   - apiGroups: [raft.holdfast.dev]
@@ -102,10 +102,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 rules:
   - apiGroups: [""]
     resources: [nodes, persistentvolumes]
@@ -125,10 +125,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -146,10 +146,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -169,10 +169,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -191,10 +191,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -215,10 +215,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -238,10 +238,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -261,10 +261,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 spec:
   replicas: 2
   selector:
@@ -276,10 +276,10 @@ spec:
       labels:
         app.kubernetes.io/name: holdfast-operator
         app.kubernetes.io/instance: holdfast-operator
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/part-of: holdfast
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: holdfast-operator-0.1.0
+        helm.sh/chart: holdfast-operator-0.2.0
         example.com/team: store
       annotations:
         kubectl.kubernetes.io/default-container: operator
@@ -375,10 +375,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
     release: prometheus
 spec:
   selector:
@@ -401,10 +401,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
     release: prometheus
 spec:
   namespaceSelector:
@@ -430,10 +430,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
     release: prometheus
 spec:
   # The groups of the PrometheusRule. The template replaces https://runbooks.example with the URL of the runbooks.
@@ -746,10 +746,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -766,10 +766,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -793,10 +793,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-1"

@@ -8,10 +8,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 automountServiceAccountToken: false
 
 ---
@@ -25,10 +25,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 rules:
   # The operator never changes a specification.
   - apiGroups: [raft.holdfast.dev]
@@ -78,10 +78,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -101,10 +101,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -124,10 +124,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -147,10 +147,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
 spec:
   replicas: 1
   selector:
@@ -162,10 +162,10 @@ spec:
       labels:
         app.kubernetes.io/name: holdfast-operator
         app.kubernetes.io/instance: holdfast-operator
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/part-of: holdfast
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: holdfast-operator-0.1.0
+        helm.sh/chart: holdfast-operator-0.2.0
       annotations:
         kubectl.kubernetes.io/default-container: operator
     spec:
@@ -182,7 +182,7 @@ spec:
       terminationGracePeriodSeconds: 10
       containers:
         - name: operator
-          image: ghcr.io/holdfast/holdfast-operator:0.1.0
+          image: ghcr.io/holdfast/holdfast-operator:0.2.0
           imagePullPolicy: IfNotPresent
           args:
             - --namespace=holdfast-system
@@ -260,10 +260,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -280,10 +280,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -307,10 +307,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: holdfast-operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.1.0
+    helm.sh/chart: holdfast-operator-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-1"
@@ -352,7 +352,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: trial
-      image: ghcr.io/holdfast/holdfast-operator:0.1.0
+      image: ghcr.io/holdfast/holdfast-operator:0.2.0
       imagePullPolicy: IfNotPresent
       args:
         - trial
