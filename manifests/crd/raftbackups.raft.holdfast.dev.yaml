@@ -112,7 +112,7 @@ spec:
                   format: "date-time"
                   type: "string"
                 url:
-                  description: "URL of the place."
+                  description: "URL of the backup repository."
                   type: "string"
               type: "object"
           required:

@@ -146,7 +146,7 @@ spec:
                             - "tenantID"
                           type: "object"
                         platform:
-                          description: "What the cloud gives to the pods' ServiceAccount or to their nodes."
+                          description: "The cloud identity of the pods' ServiceAccount or of their nodes."
                           type: "object"
                         secretRef:
                           description: "A Secret with access keys."
@@ -222,7 +222,7 @@ spec:
                       properties:
                         daily:
                           default: 0
-                          description: "Number of days before, of which one snapshot each is kept."
+                          description: "Number of daily snapshots that are kept beyond `days`."
                           maximum: 3660.0
                           minimum: 0.0
                           type: "integer"
@@ -234,20 +234,20 @@ spec:
                           type: "integer"
                         monthly:
                           default: 0
-                          description: "Number of months, of which one snapshot each is kept."
+                          description: "Number of monthly snapshots that are kept."
                           maximum: 120.0
                           minimum: 0.0
                           type: "integer"
                         weekly:
                           default: 0
-                          description: "Number of weeks, of which one snapshot each is kept."
+                          description: "Number of weekly snapshots that are kept."
                           maximum: 520.0
                           minimum: 0.0
                           type: "integer"
                       type: "object"
                     maxLossSeconds:
                       default: 10
-                      description: "Seconds of changes that may be lost if all members are."
+                      description: "Recovery point objective in seconds: the longest span of writes that a restore may lack."
                       maximum: 3600.0
                       minimum: 2.0
                       type: "integer"
@@ -267,11 +267,11 @@ spec:
                         - "Never"
                       type: "string"
                     url:
-                      description: "Place for the backups: `s3://BUCKET/PATH`, `gs://BUCKET/PATH`, `az://ACCOUNT/CONTAINER/PATH`, or `pvc://CLAIM/PATH` for a volume that all members can mount. Several clusters can share it: each has a directory of its own, `NAMESPACE/NAME`."
+                      description: "Repository for the backups: `s3://BUCKET/PATH`, `gs://BUCKET/PATH`, `az://ACCOUNT/CONTAINER/PATH`, or `pvc://CLAIM/PATH` for a volume that all members can mount. Several clusters can share it: each has a directory of its own, `NAMESPACE/NAME`."
                       maxLength: 1024
                       type: "string"
                       x-kubernetes-validations:
-                        - message: "backup.url is no place for backups: write s3://BUCKET/PATH, gs://BUCKET/PATH, az://ACCOUNT/CONTAINER/PATH or pvc://CLAIM/PATH"
+                        - message: "backup.url is not a repository URL: write s3://BUCKET/PATH, gs://BUCKET/PATH, az://ACCOUNT/CONTAINER/PATH or pvc://CLAIM/PATH"
                           rule: "self.matches('^(s3|gs|pvc)://[a-z0-9]([-a-z0-9._]*[a-z0-9])?(/[-A-Za-z0-9._=]+)*/?$') || self.matches('^az://[a-z0-9]{3,24}/[a-z0-9]([-a-z0-9]*[a-z0-9])?(/[-A-Za-z0-9._=]+)*/?$')"
                   required:
                     - "url"
@@ -279,9 +279,9 @@ spec:
                   x-kubernetes-validations:
                     - message: "backup.auth is for s3://, gs:// and az://, which need it; a volume needs none: add or remove it"
                       rule: "self.url.startsWith('pvc://') != has(self.auth)"
-                    - message: "backup.auth.aws opens only s3://: use secretRef or platform for other places"
+                    - message: "backup.auth.aws opens only s3://: use secretRef or platform for other object stores"
                       rule: "!has(self.auth) || !has(self.auth.aws) || self.url.startsWith('s3://')"
-                    - message: "backup.auth.azure opens only az://: use secretRef or platform for other places"
+                    - message: "backup.auth.azure opens only az://: use secretRef or platform for other object stores"
                       rule: "!has(self.auth) || !has(self.auth.azure) || self.url.startsWith('az://')"
                     - message: "backup.region is only for s3://: remove it"
                       rule: "!has(self.region) || self.url.startsWith('s3://')"
@@ -1087,7 +1087,7 @@ spec:
                         - message: "restore.revision is not a number: write a revision of the other cluster, in quotes"
                           rule: "self.matches('^[1-9][0-9]{0,18}$')"
                     time:
-                      description: "The moment."
+                      description: "Time to return to."
                       format: "date-time"
                       type: "string"
                   type: "object"
@@ -1233,7 +1233,7 @@ spec:
                           type: "string"
                         whenScaled:
                           default: "Delete"
-                          description: "Whether a volume is kept when `replicas` shrinks. A retained volume is deleted when a new member needs its place, because a removed member must not return."
+                          description: "Whether a volume is kept when `replicas` shrinks. A retained volume is deleted when a new member needs its ordinal, because a removed member must not return."
                           enum:
                             - "Retain"
                             - "Delete"
@@ -1425,10 +1425,10 @@ spec:
               description: "Status of the cluster. 64-bit numbers are strings, because JSON would round them."
               properties:
                 backup:
-                  description: "What the backups hold. Absent without `spec.backup`."
+                  description: "The restorable time range and the newest snapshot. Absent without `spec.backup`."
                   properties:
                     rehearsedAt:
-                      description: "When the backups were last restored on trial, with success."
+                      description: "When the last successful rehearsal ended."
                       format: "date-time"
                       type: "string"
                     since:
@@ -1446,7 +1446,7 @@ spec:
                       format: "date-time"
                       type: "string"
                     url:
-                      description: "URL of the place."
+                      description: "URL of the backup repository."
                       type: "string"
                   required:
                     - "snapshotBytes"
@@ -1512,7 +1512,7 @@ spec:
                     - "type"
                   x-kubernetes-list-type: "map"
                 follow:
-                  description: "How far the cluster has followed the source. Absent without `spec.follow`."
+                  description: "State and lag of following the source. Absent without `spec.follow`."
                   properties:
                     explanation:
                       description: "The state in a sentence, with the reason if something does not work."
@@ -1665,7 +1665,7 @@ spec:
                   description: "UID of the Secret with the token by which members recognize the operator, if they have one."
                   type: "string"
                 proposal:
-                  description: "What the operator can do about a lost majority, if you approve it."
+                  description: "A proposed recovery of a lost majority, which waits for `spec.approve`."
                   properties:
                     id:
                       description: "Value for `spec.approve`. It changes with the facts, so that an old approval has no effect."
@@ -1758,7 +1758,7 @@ spec:
                   minimum: 0.0
                   type: "integer"
                 revert:
-                  description: "How far `spec.revert` is."
+                  description: "Progress of `spec.revert`."
                   properties:
                     finished:
                       description: "Whether the keys are put back."

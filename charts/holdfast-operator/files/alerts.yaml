@@ -111,7 +111,7 @@ groups:
         annotations:
           summary: 'the last changes of RaftCluster {{ $labels.namespace }}/{{ $labels.cluster }} are not backed up'
           description: >-
-            The leader has stored nothing at the place for backups for 5 minutes. Clients
+            The leader has stored nothing in the object store for 5 minutes. Clients
             notice nothing. If all volumes are lost now, the last changes are lost too.
           runbook_url: RUNBOOKS/HoldfastBackupLate.md
       - alert: HoldfastBackupFails
@@ -123,7 +123,7 @@ groups:
         annotations:
           summary: 'backups of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} fail'
           description: >-
-            The place for backups refuses the leader or does not answer. Unlike
+            The object store refuses the leader or does not answer. Unlike
             HoldfastBackupLate, this alert is also raised if the leader has never stored
             anything.
           runbook_url: RUNBOOKS/HoldfastBackupFails.md
@@ -134,7 +134,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'the last trial could not restore the backups of RaftCluster {{ $labels.namespace }}/{{ $labels.name }}'
+          summary: 'the last rehearsal could not restore the backups of RaftCluster {{ $labels.namespace }}/{{ $labels.name }}'
           description: >-
             The cluster serves as usual, but its backups may be of no use in an
             emergency.
@@ -146,9 +146,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'the backups of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} have not been restored on trial for three weeks'
+          summary: 'the backups of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} have not passed a rehearsal for three weeks'
           description: >-
-            Trials do not start or do not end, so nobody knows whether the backups can
+            Rehearsals do not start or do not end, so nobody knows whether the backups can
             be restored.
           runbook_url: RUNBOOKS/HoldfastRehearsalOld.md
       - alert: HoldfastApprovalNeeded

@@ -215,9 +215,9 @@ impl Executor<'_> {
             authority: authority.as_ref().filter(followed),
             leaf: leaf.as_ref().filter(followed),
         };
-        let seen = secrets.seen(self.site, audience);
+        let observed = secrets.observed(self.site, audience);
         ensure!(
-            planner::certificate_step(audience, &seen, Timestamp::now()) == Some(step),
+            planner::certificate_step(audience, &observed, Timestamp::now()) == Some(step),
             StaleObservation("the certificates were changed")
         );
         let secrets = Secrets { authority: authority.as_ref(), leaf: leaf.as_ref() };
@@ -294,7 +294,7 @@ impl Executor<'_> {
         let is_there =
             found.peer_ur_ls.iter().any(|url| self.site.ordinal_of(url) == Some(ordinal));
         ensure!(is_there, "member {id} is not at {}", ordinal.pod_name(&self.site.name));
-        // A voter at a requested place is only removed because its data is lost.
+        // A voter with a requested ordinal is only removed because its data is lost.
         if ordinal.0 < self.cluster.spec.replicas && !found.is_learner {
             self.ensure_lost(ordinal).await?;
         }
@@ -312,10 +312,13 @@ impl Executor<'_> {
 
     /// Returns the leader, or another voter, which forwards requests.
     fn any(&self) -> Result<&Member> {
-        let seen = &self.view.observed;
-        let leader_report = seen.leader_report.as_ref().context("no leader answers")?;
-        let places = leader_report.voters_from_leader(&seen.auth.distrusting);
-        places.iter().find_map(|place| self.view.members.get(place)).context("no member answers")
+        let observed = &self.view.observed;
+        let leader_report = observed.leader_report.as_ref().context("no leader answers")?;
+        let ordinals = leader_report.voters_from_leader(&observed.auth.distrusting);
+        ordinals
+            .iter()
+            .find_map(|ordinal| self.view.members.get(ordinal))
+            .context("no member answers")
     }
 }
 
@@ -340,7 +343,7 @@ fn name_of(object: &Value) -> &str {
     object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
-/// Tells whether an object has the label of the cluster.
+/// Returns whether an object has the label of the cluster.
 fn is_labelled(metadata: &ObjectMeta, site: &Site) -> bool {
     let label = metadata.labels.as_ref().and_then(|labels| labels.get(&ours("cluster")));
     label == Some(&site.name)

@@ -4,7 +4,7 @@
 
 use k8s_openapi::api::core::v1::Secret;
 use planner::crd::PasswordRef;
-use planner::observed::Applied;
+use planner::observed::AppliedPassword;
 use rcgen::KeyPair;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -29,17 +29,21 @@ pub(crate) fn applied_key() -> String {
 
 /// Returns the text for the annotation about the applied password.
 #[must_use]
-pub(crate) fn applied_text(applied: &Applied) -> &str {
+pub(crate) fn applied_text(applied: &AppliedPassword) -> &str {
     match applied {
-        Applied::NoPassword => NO_PASSWORD,
-        Applied::Digest(digest) => digest,
+        AppliedPassword::NoPassword => NO_PASSWORD,
+        AppliedPassword::Digest(digest) => digest,
     }
 }
 
 /// Reads the annotation about the applied password.
 #[must_use]
-pub(crate) fn applied(text: &str) -> Applied {
-    if text == NO_PASSWORD { Applied::NoPassword } else { Applied::Digest(text.to_owned()) }
+pub(crate) fn applied(text: &str) -> AppliedPassword {
+    if text == NO_PASSWORD {
+        AppliedPassword::NoPassword
+    } else {
+        AppliedPassword::Digest(text.to_owned())
+    }
 }
 
 /// Builds the Secret with the operator's token. The token of an existing one is kept.
@@ -64,7 +68,7 @@ pub(crate) fn token_secret(site: &Site, found: Option<&Secret>) -> Result<Value,
 pub(crate) fn token(secret: &Secret) -> Option<String> {
     text(secret, TOKEN)
         .map(|token| token.trim().to_owned())
-        .filter(|token| TOKEN_CHARACTERS_MIN <= token.len())
+        .filter(|token| token.len() >= TOKEN_CHARACTERS_MIN)
 }
 
 /// Returns the password in a Secret.
@@ -155,7 +159,7 @@ mod tests {
         assert!(!hash.contains("password"));
         assert_ne!(hash, digest("u", "password"));
         assert_ne!(digest("ab", "c"), digest("a", "bc"));
-        for known in [Applied::NoPassword, Applied::Digest(hash)] {
+        for known in [AppliedPassword::NoPassword, AppliedPassword::Digest(hash)] {
             assert_eq!(applied(applied_text(&known)), known);
         }
     }

@@ -27,7 +27,7 @@ const FAILED_LONGEST: Duration = Duration::from_secs(30);
 
 /// Kind of a failed reconciliation, which determines the pause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Setback {
+pub(crate) enum Retry {
     /// A temporary refusal: another writer was faster, or it is too early.
     Refused,
     /// An error.
@@ -43,11 +43,11 @@ pub(crate) struct Backoffs {
 #[derive(Debug, Default)]
 struct Backoff {
     /// Hash of the last observation.
-    seen: u64,
+    fingerprint: u64,
     /// Number of equal observations in a row.
     repeats: u32,
     /// Number of failed reconciliations in a row.
-    setbacks: u32,
+    retries: u32,
     /// Resource version that the last written status replaced.
     replaced: Option<String>,
     /// Error of the last step. Cleared when a step succeeds, or when there is no step left.
@@ -56,18 +56,21 @@ struct Backoff {
 
 impl Backoffs {
     /// Returns the pause after a reconciliation without a step.
-    pub(crate) fn after_look(
+    pub(crate) fn after_observation(
         &self,
         namespace: &str,
         name: &str,
-        seen: u64,
+        fingerprint: u64,
         pause: Pause,
     ) -> Duration {
         self.with(namespace, name, |backoff| {
-            backoff.repeats =
-                if backoff.seen == seen { backoff.repeats.saturating_add(1) } else { 0 };
-            backoff.seen = seen;
-            backoff.setbacks = 0;
+            backoff.repeats = if backoff.fingerprint == fingerprint {
+                backoff.repeats.saturating_add(1)
+            } else {
+                0
+            };
+            backoff.fingerprint = fingerprint;
+            backoff.retries = 0;
             backoff.failure = None;
             doubled(pause.first, backoff.repeats).min(pause.longest.max(pause.first))
         })
@@ -85,7 +88,7 @@ impl Backoffs {
         self.with(namespace, name, |backoff| backoff.replaced = version);
     }
 
-    /// Tells whether a written status has already replaced this version of the object. A newer
+    /// Returns whether a written status has already replaced this version of the object. A newer
     /// version is about to arrive, and writing over this one would fail.
     pub(crate) fn is_replaced(&self, namespace: &str, name: &str, version: Option<&str>) -> bool {
         self.with(namespace, name, |backoff| {
@@ -103,26 +106,26 @@ impl Backoffs {
         self.with(namespace, name, |backoff| backoff.failure.clone())
     }
 
-    /// Tells whether reconciliations have been refused so often in a row that the cause is not
+    /// Returns whether reconciliations have been refused so often in a row that the cause is not
     /// temporary.
     pub(crate) fn is_stuck(&self, namespace: &str, name: &str) -> bool {
-        self.with(namespace, name, |backoff| REFUSALS_MAX <= backoff.setbacks)
+        self.with(namespace, name, |backoff| backoff.retries >= REFUSALS_MAX)
     }
 
     /// Returns the number of failed reconciliations in a row.
-    pub(crate) fn setbacks(&self, namespace: &str, name: &str) -> u32 {
-        self.with(namespace, name, |backoff| backoff.setbacks)
+    pub(crate) fn retries(&self, namespace: &str, name: &str) -> u32 {
+        self.with(namespace, name, |backoff| backoff.retries)
     }
 
     /// Returns the pause after a failed reconciliation.
-    pub(crate) fn after_setback(&self, namespace: &str, name: &str, setback: Setback) -> Duration {
-        let (first, longest) = match setback {
-            Setback::Refused => (REFUSED_FIRST, REFUSED_LONGEST),
-            Setback::Failed => (FAILED_FIRST, FAILED_LONGEST),
+    pub(crate) fn after_failure(&self, namespace: &str, name: &str, retry: Retry) -> Duration {
+        let (first, longest) = match retry {
+            Retry::Refused => (REFUSED_FIRST, REFUSED_LONGEST),
+            Retry::Failed => (FAILED_FIRST, FAILED_LONGEST),
         };
         self.with(namespace, name, |backoff| {
-            let wait = doubled(first, backoff.setbacks).min(longest);
-            backoff.setbacks = backoff.setbacks.saturating_add(1);
+            let wait = doubled(first, backoff.retries).min(longest);
+            backoff.retries = backoff.retries.saturating_add(1);
             wait
         })
     }
@@ -148,8 +151,8 @@ mod tests {
 
     const PAUSE: Pause = Pause { first: Duration::from_secs(1), longest: Duration::from_secs(30) };
 
-    fn seconds(backoffs: &Backoffs, seen: u64) -> u64 {
-        backoffs.after_look("n", "a", seen, PAUSE).as_secs()
+    fn seconds(backoffs: &Backoffs, fingerprint: u64) -> u64 {
+        backoffs.after_observation("n", "a", fingerprint, PAUSE).as_secs()
     }
 
     #[test]
@@ -160,7 +163,7 @@ mod tests {
         assert_eq!([seconds(&backoffs, 2), seconds(&backoffs, 2)], [1, 2]);
         backoffs.after_step("n", "a");
         assert_eq!(seconds(&backoffs, 2), 1);
-        assert_eq!(backoffs.after_look("n", "b", 2, PAUSE).as_secs(), 1, "each has its own");
+        assert_eq!(backoffs.after_observation("n", "b", 2, PAUSE).as_secs(), 1, "each has its own");
     }
 
     #[test]
@@ -177,11 +180,11 @@ mod tests {
     #[test]
     fn refusals_are_tried_more_and_more_rarely_until_one_look_succeeds() {
         let backoffs = Backoffs::default();
-        let wait = |setback| backoffs.after_setback("n", "a", setback).as_millis();
-        let waits: Vec<u128> = (0..8).map(|_| wait(Setback::Refused)).collect();
+        let wait = |retry| backoffs.after_failure("n", "a", retry).as_millis();
+        let waits: Vec<u128> = (0..8).map(|_| wait(Retry::Refused)).collect();
         assert_eq!(waits, [100, 200, 400, 800, 1600, 3200, 5000, 5000]);
         seconds(&backoffs, 1);
-        assert_eq!([wait(Setback::Refused), wait(Setback::Failed)], [100, 2000]);
+        assert_eq!([wait(Retry::Refused), wait(Retry::Failed)], [100, 2000]);
     }
 
     #[test]
@@ -189,7 +192,7 @@ mod tests {
         let backoffs = Backoffs::default();
         let mut waited = Duration::ZERO;
         while !backoffs.is_stuck("n", "a") {
-            waited += backoffs.after_setback("n", "a", Setback::Refused);
+            waited += backoffs.after_failure("n", "a", Retry::Refused);
         }
         assert_eq!(waited.as_secs(), 56);
         assert!(!backoffs.is_stuck("n", "b"), "each has its own");

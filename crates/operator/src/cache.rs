@@ -35,20 +35,22 @@ use kube::runtime::reflector::ObjectRef;
 use kube::runtime::{WatchStreamExt as _, watcher};
 use kube::{Api, Client, Resource, ResourceExt as _};
 use planner::crd::RaftCluster;
-use planner::observed::{BudgetSeen, ChildSeen, StatefulSetSeen};
+use planner::observed::{ObservedBudget, ObservedChild, ObservedStatefulSet};
 use serde::de::DeserializeOwned;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tracing::warn;
 
 use crate::cert_manager::Certificate;
-use crate::certificates::Outline;
+use crate::certificates::SecretSummary;
 use crate::names::ours;
 
-pub(crate) use given::GivenSecrets;
+pub(crate) use given::UserSecrets;
 pub(crate) use passwords::RootPasswords;
 pub(crate) use problems::{Missing, Problems};
-pub(crate) use row::{ClaimRow, NodeRow, PodRow, RehearsalRow, Row, VolumeRow, own_status, plain};
+pub(crate) use row::{
+    ClaimRow, NodeRow, PodRow, RehearsalRow, Row, VolumeRow, one_line, own_status,
+};
 pub(crate) use storage::ClassRow;
 use table::Writer;
 pub(crate) use table::{Stopped, Table};
@@ -64,24 +66,24 @@ const DENIED_FIRST: Duration = Duration::from_secs(1);
 const DENIED_LONGEST: Duration = Duration::from_secs(30);
 
 /// Receives the name of each cluster whose objects changed.
-pub(crate) type Notices = mpsc::UnboundedSender<ObjectRef<RaftCluster>>;
+pub(crate) type Triggers = mpsc::UnboundedSender<ObjectRef<RaftCluster>>;
 
 /// All caches.
 pub(crate) struct Caches {
     /// StatefulSets of clusters.
-    pub(crate) sets: Arc<Table<StatefulSetSeen>>,
+    pub(crate) sets: Arc<Table<ObservedStatefulSet>>,
     /// Pods of clusters.
     pub(crate) pods: Arc<Table<PodRow>>,
     /// Volume claims of clusters.
     pub(crate) claims: Arc<Table<ClaimRow>>,
     /// Services of clusters.
-    pub(crate) services: Arc<Table<ChildSeen>>,
+    pub(crate) services: Arc<Table<ObservedChild>>,
     /// ServiceAccounts of clusters.
-    pub(crate) accounts: Arc<Table<ChildSeen>>,
+    pub(crate) accounts: Arc<Table<ObservedChild>>,
     /// PodDisruptionBudgets of clusters.
-    pub(crate) budgets: Arc<Table<BudgetSeen>>,
+    pub(crate) budgets: Arc<Table<ObservedBudget>>,
     /// Secrets of clusters that the operator or cert-manager created.
-    pub(crate) secrets: Arc<Table<Outline>>,
+    pub(crate) secrets: Arc<Table<SecretSummary>>,
     /// All nodes.
     pub(crate) nodes: Arc<Table<NodeRow>>,
     /// All volumes.
@@ -89,7 +91,7 @@ pub(crate) struct Caches {
     /// All StorageClasses.
     pub(crate) classes: Arc<Table<ClassRow>>,
     /// Secrets that specifications name.
-    pub(crate) given: GivenSecrets,
+    pub(crate) given: UserSecrets,
     /// Passwords that specifications name.
     pub(crate) passwords: RootPasswords,
     /// How full the volumes are.
@@ -97,7 +99,7 @@ pub(crate) struct Caches {
     /// Kubernetes' explanations for pods and volumes that do not appear.
     pub(crate) problems: Problems,
     /// Certificates of cert-manager: see [`Caches::certificates`].
-    certificates: OnceLock<Arc<Table<ChildSeen>>>,
+    certificates: OnceLock<Arc<Table<ObservedChild>>>,
     /// CronJobs for rehearsals: see [`Caches::rehearsals`].
     rehearsals: OnceLock<Arc<Table<RehearsalRow>>>,
     scope: Scope,
@@ -106,9 +108,9 @@ pub(crate) struct Caches {
 impl Caches {
     /// Starts to watch objects in one namespace or in all.
     #[must_use]
-    pub(crate) fn start(client: &Client, namespace: Option<&str>, notices: &Notices) -> Caches {
-        let (client, notices) = (client.clone(), notices.clone());
-        let scope = Scope { client, namespace: namespace.map(str::to_owned), notices };
+    pub(crate) fn start(client: &Client, namespace: Option<&str>, triggers: &Triggers) -> Caches {
+        let (client, triggers) = (client.clone(), triggers.clone());
+        let scope = Scope { client, namespace: namespace.map(str::to_owned), triggers };
         Caches {
             sets: scope.follow::<StatefulSet, _>(),
             pods: scope.follow::<Pod, _>(),
@@ -120,7 +122,7 @@ impl Caches {
             nodes: follow_all::<PartialObjectMeta<Node>, _>(&scope.client),
             volumes: follow_all::<PersistentVolume, _>(&scope.client),
             classes: follow_all::<StorageClass, _>(&scope.client),
-            given: GivenSecrets::default(),
+            given: UserSecrets::default(),
             passwords: RootPasswords::default(),
             usage: VolumeUsage::default(),
             problems: Problems::default(),
@@ -133,7 +135,7 @@ impl Caches {
     /// Returns the cache of cert-manager's Certificates. The watch starts with the first call:
     /// without cert-manager it would only report that the kind does not exist.
     #[must_use]
-    pub(crate) fn certificates(&self) -> &Table<ChildSeen> {
+    pub(crate) fn certificates(&self) -> &Table<ObservedChild> {
         let follow = || self.scope.follow::<PartialObjectMeta<Certificate>, _>();
         self.certificates.get_or_init(follow)
     }
@@ -191,7 +193,7 @@ impl Caches {
 struct Scope {
     client: Client,
     namespace: Option<String>,
-    notices: Notices,
+    triggers: Triggers,
 }
 
 impl Scope {
@@ -210,11 +212,11 @@ impl Scope {
             None => Api::all(self.client.clone()),
         };
         let config = watcher::Config::default().labels(&ours("cluster"));
-        let notices = self.notices.clone();
+        let triggers = self.triggers.clone();
         follow(api, config, table::key, move |key| {
             if let Some((namespace, cluster)) = table::cluster_of(key) {
                 // If the receiver is gone, the process is about to end.
-                let _is_heard = notices.send(ObjectRef::new(cluster).within(namespace));
+                let _is_heard = triggers.send(ObjectRef::new(cluster).within(namespace));
             }
         })
     }
@@ -271,13 +273,13 @@ where
     table
 }
 
-/// Tells whether an event shows that the operator may read the kind. The first event of a list
+/// Returns whether an event shows that the operator may read the kind. The first event of a list
 /// comes before the API server has answered.
 fn is_readable<K>(event: &watcher::Event<K>) -> bool {
     !matches!(event, watcher::Event::Init)
 }
 
-/// Tells whether a watch failed because the operator may not read the kind, or because the kind
+/// Returns whether a watch failed because the operator may not read the kind, or because the kind
 /// does not exist.
 fn is_denied(error: &watcher::Error) -> bool {
     let code = match error {

@@ -14,7 +14,7 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
-use planner::observed::{Audience, AudienceSeen, LeafSeen, Validity};
+use planner::observed::{Audience, ObservedLeaf, ObservedPki, Validity};
 use planner::step::CertificateStep;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
@@ -55,9 +55,10 @@ pub(crate) struct Secrets<'a> {
 impl Secrets<'_> {
     /// Returns the observed state for the planner.
     #[must_use]
-    pub(crate) fn seen(self, site: &Site, audience: Audience) -> AudienceSeen {
-        let [authority, leaf] = [self.authority, self.leaf].map(|it| it.and_then(Outline::of));
-        seen(site, audience, authority.as_ref(), leaf.as_ref())
+    pub(crate) fn observed(self, site: &Site, audience: Audience) -> ObservedPki {
+        let [authority, leaf] =
+            [self.authority, self.leaf].map(|it| it.and_then(SecretSummary::of));
+        observed(site, audience, authority.as_ref(), leaf.as_ref())
     }
 }
 
@@ -88,7 +89,7 @@ impl Identity {
 
 /// The fields of a Secret that the operator keeps. None of them is secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Outline {
+pub(crate) struct SecretSummary {
     /// UID of the Secret.
     pub(crate) uid: Box<str>,
     /// Resource version of the Secret.
@@ -120,13 +121,13 @@ pub(crate) struct Outline {
 /// First ten bytes of a SHA-256 hash in hexadecimal.
 type Fingerprint = Box<str>;
 
-impl Outline {
+impl SecretSummary {
     /// Extracts the fields of a Secret. `None` if it has no resource version.
     #[must_use]
-    pub(crate) fn of(secret: &Secret) -> Option<Outline> {
+    pub(crate) fn of(secret: &Secret) -> Option<SecretSummary> {
         let bundle = text(secret, BUNDLE);
         let noted = |key: &str| note(secret, key).map(Fingerprint::from);
-        Some(Outline {
+        Some(SecretSummary {
             uid: secret.uid().unwrap_or_default().into(),
             version: secret.metadata.resource_version.clone()?,
             authorities: bundle.as_deref().map(validities).unwrap_or_default(),
@@ -167,16 +168,16 @@ impl Outline {
 
 /// Returns the observed certificates of an audience.
 #[must_use]
-pub(crate) fn seen(
+pub(crate) fn observed(
     site: &Site,
     audience: Audience,
-    authority: Option<&Outline>,
-    leaf: Option<&Outline>,
-) -> AudienceSeen {
+    authority: Option<&SecretSummary>,
+    leaf: Option<&SecretSummary>,
+) -> ObservedPki {
     let newest = authority.and_then(|authority| authority.newest.as_ref());
     let bundle = authority.and_then(|authority| authority.bundle.as_ref());
     let leaf = leaf.and_then(|leaf| {
-        Some(LeafSeen {
+        Some(ObservedLeaf {
             validity: leaf.leaf?,
             is_by_newest: leaf.signer.as_ref() == newest,
             is_complete: leaf.hosts.as_ref() == Some(&hosts_digest(site, audience)),
@@ -186,7 +187,7 @@ pub(crate) fn seen(
                 && leaf.bundle.as_ref() == bundle,
         })
     });
-    AudienceSeen {
+    ObservedPki {
         authorities: authority.map(|it| it.authorities.clone()).unwrap_or_default(),
         bundle_since: authority.and_then(|authority| authority.bundle_since),
         is_owned: authority.is_none_or(|authority| authority.is_owned),

@@ -20,7 +20,7 @@ use planner::crd::RaftCluster;
 use planner::observed::{Audience, Child};
 use serde_json::{Value, json};
 
-use crate::names::{CLIENT_PORT, METRICS_PORT, PEER_PORT, Site, Source, source};
+use crate::names::{CLIENT_PORT, CertificateSource, METRICS_PORT, PEER_PORT, Site, source};
 
 #[cfg(test)]
 pub(crate) use signature::digest_key;
@@ -40,7 +40,7 @@ pub(crate) fn wanted(cluster: &RaftCluster, site: &Site) -> BTreeMap<Child, Valu
     for (audience, child) in
         [(Audience::Client, Child::ClientCertificate), (Audience::Peer, Child::PeerCertificate)]
     {
-        if let Source::Issuer(issuer) = source(cluster, audience) {
+        if let CertificateSource::Issuer(issuer) = source(cluster, audience) {
             let spec = json!({
                 "secretName": site.leaf_secret(audience),
                 "secretTemplate": {"labels": site.secret_labels()},

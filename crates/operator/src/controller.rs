@@ -23,14 +23,14 @@ use kube::runtime::watcher::Event as Change;
 use kube::runtime::{WatchStreamExt as _, reflector, watcher};
 use kube::{Client, ResourceExt as _};
 use planner::crd::{RaftCluster, RaftClusterSpec, RaftClusterStatus};
-use planner::step::{Event, EventReason, Follows, Severity};
+use planner::step::{Event, EventReason, PublishAfter, Severity};
 use planner::{plan, unknown};
 use tokio::sync::mpsc;
 use tracing::{debug, info, warn};
 
 use crate::apply::{Executor, StaleObservation};
-use crate::backoff::{Backoffs, Setback};
-use crate::cache::{Caches, PAGE_LEN, plain};
+use crate::backoff::{Backoffs, Retry};
+use crate::cache::{Caches, PAGE_LEN, one_line};
 use crate::members::{Dialer, TooEarly};
 use crate::metrics::{Metrics, Refusal};
 use crate::names::{MANAGER, Site};
@@ -44,7 +44,7 @@ const AFTER_STEP: Duration = Duration::from_millis(50);
 const AFTER_WRITE: Duration = Duration::from_secs(1);
 
 /// Number of observations that may fail in a row before the status becomes `Unknown`.
-const FAILURES_UNTOLD: u32 = 3;
+const FAILURES_UNREPORTED: u32 = 3;
 
 /// Settings of the controller.
 #[derive(Clone, Debug)]
@@ -86,7 +86,7 @@ enum Failure {
 impl Failure {
     /// Returns the kind of refusal if the error resolves itself: another writer was faster, or it
     /// is too early. The next observation is newer.
-    fn passes(&self) -> Option<Refusal> {
+    fn transient(&self) -> Option<Refusal> {
         match self {
             Failure::Observe(_) => None,
             // The cluster was deleted.
@@ -120,20 +120,20 @@ fn refusal(error: &kube::Error, conflict: Refusal) -> Option<Refusal> {
     let kube::Error::Api(status) = error else { return None };
     let mut causes = status.details.iter().flat_map(|details| &details.causes);
     if causes.any(|cause| cause.reason == "NamespaceTerminating") {
-        return Some(Refusal::NamespaceGoes);
+        return Some(Refusal::NamespaceTerminating);
     }
     (status.code == 409).then_some(conflict)
 }
 
 /// Runs the controller for all clusters until the process ends.
 pub async fn run(client: Client, settings: Settings, metrics: Arc<Metrics>) {
-    let (notices, noticed) = mpsc::unbounded_channel();
+    let (triggers, triggered) = mpsc::unbounded_channel();
     let api: Api<DeserializeGuard<RaftCluster>> = match &settings.namespace {
         Some(namespace) => Api::namespaced(client.clone(), namespace),
         None => Api::all(client.clone()),
     };
     let context = Arc::new(Context {
-        caches: Caches::start(&client, settings.namespace.as_deref(), &notices),
+        caches: Caches::start(&client, settings.namespace.as_deref(), &triggers),
         dialer: Dialer::default(),
         recorder: Recorder::new(client.clone(), settings.identity),
         backoffs: Backoffs::default(),
@@ -146,8 +146,8 @@ pub async fn run(client: Client, settings: Settings, metrics: Arc<Metrics>) {
     if context.caches.ready().await.is_err() {
         return;
     }
-    let noticed = stream::unfold(noticed, async |mut noticed: mpsc::UnboundedReceiver<_>| {
-        noticed.recv().await.map(|notice| (notice, noticed))
+    let triggered = stream::unfold(triggered, async |mut triggered: mpsc::UnboundedReceiver<_>| {
+        triggered.recv().await.map(|notice| (notice, triggered))
     });
     let gone = context.clone();
     let (clusters, writer) = reflector::store();
@@ -158,7 +158,7 @@ pub async fn run(client: Client, settings: Settings, metrics: Arc<Metrics>) {
     let on_demand = on_demand::run(context.clone(), settings.namespace.as_deref());
     let clusters = Controller::for_stream(changes.applied_objects(), clusters)
         .with_config(Config::default().concurrency(settings.workers))
-        .reconcile_on(noticed.boxed())
+        .reconcile_on(triggered.boxed())
         .run(reconcile, |_, failure, _| match *failure {}, context)
         .for_each(|outcome| {
             if let Err(Error::ObjectNotFound(cluster)) = outcome {
@@ -237,48 +237,52 @@ async fn reconcile(cluster: Arc<RaftCluster>, context: Arc<Context>) -> Result<A
     context.metrics.reconciled(started.elapsed());
     Ok(match outcome {
         Ok(action) => action,
-        Err(failure) => set_back(&cluster, &context, &failure).await,
+        Err(failure) => retry_later(&cluster, &context, &failure).await,
     })
 }
 
 /// Reports an error, and returns when to try again. A temporary refusal that persists counts as an
 /// error.
-async fn set_back(cluster: &RaftCluster, context: &Context, failure: &Failure) -> Action {
+async fn retry_later(cluster: &RaftCluster, context: &Context, failure: &Failure) -> Action {
     let (namespace, name) = (cluster.namespace().unwrap_or_default(), cluster.name_any());
-    let refusal = failure.passes().filter(|_| !context.backoffs.is_stuck(&namespace, &name));
-    let setback = match refusal {
+    let refusal = failure.transient().filter(|_| !context.backoffs.is_stuck(&namespace, &name));
+    let retry = match refusal {
         Some(refusal) => {
             context.metrics.refused(refusal);
             debug!(namespace, name, error = %failure, "reconcile refused, retrying");
-            Setback::Refused
+            Retry::Refused
         }
         None => {
             context.metrics.failed(&namespace, &name, failure.kind());
             warn!(namespace, name, error = %failure, "reconcile failed");
             match failure {
-                Failure::Observe(_) => tell_unknown(cluster, context, failure).await,
+                Failure::Observe(_) => report_unknown(cluster, context, failure).await,
                 Failure::Status(_) => {}
                 Failure::Step(..) => {
-                    context.backoffs.note_failure(&namespace, &name, plain(&failure.to_string()));
+                    context.backoffs.note_failure(
+                        &namespace,
+                        &name,
+                        one_line(&failure.to_string()),
+                    );
                 }
             }
             // Users of the cluster see its events, but not the operator's log.
-            publish(context, cluster, &[failed(failure)], Follows::Status).await;
-            Setback::Failed
+            publish(context, cluster, &[failed(failure)], PublishAfter::Status).await;
+            Retry::Failed
         }
     };
-    Action::requeue(context.backoffs.after_setback(&namespace, &name, setback))
+    Action::requeue(context.backoffs.after_failure(&namespace, &name, retry))
 }
 
 /// Marks the status as out of date once observations have failed several times in a row.
-async fn tell_unknown(cluster: &RaftCluster, context: &Context, failure: &Failure) {
+async fn report_unknown(cluster: &RaftCluster, context: &Context, failure: &Failure) {
     let (namespace, name) = (cluster.namespace().unwrap_or_default(), cluster.name_any());
-    if context.backoffs.setbacks(&namespace, &name) < FAILURES_UNTOLD {
+    if context.backoffs.retries(&namespace, &name) < FAILURES_UNREPORTED {
         return;
     }
     let before = cluster.status.clone().unwrap_or_default();
     let generation = cluster.metadata.generation.unwrap_or_default();
-    let text = plain(&failure.to_string());
+    let text = one_line(&failure.to_string());
     let status = unknown(&before, generation, Timestamp::now(), &text);
     if status == before {
         return;
@@ -293,7 +297,7 @@ fn failed(failure: &Failure) -> Event {
         reason: EventReason::ReconcileFailed,
         severity: Severity::Warning,
         message: format!("{failure}; retrying"),
-        follows: Follows::Status,
+        publish_after: PublishAfter::Status,
     }
 }
 
@@ -309,8 +313,8 @@ async fn reconcile_cluster(cluster: &RaftCluster, context: &Context) -> Result<A
     if backoffs.is_replaced(namespace, name, version.as_deref()) {
         return Ok(Action::requeue(AFTER_WRITE));
     }
-    let setback = backoffs.failure(namespace, name);
-    let view = observe(client, caches, dialer, cluster, &site, setback).await;
+    let retry = backoffs.failure(namespace, name);
+    let view = observe(client, caches, dialer, cluster, &site, retry).await;
     let view = view.map_err(Failure::Observe)?;
     let plan = plan(&cluster.spec, &view.observed);
     context.metrics.show(namespace, name, cluster.spec.replicas, &plan.status);
@@ -322,21 +326,26 @@ async fn reconcile_cluster(cluster: &RaftCluster, context: &Context) -> Result<A
             backoffs.after_write(namespace, name, version);
         }
     }
-    publish(context, cluster, &plan.events, Follows::Status).await;
+    publish(context, cluster, &plan.events, PublishAfter::Status).await;
     let Some(step) = &plan.step else {
-        context.metrics.went_well(namespace, name);
-        let seen = view.observed.fingerprint();
-        return Ok(Action::requeue(backoffs.after_look(namespace, name, seen, plan.again)));
+        context.metrics.succeeded(namespace, name);
+        let fingerprint = view.observed.fingerprint();
+        return Ok(Action::requeue(backoffs.after_observation(
+            namespace,
+            name,
+            fingerprint,
+            plan.again,
+        )));
     };
 
     let executor = Executor { client, cluster, site: &site, view: &view };
     let done = executor.execute(step).await;
     done.map_err(|error| Failure::Step(step.to_string(), error))?;
     context.metrics.stepped();
-    context.metrics.went_well(namespace, name);
+    context.metrics.succeeded(namespace, name);
     backoffs.after_step(namespace, name);
     info!(namespace, name, %step, "step done");
-    publish(context, cluster, &plan.events, Follows::Step).await;
+    publish(context, cluster, &plan.events, PublishAfter::Step).await;
     Ok(Action::requeue(AFTER_STEP))
 }
 
@@ -358,8 +367,13 @@ async fn write_status(
 }
 
 /// Publishes events. Errors are only logged, because a lost event does no harm.
-async fn publish(context: &Context, cluster: &RaftCluster, events: &[Event], follows: Follows) {
-    for event in events.iter().filter(|event| event.follows == follows) {
+async fn publish(
+    context: &Context,
+    cluster: &RaftCluster,
+    events: &[Event],
+    publish_after: PublishAfter,
+) {
+    for event in events.iter().filter(|event| event.publish_after == publish_after) {
         if let Err(error) = context.recorder.publish(event, cluster).await {
             warn!(%error, reason = %event.reason, "event not published");
         }
@@ -384,15 +398,15 @@ mod tests {
             let status = json!({"code": code, "details": {"causes": [{"reason": cause}]}});
             kube::Error::Api(serde_json::from_value(status).unwrap())
         };
-        let step = |error: anyhow::Error| Failure::Step("apply".to_owned(), error).passes();
-        assert_eq!(Failure::Status(status(409, "")).passes(), Some(Refusal::StatusConflict));
-        assert_eq!(Failure::Status(status(404, "")).passes(), Some(Refusal::StatusConflict));
+        let step = |error: anyhow::Error| Failure::Step("apply".to_owned(), error).transient();
+        assert_eq!(Failure::Status(status(409, "")).transient(), Some(Refusal::StatusConflict));
+        assert_eq!(Failure::Status(status(404, "")).transient(), Some(Refusal::StatusConflict));
         assert_eq!(step(status(404, "").into()), None, "a kind that does not exist");
         assert_eq!(step(status(409, "").into()), Some(Refusal::StepConflict));
         let overtaken = StaleObservation("the authority was changed");
         assert_eq!(step(overtaken.into()), Some(Refusal::StepConflict));
         let going = status(403, "NamespaceTerminating");
-        assert_eq!(step(going.into()), Some(Refusal::NamespaceGoes));
+        assert_eq!(step(going.into()), Some(Refusal::NamespaceTerminating));
         assert_eq!(step(status(403, "").into()), None);
     }
 

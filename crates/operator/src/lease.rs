@@ -35,12 +35,12 @@ pub struct LeaderElector {
 /// The last observed content of the lease, and when it changed.
 #[derive(Debug, Default)]
 struct Record {
-    seen: Option<(LeaseSpec, Instant)>,
+    observed: Option<(LeaseSpec, Instant)>,
 }
 
 /// State of the lease from this replica's point of view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Verdict {
+enum LeaseState {
     /// This replica holds it.
     Ours,
     /// No replica holds it, or the holder did not renew it in time.
@@ -51,11 +51,11 @@ enum Verdict {
 
 impl Record {
     /// Returns the state of the lease that was read at `now`.
-    fn judge(&mut self, spec: &LeaseSpec, identity: &str, now: Instant) -> Verdict {
-        let since = match &self.seen {
+    fn judge(&mut self, spec: &LeaseSpec, identity: &str, now: Instant) -> LeaseState {
+        let since = match &self.observed {
             Some((before, since)) if before == spec => *since,
             Some(_) | None => {
-                self.seen = Some((spec.clone(), now));
+                self.observed = Some((spec.clone(), now));
                 now
             }
         };
@@ -63,11 +63,11 @@ impl Record {
         let seconds = spec.lease_duration_seconds.and_then(|seconds| u64::try_from(seconds).ok());
         let duration = seconds.map_or(DURATION, Duration::from_secs);
         if holder == identity {
-            Verdict::Ours
+            LeaseState::Ours
         } else if holder.is_empty() || duration <= now.duration_since(since) {
-            Verdict::Free
+            LeaseState::Free
         } else {
-            Verdict::Taken
+            LeaseState::Taken
         }
     }
 }
@@ -114,10 +114,10 @@ impl LeaderElector {
         }
     }
 
-    /// Tells whether another replica held the lease when it was last read.
+    /// Returns whether another replica held the lease when it was last read.
     fn is_taken(&self) -> bool {
         let holder =
-            self.record.seen.as_ref().and_then(|(spec, _)| spec.holder_identity.as_deref());
+            self.record.observed.as_ref().and_then(|(spec, _)| spec.holder_identity.as_deref());
         holder.is_some_and(|holder| holder != self.identity)
     }
 
@@ -151,9 +151,9 @@ impl LeaderElector {
         let verdict = self.record.judge(&before, &self.identity, Instant::now());
         let mut spec = self.renewed(before, &now);
         match verdict {
-            Verdict::Taken => return Ok(false),
-            Verdict::Ours => {}
-            Verdict::Free => {
+            LeaseState::Taken => return Ok(false),
+            LeaseState::Ours => {}
+            LeaseState::Free => {
                 spec.acquire_time = Some(now);
                 spec.lease_transitions = Some(spec.lease_transitions.unwrap_or(0) + 1);
             }
@@ -200,18 +200,18 @@ mod tests {
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         // The age in the record does not matter.
-        assert_eq!(record.judge(&spec("other", 0), "me", at(0)), Verdict::Taken);
-        assert_eq!(record.judge(&spec("other", 0), "me", at(14)), Verdict::Taken);
-        assert_eq!(record.judge(&spec("other", 1), "me", at(14)), Verdict::Taken, "renewed");
-        assert_eq!(record.judge(&spec("other", 1), "me", at(28)), Verdict::Taken);
-        assert_eq!(record.judge(&spec("other", 1), "me", at(29)), Verdict::Free);
+        assert_eq!(record.judge(&spec("other", 0), "me", at(0)), LeaseState::Taken);
+        assert_eq!(record.judge(&spec("other", 0), "me", at(14)), LeaseState::Taken);
+        assert_eq!(record.judge(&spec("other", 1), "me", at(14)), LeaseState::Taken, "renewed");
+        assert_eq!(record.judge(&spec("other", 1), "me", at(28)), LeaseState::Taken);
+        assert_eq!(record.judge(&spec("other", 1), "me", at(29)), LeaseState::Free);
     }
 
     #[test]
     fn a_lease_that_was_given_up_is_free() {
         let mut record = Record::default();
-        assert_eq!(record.judge(&spec("", 0), "me", Instant::now()), Verdict::Free);
-        assert_eq!(record.judge(&spec("me", 0), "me", Instant::now()), Verdict::Ours);
+        assert_eq!(record.judge(&spec("", 0), "me", Instant::now()), LeaseState::Free);
+        assert_eq!(record.judge(&spec("me", 0), "me", Instant::now()), LeaseState::Ours);
     }
 
     #[test]

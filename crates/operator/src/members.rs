@@ -26,7 +26,7 @@ use tonic::metadata::{AsciiMetadataValue, MetadataValue};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
 use tonic::{Code, Request};
 
-use crate::cache::plain;
+use crate::cache::one_line;
 use crate::certificates::Identity;
 use crate::names::{CLIENT_PORT, Site};
 
@@ -72,7 +72,7 @@ pub(crate) enum Credentials {
         leaf: Option<String>,
     },
     /// cert-manager issues the certificates.
-    Issued {
+    ExternalCertificate {
         /// Version of the Secret with the certificate.
         leaf: Option<String>,
     },
@@ -265,7 +265,7 @@ async fn within<T>(
     }
 }
 
-/// Tells whether a member refuses a request because of who sent it.
+/// Returns whether a member refuses a request because of who sent it.
 fn is_denial(status: &tonic::Status) -> bool {
     // etcd's text if neither token nor certificate names a user.
     let is_nobody = status.message() == "etcdserver: user name is empty";
@@ -279,7 +279,7 @@ fn tls_failure(status: &tonic::Status) -> Option<TlsFailure> {
         let error_of_io = error.downcast_ref::<io::Error>();
         if let Some(found) = error_of_io.filter(|found| found.kind() == io::ErrorKind::InvalidData)
         {
-            return Some(TlsFailure(plain(&found.to_string())));
+            return Some(TlsFailure(one_line(&found.to_string())));
         }
         cause = error.source();
     }

@@ -21,7 +21,7 @@ pub struct Metrics {
     errors: Mutex<BTreeMap<&'static str, u64>>,
     refusals: Mutex<BTreeMap<Refusal, u64>>,
     durations: Mutex<Durations>,
-    clusters: Mutex<BTreeMap<(String, String), Shown>>,
+    clusters: Mutex<BTreeMap<(String, String), ClusterMetrics>>,
     /// Whether the last reconciliation of each cluster failed.
     failed: Mutex<BTreeMap<(String, String), bool>>,
 }
@@ -36,7 +36,7 @@ pub(crate) enum Refusal {
     /// A learner has not caught up enough to vote.
     TooEarly,
     /// The namespace is being deleted, and accepts no new objects.
-    NamespaceGoes,
+    NamespaceTerminating,
 }
 
 impl Refusal {
@@ -45,7 +45,7 @@ impl Refusal {
             Refusal::StatusConflict => "status_conflict",
             Refusal::StepConflict => "step_conflict",
             Refusal::TooEarly => "too_early",
-            Refusal::NamespaceGoes => "namespace_terminating",
+            Refusal::NamespaceTerminating => "namespace_terminating",
         }
     }
 }
@@ -83,7 +83,7 @@ impl Metrics {
     }
 
     /// Records that a reconciliation succeeded.
-    pub(crate) fn went_well(&self, namespace: &str, name: &str) {
+    pub(crate) fn succeeded(&self, namespace: &str, name: &str) {
         self.failed.lock().insert((namespace.to_owned(), name.to_owned()), false);
     }
 
@@ -107,7 +107,7 @@ impl Metrics {
         status: &RaftClusterStatus,
     ) {
         let key = (namespace.to_owned(), name.to_owned());
-        self.clusters.lock().insert(key, Shown::of(wanted, status));
+        self.clusters.lock().insert(key, ClusterMetrics::of(wanted, status));
     }
 
     /// Removes the metrics of a deleted cluster.
@@ -136,9 +136,9 @@ impl Metrics {
             page.add("counter", "holdfast_operator_retries_total", &labels, *count as f64);
         }
         self.durations.lock().write(&mut page);
-        for ((namespace, name), shown) in &*self.clusters.lock() {
+        for ((namespace, name), cluster) in &*self.clusters.lock() {
             let labels = format!("namespace=\"{namespace}\",name=\"{name}\"");
-            shown.write(&mut page, &labels);
+            cluster.write(&mut page, &labels);
         }
         for ((namespace, name), has_failed) in &*self.failed.lock() {
             let labels = format!("namespace=\"{namespace}\",name=\"{name}\"");
@@ -163,11 +163,11 @@ impl Durations {
 
 /// Metrics of one cluster.
 #[derive(Debug)]
-struct Shown {
+struct ClusterMetrics {
     is_ready: bool,
     is_available: bool,
     wanted: u32,
-    quorum: Option<QuorumShown>,
+    quorum: Option<QuorumMetrics>,
     /// Name of the leader, and its term.
     leader: Option<(Box<str>, f64)>,
     /// Number of log entries that each member is behind.
@@ -175,19 +175,19 @@ struct Shown {
     /// Expiry of the certificates of each audience, in seconds since 1970.
     expiries: [(&'static str, Option<i64>); 3],
     conditions: Box<[(ConditionType, ConditionStatus, Reason)]>,
-    /// End of the last successful trial restore, in seconds since 1970.
+    /// End of the last successful rehearsal, in seconds since 1970.
     rehearsed_at: Option<i64>,
 }
 
 #[derive(Debug)]
-struct QuorumShown {
+struct QuorumMetrics {
     voters: u32,
     healthy: u32,
     required: u32,
 }
 
-impl Shown {
-    fn of(wanted: u32, status: &RaftClusterStatus) -> Shown {
+impl ClusterMetrics {
+    fn of(wanted: u32, status: &RaftClusterStatus) -> ClusterMetrics {
         let holds = |kind: ConditionType| {
             let found = status.conditions.iter().find(|found| found.r#type == kind);
             found.is_some_and(|found| found.status == ConditionStatus::True)
@@ -195,11 +195,11 @@ impl Shown {
         let times = &status.certificates;
         let seconds = |time: &Option<Time>| time.as_ref().map(|time| time.0.as_second());
         let lag = |member: &MemberStatus| Some((member.name.as_str().into(), member.lag?));
-        Shown {
+        ClusterMetrics {
             is_ready: holds(ConditionType::Ready),
             is_available: holds(ConditionType::Available),
             wanted,
-            quorum: status.quorum.as_ref().map(|quorum| QuorumShown {
+            quorum: status.quorum.as_ref().map(|quorum| QuorumMetrics {
                 voters: quorum.voters,
                 healthy: quorum.healthy_voters,
                 required: quorum.required,
@@ -297,7 +297,7 @@ mod tests {
         metrics.lead(true);
         metrics.reconciled(Duration::from_millis(20));
         metrics.failed("a", "x", "api");
-        metrics.went_well("b", "y");
+        metrics.succeeded("b", "y");
         metrics.refused(Refusal::TooEarly);
         let status = RaftClusterStatus::default();
         metrics.show("a", "x", 3, &planner::unknown(&status, 1, Default::default(), "why"));

@@ -57,7 +57,7 @@ impl Site {
 
 /// Source of the certificates of an audience.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Source<'a> {
+pub(crate) enum CertificateSource<'a> {
     /// The operator issues them.
     Auto,
     /// The user provides them in a Secret of this name.
@@ -68,25 +68,25 @@ pub(crate) enum Source<'a> {
     Off,
 }
 
-impl<'a> Source<'a> {
+impl<'a> CertificateSource<'a> {
     /// Returns the source in a specification.
     #[must_use]
-    pub(crate) fn of(tls: &'a TlsSource) -> Source<'a> {
+    pub(crate) fn of(tls: &'a TlsSource) -> CertificateSource<'a> {
         if let Some(secret) = &tls.secret_ref {
-            Source::Secret(&secret.name)
+            CertificateSource::Secret(&secret.name)
         } else if let Some(issuer) = &tls.cert_manager {
-            Source::Issuer(issuer)
+            CertificateSource::Issuer(issuer)
         } else if tls.disabled.is_some() {
-            Source::Off
+            CertificateSource::Off
         } else {
-            Source::Auto
+            CertificateSource::Auto
         }
     }
 
-    /// Tells whether TLS is enabled.
+    /// Returns whether TLS is enabled.
     #[must_use]
     pub(crate) fn is_on(self) -> bool {
-        self != Source::Off
+        self != CertificateSource::Off
     }
 
     /// Returns the scheme of URLs.
@@ -98,10 +98,10 @@ impl<'a> Source<'a> {
 
 /// Returns the source of the certificates of an audience.
 #[must_use]
-pub(crate) fn source(cluster: &RaftCluster, audience: Audience) -> Source<'_> {
+pub(crate) fn source(cluster: &RaftCluster, audience: Audience) -> CertificateSource<'_> {
     match audience {
-        Audience::Peer => Source::of(&cluster.spec.tls.peer),
-        Audience::Client => Source::of(&cluster.spec.tls.client),
+        Audience::Peer => CertificateSource::of(&cluster.spec.tls.peer),
+        Audience::Client => CertificateSource::of(&cluster.spec.tls.client),
     }
 }
 
@@ -121,7 +121,7 @@ impl Site {
 
     /// Returns the URL at which other members reach a pod.
     #[must_use]
-    pub(crate) fn peer_url(&self, ordinal: Ordinal, peer: Source<'_>) -> String {
+    pub(crate) fn peer_url(&self, ordinal: Ordinal, peer: CertificateSource<'_>) -> String {
         format!("{}://{}:{PEER_PORT}", peer.scheme(), self.host(ordinal))
     }
 
@@ -136,7 +136,7 @@ impl Site {
     }
 
     /// Returns all possible pods of the cluster.
-    pub(crate) fn places(&self) -> impl Iterator<Item = Ordinal> + use<> {
+    pub(crate) fn ordinals(&self) -> impl Iterator<Item = Ordinal> + use<> {
         (0..MEMBERS_MAX).map(Ordinal)
     }
 

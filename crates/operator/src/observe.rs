@@ -17,17 +17,18 @@ use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client};
 use planner::crd::RaftCluster;
 use planner::observed::{
-    Audience, AuthSeen, CertificatesSeen, Child, ChildSeen, ClusterSeen, Issued, LeaderReport,
-    Location, Observed, Ordinal, PodSeen, StatefulSetSeen, Uid, VolumeSeen,
+    Audience, Child, ExternalCertificate, LeaderReport, Location, Observed, ObservedAuth,
+    ObservedCertificates, ObservedChild, ObservedCluster, ObservedPod, ObservedStatefulSet,
+    ObservedVolume, Ordinal, Uid,
 };
 use serde_json::Value;
 
-use crate::cache::{Caches, Missing, Row as _, plain};
+use crate::cache::{Caches, Missing, Row as _, one_line};
 use crate::cert_manager::Certificate;
-use crate::certificates::{self, Outline};
+use crate::certificates::{self, SecretSummary};
 use crate::children;
 use crate::members::{Dialer, Member};
-use crate::names::{Site, Source, source};
+use crate::names::{CertificateSource, Site, source};
 
 const AUDIENCES: [Audience; 2] = [Audience::Peer, Audience::Client];
 
@@ -48,17 +49,17 @@ pub(crate) struct View {
 /// # Errors
 ///
 /// If the API server does not answer. Members that do not answer are part of the observed state,
-/// and so is `setback`, the error of the last step.
+/// and so is `last_error`, the error of the last step.
 pub(crate) async fn observe(
     client: &Client,
     caches: &Caches,
     dialer: &Dialer,
     cluster: &RaftCluster,
     site: &Site,
-    setback: Option<String>,
+    last_error: Option<String>,
 ) -> Result<View> {
     caches.ensure_complete()?;
-    let seen = ClusterSeen {
+    let object = ObservedCluster {
         name: site.name.clone(),
         namespace: site.namespace.clone(),
         uid: Uid(site.uid.clone()),
@@ -67,39 +68,40 @@ pub(crate) async fn observe(
         status: cluster.status.clone().unwrap_or_default(),
     };
     let wanted = children::wanted(cluster, site);
-    let wanted_pods = children::stateful_set(cluster, site, &seen.token());
+    let wanted_pods = children::stateful_set(cluster, site, &object.token());
     for audience in AUDIENCES {
-        if let Source::Secret(name) = source(cluster, audience) {
+        if let CertificateSource::Secret(name) = source(cluster, audience) {
             caches.given.refresh(client, site, name, cluster.spec.replicas).await?;
         }
     }
-    let mut pods = pods::look(client, caches, dialer, cluster, site).await?;
+    let mut pods = pods::observe(client, caches, dialer, cluster, site).await?;
     let (leader_report, distrusting) = leader_report::ask(site, &mut pods).await;
     let report = auth::report(&pods.members, leader_report.as_ref(), &distrusting).await;
-    let known = (&cluster.spec, &seen.status);
+    let known = (&cluster.spec, &object.status);
     let follow = follow::report(known, &pods.members, leader_report.as_ref(), &distrusting).await;
     let backup =
         backup::report(&cluster.spec, &pods.members, leader_report.as_ref(), &distrusting).await;
-    let auth = auth::look(client, caches, cluster, site).await?;
-    let auth = AuthSeen { report, distrusting, ..auth };
-    let places = places(&seen, &pods.seen, leader_report.as_ref());
-    let mut volumes = volumes::look(client, caches, site, &places).await?;
+    let auth = auth::observe(client, caches, cluster, site).await?;
+    let auth = ObservedAuth { report, distrusting, ..auth };
+    let ordinals = ordinals(&object, &pods.observed, leader_report.as_ref());
+    let mut volumes = volumes::observe(client, caches, site, &ordinals).await?;
     volumes::ask_members(caches, cluster, site, &mut volumes).await;
     let stateful_set = caches.sets.get(site, &site.name);
-    let missing = missing(stateful_set.as_ref(), &pods.seen, &volumes);
+    let missing = missing(stateful_set.as_ref(), &pods.observed, &volumes);
     let is_plain = match leader_report {
         Some(_) => None,
         None => leader_report::connect_in_the_clear(&pods.members).await,
     };
-    let (mut children, issuer_error) = children_seen(client, caches, site, &wanted).await;
+    let (mut children, issuer_error) = observed_children(client, caches, site, &wanted).await;
     let (job, rehearsal) = backup::rehearsal(caches, cluster, site);
     children.extend(job.map(|job| (Child::Rehearsal, job)));
-    let (job, revert) = revert::look(client, cluster, site).await?;
+    let (job, revert) = revert::observe(client, cluster, site).await?;
     children.extend(job.map(|job| (Child::Revert, job)));
-    let recover = recover::look((client, caches, site), known, &pods.members, pods.reports).await;
+    let recover =
+        recover::observe((client, caches, site), known, &pods.members, pods.reports).await;
     let observed = Observed {
         now: Timestamp::now(),
-        cluster: seen,
+        cluster: object,
         wanted: wanted.iter().map(|(child, body)| (*child, children::digest(body))).collect(),
         wanted_pods: children::digest(&wanted_pods),
         wanted_claims: children::digest(&wanted_pods["spec"]["volumeClaimTemplates"]),
@@ -107,17 +109,17 @@ pub(crate) async fn observe(
         budget: caches.budgets.get(site, &site.name),
         stateful_set,
         problems: caches.problems.ask(client, site, &missing).await,
-        pods: pods.seen,
+        pods: pods.observed,
         volumes,
-        certificates: certificates_seen(caches, cluster, site),
-        issued: issued_seen(caches, cluster, site),
+        certificates: observed_certificates(caches, cluster, site),
+        issued: external_certificates(caches, cluster, site),
         issuer_error,
         auth,
         follow,
         backup,
         rehearsal,
         revert,
-        setback,
+        last_error,
         is_plain,
         recover,
         leader_report,
@@ -125,10 +127,10 @@ pub(crate) async fn observe(
     Ok(View { observed, wanted, wanted_pods, members: pods.members })
 }
 
-/// Returns the places that have a pod or a member, and therefore a volume, unless it is lost.
-fn places(
-    cluster: &ClusterSeen,
-    pods: &BTreeMap<Ordinal, PodSeen>,
+/// Returns the ordinals that have a pod or a member, and therefore a volume, unless it is lost.
+fn ordinals(
+    cluster: &ObservedCluster,
+    pods: &BTreeMap<Ordinal, ObservedPod>,
     leader_report: Option<&LeaderReport>,
 ) -> BTreeSet<Ordinal> {
     let listed = leader_report.into_iter().flat_map(|leader_report| leader_report.members.values());
@@ -140,12 +142,12 @@ fn places(
 
 /// Returns the pods and volumes that do not appear, and whose objects do not explain why.
 fn missing(
-    set: Option<&StatefulSetSeen>,
-    pods: &BTreeMap<Ordinal, PodSeen>,
-    volumes: &BTreeMap<Ordinal, VolumeSeen>,
+    set: Option<&ObservedStatefulSet>,
+    pods: &BTreeMap<Ordinal, ObservedPod>,
+    volumes: &BTreeMap<Ordinal, ObservedVolume>,
 ) -> BTreeMap<Ordinal, Missing> {
-    let places = (0..set.map_or(0, |set| set.replicas)).map(Ordinal);
-    let missing = places.filter_map(|ordinal| {
+    let ordinals = (0..set.map_or(0, |set| set.replicas)).map(Ordinal);
+    let missing = ordinals.filter_map(|ordinal| {
         let volume = volumes.get(&ordinal);
         let what = match pods.get(&ordinal) {
             // Kubernetes creates the claim first, so a refused pod may have one.
@@ -154,7 +156,7 @@ fn missing(
                 Missing::Volume
             }
             Some(pod) if !pod.state.is_running() && pod.problem.is_none() => Missing::Start,
-            Some(_) if volume.is_some_and(VolumeSeen::is_growing) => Missing::Growth,
+            Some(_) if volume.is_some_and(ObservedVolume::is_growing) => Missing::Growth,
             Some(_) => return None,
         };
         Some((ordinal, what))
@@ -164,17 +166,17 @@ fn missing(
 
 /// Returns the existing children, and why Certificates of cert-manager cannot be read, if they
 /// cannot.
-async fn children_seen(
+async fn observed_children(
     client: &Client,
     caches: &Caches,
     site: &Site,
     wanted: &BTreeMap<Child, Value>,
-) -> (BTreeMap<Child, ChildSeen>, Option<String>) {
-    let mut seen = BTreeMap::new();
+) -> (BTreeMap<Child, ObservedChild>, Option<String>) {
+    let mut observed = BTreeMap::new();
     let mut issuer_error = None;
-    let mut add = |child: Child, found: Option<ChildSeen>| {
+    let mut add = |child: Child, found: Option<ObservedChild>| {
         if let Some(found) = found {
-            seen.insert(child, found);
+            observed.insert(child, found);
         }
     };
     for child in [Child::PeerService, Child::ClientService] {
@@ -184,27 +186,27 @@ async fn children_seen(
     for child in [Child::ClientCertificate, Child::PeerCertificate] {
         let secret = caches.secrets.get(site, &children::child_name(site, child));
         if wanted.contains_key(&child) {
-            match certificate_seen(client, caches, site, child).await {
+            match observed_certificate(client, caches, site, child).await {
                 Ok(found) => add(child, found),
-                Err(error) => issuer_error = Some(plain(&format!("{error:#}"))),
+                Err(error) => issuer_error = Some(one_line(&format!("{error:#}"))),
             }
         } else if secret.is_some_and(|secret| secret.is_issued) {
             // A Certificate that is no longer wanted writes into the Secret until it is deleted. If
             // it cannot be read any more, cert-manager or the right to use it has been removed.
-            add(child, certificate_seen(client, caches, site, child).await.unwrap_or_default());
+            add(child, observed_certificate(client, caches, site, child).await.unwrap_or_default());
         }
     }
-    (seen, issuer_error)
+    (observed, issuer_error)
 }
 
 /// Returns a Certificate of cert-manager. Until the watch on them works, each one is requested,
 /// which reports a missing cert-manager or a missing right.
-async fn certificate_seen(
+async fn observed_certificate(
     client: &Client,
     caches: &Caches,
     site: &Site,
     child: Child,
-) -> Result<Option<ChildSeen>> {
+) -> Result<Option<ObservedChild>> {
     let name = children::child_name(site, child);
     let followed = caches.certificates();
     if followed.is_complete() {
@@ -216,7 +218,7 @@ async fn certificate_seen(
         "Certificates of cert-manager cannot be read: install cert-manager, and give the operator \
          the right to them (rbac.certManager in its Helm chart)",
     )?;
-    Ok(found.as_ref().and_then(ChildSeen::of))
+    Ok(found.as_ref().and_then(ObservedChild::of))
 }
 
 /// Returns the Secrets that the operator created for an audience: authorities and certificate.
@@ -224,54 +226,65 @@ fn own_secrets(
     caches: &Caches,
     site: &Site,
     audience: Audience,
-) -> (Option<Outline>, Option<Outline>) {
+) -> (Option<SecretSummary>, Option<SecretSummary>) {
     let of = |name: &str| caches.secrets.get(site, name);
     (of(&site.authority_secret(audience)), of(&site.leaf_secret(audience)))
 }
 
-fn certificates_seen(caches: &Caches, cluster: &RaftCluster, site: &Site) -> CertificatesSeen {
-    let own = AUDIENCES.iter().filter(|audience| source(cluster, **audience) == Source::Auto);
+fn observed_certificates(
+    caches: &Caches,
+    cluster: &RaftCluster,
+    site: &Site,
+) -> ObservedCertificates {
+    let own =
+        AUDIENCES.iter().filter(|audience| source(cluster, **audience) == CertificateSource::Auto);
     own.map(|audience| {
         let (authority, leaf) = own_secrets(caches, site, *audience);
-        (*audience, certificates::seen(site, *audience, authority.as_ref(), leaf.as_ref()))
+        (*audience, certificates::observed(site, *audience, authority.as_ref(), leaf.as_ref()))
     })
     .collect()
 }
 
 /// Returns the certificates from cert-manager and from Secrets that the specification names.
-fn issued_seen(caches: &Caches, cluster: &RaftCluster, site: &Site) -> BTreeMap<Audience, Issued> {
-    let look = |audience: Audience| {
+fn external_certificates(
+    caches: &Caches,
+    cluster: &RaftCluster,
+    site: &Site,
+) -> BTreeMap<Audience, ExternalCertificate> {
+    let of_audience = |audience: Audience| {
         let (name, found) = match source(cluster, audience) {
-            Source::Issuer(_) => {
+            CertificateSource::Issuer(_) => {
                 let name = site.leaf_secret(audience);
                 let found = caches.secrets.get(site, &name).map(|found| (found.flaw(), found));
                 (name, found)
             }
-            Source::Secret(name) => {
-                let found = caches.given.get(site, name).map(|given| (given.flaw, given.outline));
+            CertificateSource::Secret(name) => {
+                let found = caches.given.get(site, name).map(|given| (given.flaw, given.summary));
                 (name.to_owned(), found)
             }
-            Source::Auto | Source::Off => return None,
+            CertificateSource::Auto | CertificateSource::Off => return None,
         };
         let issued = match found {
-            None => Issued::Absent,
-            Some((Some(flaw), _)) => Issued::Flawed(name, flaw),
-            Some((None, outline)) => outline.leaf().map_or(Issued::Absent, Issued::Valid),
+            None => ExternalCertificate::Absent,
+            Some((Some(flaw), _)) => ExternalCertificate::Flawed(name, flaw),
+            Some((None, summary)) => {
+                summary.leaf().map_or(ExternalCertificate::Absent, ExternalCertificate::Valid)
+            }
         };
         Some((audience, issued))
     };
-    AUDIENCES.into_iter().filter_map(look).collect()
+    AUDIENCES.into_iter().filter_map(of_audience).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use planner::observed::{Mark, StorageSeen};
+    use planner::observed::{Mark, ObservedStorage};
 
     use super::*;
 
     #[test]
     fn refused_pod_is_missing_although_its_claim_exists() {
-        let set = StatefulSetSeen {
+        let set = ObservedStatefulSet {
             uid: Uid("s".to_owned()),
             digest: String::new(),
             replicas: 2,
@@ -279,7 +292,7 @@ mod tests {
             claims: None,
             follows_size: true,
         };
-        let claim = VolumeSeen {
+        let claim = ObservedVolume {
             uid: Uid("v".to_owned()),
             is_deleting: false,
             is_labelled: true,
@@ -287,7 +300,7 @@ mod tests {
             mark: Mark::default(),
             location: Location::Unbound,
             size: None,
-            storage: StorageSeen::default(),
+            storage: ObservedStorage::default(),
         };
         let volumes = [(Ordinal(0), claim)].into();
         let missing = missing(Some(&set), &BTreeMap::new(), &volumes);

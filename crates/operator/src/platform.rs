@@ -14,7 +14,7 @@ use crate::names::MANAGER;
 /// API group that exists only on OpenShift.
 const OPENSHIFT: &str = "security.openshift.io";
 
-/// Tells whether the platform assigns user IDs to pods, as OpenShift does.
+/// Returns whether the platform assigns user IDs to pods, as OpenShift does.
 ///
 /// # Errors
 ///

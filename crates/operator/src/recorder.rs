@@ -34,12 +34,12 @@ pub(crate) struct Recorder {
     client: Client,
     /// Name of this operator.
     instance: String,
-    known: Mutex<HashMap<Key, Known>>,
+    published: Mutex<HashMap<Key, Repetition>>,
 }
 
-/// A published event.
+/// How often and when an event was published.
 #[derive(Clone, Debug)]
-struct Known {
+struct Repetition {
     name: String,
     count: i32,
     last: Instant,
@@ -49,7 +49,7 @@ impl Recorder {
     /// Returns a recorder that publishes under the name `instance`.
     #[must_use]
     pub(crate) fn new(client: Client, instance: String) -> Recorder {
-        Recorder { client, instance, known: Mutex::default() }
+        Recorder { client, instance, published: Mutex::default() }
     }
 
     /// Publishes an event, or counts a repetition if the same event was published recently.
@@ -61,21 +61,21 @@ impl Recorder {
         let about = cluster.object_ref(&());
         let note = cut(&event.message).to_owned();
         let key = (about.uid.clone().unwrap_or_default(), event.reason.to_string(), note.clone());
-        let known = {
-            let mut known = self.known.lock();
-            known.retain(|_, known| known.last.elapsed() < FORGET_AFTER);
-            known.get(&key).cloned()
+        let published = {
+            let mut published = self.published.lock();
+            published.retain(|_, published| published.last.elapsed() < FORGET_AFTER);
+            published.get(&key).cloned()
         };
         let events: Api<Published> =
             Api::namespaced(self.client.clone(), about.namespace.as_deref().unwrap_or("default"));
         let now = Timestamp::now();
-        let known = match known {
-            Some(known) => {
-                let count = known.count.saturating_add(1);
+        let published = match published {
+            Some(published) => {
+                let count = published.count.saturating_add(1);
                 let series = EventSeries { count, last_observed_time: MicroTime(now) };
                 let patch = Patch::Merge(json!({ "series": series }));
-                events.patch(&known.name, &PatchParams::default(), &patch).await?;
-                Known { count, last: Instant::now(), ..known }
+                events.patch(&published.name, &PatchParams::default(), &patch).await?;
+                Repetition { count, last: Instant::now(), ..published }
             }
             None => {
                 let name = format!(
@@ -83,12 +83,12 @@ impl Recorder {
                     about.name.as_deref().unwrap_or(MANAGER),
                     now.as_nanosecond()
                 );
-                let published = self.event(event, about, note, &name, now);
-                events.create(&PostParams::default(), &published).await?;
-                Known { name, count: 1, last: Instant::now() }
+                let new = self.event(event, about, note, &name, now);
+                events.create(&PostParams::default(), &new).await?;
+                Repetition { name, count: 1, last: Instant::now() }
             }
         };
-        self.known.lock().insert(key, known);
+        self.published.lock().insert(key, published);
         Ok(())
     }
 
@@ -132,7 +132,7 @@ fn cut(text: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use planner::crd::RaftClusterSpec;
-    use planner::step::{EventReason, Follows};
+    use planner::step::{EventReason, PublishAfter};
 
     use super::*;
     use crate::fake_api::FakeApi;
@@ -149,7 +149,7 @@ mod tests {
                 reason: EventReason::ReconcileFailed,
                 severity: Severity::Warning,
                 message: message.to_owned(),
-                follows: Follows::Status,
+                publish_after: PublishAfter::Status,
             };
             recorder.publish(&event, &cluster).await.unwrap();
         }

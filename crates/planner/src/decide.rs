@@ -16,7 +16,7 @@ pub(crate) mod versions;
 pub(crate) mod volumes;
 
 use crate::crd::Retention;
-use crate::observed::{Admission, Child, Identity, Mark, Ordinal, View, quorum};
+use crate::observed::{Child, Identity, Mark, Membership, Ordinal, View, quorum};
 use crate::step::{Next, Step};
 use refuse::Refusal;
 
@@ -34,10 +34,10 @@ pub(crate) struct Decision {
     pub(crate) refusal: Option<Refusal>,
 }
 
-type Subject = fn(&View<'_>) -> Next;
+type Check = fn(&View<'_>) -> Next;
 
 /// Checks while a leader answers, in this order.
-const SERVING: &[Subject] = &[
+const SERVING: &[Check] = &[
     latch,
     marks,
     repair::lost_member,
@@ -65,7 +65,7 @@ const SERVING: &[Subject] = &[
 /// They change no members except in a recovery, and volumes only grow: full ones may be why there
 /// is no leader. A pod whose process does not run may be replaced: that costs no vote, and lets the
 /// user revert a change that broke it.
-const SILENT: &[Subject] = &[
+const LEADERLESS: &[Check] = &[
     latch,
     marks,
     recover::step,
@@ -80,7 +80,7 @@ const SILENT: &[Subject] = &[
 ];
 
 /// Checks before the cluster has been created.
-const NOT_FORMED: &[Subject] = &[
+const NOT_FORMED: &[Check] = &[
     marks,
     children,
     certificates,
@@ -96,7 +96,7 @@ const NOT_FORMED: &[Subject] = &[
 /// Runs the checks that apply to the state of the cluster.
 pub(crate) fn decide(view: &View<'_>) -> Decision {
     let mut decision = Decision { refusal: refuse::refusal(view), ..Decision::default() };
-    if view.seen.cluster.is_deleting || view.spec.paused {
+    if view.observed.cluster.is_deleting || view.spec.paused {
         return decision;
     }
     match decision.refusal {
@@ -104,7 +104,7 @@ pub(crate) fn decide(view: &View<'_>) -> Decision {
         Some(Refusal::Version(..)) | None => {}
     }
     if view.is_preceded {
-        let name = &view.seen.cluster.name;
+        let name = &view.observed.cluster.name;
         decision.waits.push(format!(
             "waiting until Kubernetes has deleted the pods and volumes of the previous RaftCluster \
              {name}"
@@ -115,16 +115,16 @@ pub(crate) fn decide(view: &View<'_>) -> Decision {
         decision.waits.push("waiting until the new cluster's ID is in the status".to_owned());
         return decision;
     }
-    let subjects = match (&view.identity, view.leader_report()) {
+    let checks = match (&view.identity, view.leader_report()) {
         (Identity::Mixed(_), _) => return decision,
         (Identity::NotFormed, _) => NOT_FORMED,
         // Before a hibernation, pods are not updated.
-        (Identity::Known(_), Some(_)) if view.spec.replicas == 0 => SILENT,
+        (Identity::Known(_), Some(_)) if view.spec.replicas == 0 => LEADERLESS,
         (Identity::Known(_), Some(_)) => SERVING,
-        (Identity::Known(_), None) => SILENT,
+        (Identity::Known(_), None) => LEADERLESS,
     };
-    for subject in subjects {
-        match subject(view) {
+    for check in checks {
+        match check(view) {
             // The pods must restart before the step is possible, so later checks still run.
             Next::Step(step) if auth::is_refused(view, &step) => {
                 decision.waits.push(auth::denial(view));
@@ -137,7 +137,8 @@ pub(crate) fn decide(view: &View<'_>) -> Decision {
             Next::Nothing => {}
         }
         // No other check may run before the cluster ID is in the status.
-        if view.identity != Identity::NotFormed && view.seen.cluster.status.cluster_id.is_none() {
+        if view.identity != Identity::NotFormed && view.observed.cluster.status.cluster_id.is_none()
+        {
             return decision;
         }
     }
@@ -147,7 +148,7 @@ pub(crate) fn decide(view: &View<'_>) -> Decision {
 /// Waits until the cluster ID has been read back from the status. There must be no second member
 /// before.
 fn latch(view: &View<'_>) -> Next {
-    match view.seen.cluster.status.cluster_id {
+    match view.observed.cluster.status.cluster_id {
         Some(_) => Next::Nothing,
         None => Next::WaitFor("waiting until the cluster's ID is in the status".to_owned()),
     }
@@ -159,11 +160,11 @@ fn marks(view: &View<'_>) -> Next {
         Retention::Retain => false,
         Retention::Delete => true,
     };
-    for (ordinal, volume) in &view.seen.volumes {
+    for (ordinal, volume) in &view.observed.volumes {
         let mut mark = volume.mark.clone();
         mark.is_owned = is_owned;
-        let holds = view.pod(*ordinal).map(|pod| &pod.admission);
-        if let (Some(Admission::Member { cluster_id, member_id }), Some((seated, _))) =
+        let holds = view.pod(*ordinal).map(|pod| &pod.membership);
+        if let (Some(Membership::Member { cluster_id, member_id }), Some((seated, _))) =
             (holds, view.member(*ordinal))
             && *member_id == seated
         {
@@ -185,32 +186,32 @@ fn marks(view: &View<'_>) -> Next {
 /// Applies and deletes the objects that follow directly from the specification.
 fn children(view: &View<'_>) -> Next {
     // If cert-manager or the right to use it is missing, everything else continues.
-    let issuer_error = view.seen.issuer_error.as_ref();
+    let issuer_error = view.observed.issuer_error.as_ref();
     let is_possible = |child: &Child| match child {
         Child::ClientCertificate | Child::PeerCertificate => issuer_error.is_none(),
-        Child::Rehearsal => view.seen.rehearsal.is_possible,
+        Child::Rehearsal => view.observed.rehearsal.is_possible,
         Child::ServiceAccount | Child::PeerService | Child::ClientService | Child::Revert => true,
     };
-    for (child, digest) in view.seen.wanted.iter().filter(|(child, _)| is_possible(child)) {
-        match view.seen.children.get(child) {
-            Some(seen) if seen.digest == *digest => {}
+    for (child, digest) in view.observed.wanted.iter().filter(|(child, _)| is_possible(child)) {
+        match view.observed.children.get(child) {
+            Some(observed) if observed.digest == *digest => {}
             // Kubernetes does not allow changes of a Job.
-            Some(seen) if *child == Child::Revert => {
-                return Next::Step(Step::DeleteChild(*child, seen.uid.clone()));
+            Some(observed) if *child == Child::Revert => {
+                return Next::Step(Step::DeleteChild(*child, observed.uid.clone()));
             }
             Some(_) | None => return Next::Step(Step::ApplyChild(*child)),
         }
     }
     let unwanted =
-        view.seen.children.iter().find(|(child, _)| !view.seen.wanted.contains_key(child));
+        view.observed.children.iter().find(|(child, _)| !view.observed.wanted.contains_key(child));
     match unwanted {
-        Some((child, seen)) => Next::Step(Step::DeleteChild(*child, seen.uid.clone())),
+        Some((child, observed)) => Next::Step(Step::DeleteChild(*child, observed.uid.clone())),
         None => issuer_error.map_or(Next::Nothing, |error| Next::WaitFor(error.clone())),
     }
 }
 
 fn certificates(view: &View<'_>) -> Next {
-    match certificate::step(&view.seen.certificates, view.seen.now) {
+    match certificate::step(&view.observed.certificates, view.observed.now) {
         Some(step) => Next::Step(Step::Certificate(step)),
         None => Next::Nothing,
     }
@@ -221,7 +222,7 @@ fn certificates(view: &View<'_>) -> Next {
 /// Kubernetes also counts the running pods of learners, which do not help the quorum, so the
 /// minimum is raised by their number.
 fn budget(view: &View<'_>) -> Next {
-    let known = view.seen.cluster.status.quorum.as_ref().map_or(0, |quorum| quorum.voters);
+    let known = view.observed.cluster.status.quorum.as_ref().map_or(0, |quorum| quorum.voters);
     let known = usize::try_from(known).unwrap_or(usize::MAX);
     let voters = if view.leader_report().is_some() { view.voters().count() } else { known };
     if voters == 0 && view.identity != Identity::NotFormed {
@@ -229,11 +230,11 @@ fn budget(view: &View<'_>) -> Next {
         return Next::Nothing;
     }
     // A single member could never be moved: the budget would only block the draining of its node.
-    let is_wanted = view.spec.disruption_budget.enabled && view.spec.replicas != 0 && 1 < voters;
+    let is_wanted = view.spec.disruption_budget.enabled && view.spec.replicas != 0 && voters > 1;
     let runs = |ordinal: Ordinal| view.pod(ordinal).is_some_and(|pod| pod.state.is_running());
     let learners = view.learners().filter(|(_, member)| member.ordinal.is_some_and(runs)).count();
     let available_min = u32::try_from(quorum(voters) + learners).unwrap_or(u32::MAX);
-    match &view.seen.budget {
+    match &view.observed.budget {
         Some(budget) if budget.available_min == Some(available_min) && is_wanted => Next::Nothing,
         // `minAvailable` and `maxUnavailable` exclude each other, so a budget that someone else
         // changed is deleted and created again.
@@ -251,18 +252,18 @@ fn stateful_set(view: &View<'_>) -> Next {
         return Next::WaitFor("waiting until the operator's token is in the status".to_owned());
     }
     let replicas = view.pods_wanted();
-    let set = view.seen.stateful_set.as_ref();
-    let is_same = set.is_some_and(|set| set.digest == view.seen.wanted_pods);
+    let set = view.observed.stateful_set.as_ref();
+    let is_same = set.is_some_and(|set| set.digest == view.observed.wanted_pods);
     if is_same && set.is_some_and(|set| set.replicas == replicas) {
         return Next::Nothing;
     }
     // Volume claim templates cannot be changed. As long as there is no data, the StatefulSet is
     // deleted and created again, so that a mistake can be corrected.
-    let is_chosen = view.seen.volumes.values().any(|volume| volume.mark.is_founder);
+    let is_chosen = view.observed.volumes.values().any(|volume| volume.mark.is_founder);
     if view.identity == Identity::NotFormed
         && !is_chosen
         && let Some(set) = set
-        && set.claims.as_ref().is_some_and(|claims| *claims != view.seen.wanted_claims)
+        && set.claims.as_ref().is_some_and(|claims| *claims != view.observed.wanted_claims)
     {
         return Next::Step(Step::DeleteStatefulSet(set.uid.clone()));
     }
@@ -278,20 +279,20 @@ fn stateful_set(view: &View<'_>) -> Next {
 /// cluster. The chosen member is recorded on its volume first. No other member is chosen
 /// afterwards, because the first one may have bootstrapped the cluster and be unable to report it.
 fn form(view: &View<'_>) -> Next {
-    if view.spec.replicas == 0 || view.seen.stateful_set.is_none() {
+    if view.spec.replicas == 0 || view.observed.stateful_set.is_none() {
         return Next::Nothing;
     }
-    match view.seen.volumes.iter().find(|(_, volume)| volume.mark.is_founder) {
+    match view.observed.volumes.iter().find(|(_, volume)| volume.mark.is_founder) {
         None => choose_founder(view),
         Some((ordinal, _)) => match view.pod(*ordinal) {
             Some(pod) if pod.is_restoring => {
                 let doing = view.why_not_serving(*ordinal).unwrap_or("restoring a backup");
                 Next::WaitFor(format!("waiting for pod {}: {doing}", view.pod_name(*ordinal)))
             }
-            Some(pod) if view.awaits_admission(*ordinal) => Next::Step(Step::Form {
+            Some(pod) if view.can_join(*ordinal) => Next::Step(Step::Form {
                 ordinal: *ordinal,
                 pod: pod.uid.clone(),
-                token: view.seen.cluster.token(),
+                token: view.observed.cluster.token(),
             }),
             Some(_) | None => Next::WaitFor(view.awaited(*ordinal)),
         },
@@ -301,11 +302,11 @@ fn form(view: &View<'_>) -> Next {
 /// Chooses the first member that waits on an empty volume. For a short time only ordinal 0 is
 /// considered, so that it is usually the first member.
 fn choose_founder(view: &View<'_>) -> Next {
-    let operation = view.seen.cluster.status.operation.as_ref();
+    let operation = view.observed.cluster.status.operation.as_ref();
     let is_late = operation
         .is_some_and(|operation| view.has_passed(operation.started_at.0, FOUNDER_PATIENCE_SECONDS));
     let mut candidates = view.wanted().take(if is_late { usize::MAX } else { 1 });
-    let founder = candidates.find(|ordinal| view.awaits_admission(*ordinal));
+    let founder = candidates.find(|ordinal| view.can_join(*ordinal));
     match founder.and_then(|ordinal| Some((ordinal, view.volume(ordinal)?))) {
         Some((ordinal, volume)) => Next::Step(Step::MarkVolume {
             ordinal,

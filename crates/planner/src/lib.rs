@@ -61,7 +61,7 @@
 //!   never contains a learner that cannot start.
 //! - **Any pod that is ready is added.** A pod that cannot run blocks neither the bootstrap nor the
 //!   members after it.
-//! - **Same place, new identity.** A member that lost its data is removed, and a new member joins
+//! - **Same ordinal, new identity.** A member that lost its data is removed, and a new member joins
 //!   under the same pod name, because StatefulSets cannot have gaps.
 //! - **Leadership transfers have a deadline.** The operator retries a transfer until the operation
 //!   is overdue. Then it restarts the leader anyway: an election costs less than an operation that

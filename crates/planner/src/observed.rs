@@ -23,17 +23,19 @@ use k8s_openapi::jiff::Timestamp;
 
 use crate::crd::RaftClusterStatus;
 
-pub use auth::{Applied, AuthReport, AuthSeen, Password, RootUser, TokenSeen};
-pub use backup::{BackupReport, BackupState, RehearsalSeen, moment};
-pub use certificate::{Audience, AudienceSeen, CertificatesSeen, Issued, LeafSeen, Validity};
-pub use child::{BudgetSeen, Child, ChildSeen, StatefulSetSeen};
-pub use follow::{FollowReport, is_open};
+pub use auth::{AppliedPassword, AuthReport, ObservedAuth, ObservedToken, Password, RootUser};
+pub use backup::{BackupReport, BackupState, ObservedRehearsal, reported_time};
+pub use certificate::{
+    Audience, ExternalCertificate, ObservedCertificates, ObservedLeaf, ObservedPki, Validity,
+};
+pub use child::{Child, ObservedBudget, ObservedChild, ObservedStatefulSet};
+pub use follow::{FollowReport, may_be_following};
 pub use id::{ClusterId, MemberId, Ordinal, Uid, hash};
-pub use member::{Health, LeaderReport, MemberSeen};
-pub use pod::{Admission, Domain, PodSeen, PodState};
-pub use recover::{BackupEnd, LogReport, NodeState, RecoverSeen, is_due};
-pub use revert::{Counts, Outcome, RevertSeen};
-pub use volume::{Location, Mark, RefusedSize, Resize, StorageSeen, VolumeSeen};
+pub use member::{Health, LeaderReport, ObservedMember};
+pub use pod::{Domain, Membership, ObservedPod, PodState};
+pub use recover::{BackupEnd, LogReport, NodeState, ObservedRecovery, is_recovery_due};
+pub use revert::{Counts, ObservedRevert, RevertOutcome};
+pub use volume::{Location, Mark, ObservedStorage, ObservedVolume, RefusedSize, Resize};
 
 pub(crate) use certificate::first_to_expire;
 pub(crate) use view::{Identity, Loss, View, has_former_data, quorum};
@@ -44,7 +46,7 @@ pub struct Observed {
     /// Time of the observation. The planner has no other clock.
     pub now: Timestamp,
     /// The `RaftCluster`, without its specification.
-    pub cluster: ClusterSeen,
+    pub cluster: ObservedCluster,
     /// Digests of the children that the specification asks for. A child without an entry must not
     /// exist.
     pub wanted: BTreeMap<Child, String>,
@@ -54,41 +56,41 @@ pub struct Observed {
     /// changed in an existing StatefulSet.
     pub wanted_claims: String,
     /// Children that exist.
-    pub children: BTreeMap<Child, ChildSeen>,
+    pub children: BTreeMap<Child, ObservedChild>,
     /// The PodDisruptionBudget, if it exists.
-    pub budget: Option<BudgetSeen>,
+    pub budget: Option<ObservedBudget>,
     /// The StatefulSet, if it exists.
-    pub stateful_set: Option<StatefulSetSeen>,
+    pub stateful_set: Option<ObservedStatefulSet>,
     /// Pods that exist.
-    pub pods: BTreeMap<Ordinal, PodSeen>,
+    pub pods: BTreeMap<Ordinal, ObservedPod>,
     /// Volumes that exist, including those without a pod.
-    pub volumes: BTreeMap<Ordinal, VolumeSeen>,
+    pub volumes: BTreeMap<Ordinal, ObservedVolume>,
     /// Certificates that the operator manages.
-    pub certificates: CertificatesSeen,
+    pub certificates: ObservedCertificates,
     /// Certificates from cert-manager, or from a Secret that the specification names.
-    pub issued: BTreeMap<Audience, Issued>,
+    pub issued: BTreeMap<Audience, ExternalCertificate>,
     /// Why the operator cannot create Certificates for cert-manager, if it cannot.
     pub issuer_error: Option<String>,
     /// Users and the operator's token.
-    pub auth: AuthSeen,
+    pub auth: ObservedAuth,
     /// A member's report about following. `None` if no member answers, or if the cluster does not
     /// follow another one.
     pub follow: Option<FollowReport>,
     /// The leader's report about backups. `None` if no leader answers, or without `spec.backup`.
     pub backup: Option<BackupReport>,
-    /// The last trials to restore backups.
-    pub rehearsal: RehearsalSeen,
+    /// The last rehearsals of a restore.
+    pub rehearsal: ObservedRehearsal,
     /// The Job that puts keys back to an earlier moment.
-    pub revert: RevertSeen,
+    pub revert: ObservedRevert,
     /// Kubernetes' explanations for pods and volumes that it could not create or start.
     pub problems: BTreeMap<Ordinal, String>,
     /// Error of the last step, if it failed.
-    pub setback: Option<String>,
+    pub last_error: Option<String>,
     /// Whether the existing members use peer addresses without TLS. `None` if unknown, or if a
     /// leader answers, because it does not matter then.
     pub is_plain: Option<bool>,
     /// Logs and nodes of a cluster without a leader.
-    pub recover: RecoverSeen,
+    pub recover: ObservedRecovery,
     /// The report of a leader. `None` if no leader confirmed its role during this observation.
     pub leader_report: Option<LeaderReport>,
 }
@@ -103,7 +105,7 @@ impl Observed {
         (&self.wanted, &self.wanted_pods).hash(&mut hasher);
         (&self.children, &self.budget, &self.stateful_set).hash(&mut hasher);
         (&self.pods, &self.volumes, &self.certificates, &self.issued).hash(&mut hasher);
-        (&self.issuer_error, &self.auth, &self.problems, &self.setback).hash(&mut hasher);
+        (&self.issuer_error, &self.auth, &self.problems, &self.last_error).hash(&mut hasher);
         self.leader_report.is_some().hash(&mut hasher);
         self.follow.as_ref().map(|report| report.state).hash(&mut hasher);
         self.backup.as_ref().map(|report| report.state).hash(&mut hasher);
@@ -114,7 +116,7 @@ impl Observed {
 
 /// The `RaftCluster`, without its specification.
 #[derive(Clone, Debug)]
-pub struct ClusterSeen {
+pub struct ObservedCluster {
     /// Name of the `RaftCluster`.
     pub name: String,
     /// Namespace of the `RaftCluster`.
@@ -129,7 +131,7 @@ pub struct ClusterSeen {
     pub status: RaftClusterStatus,
 }
 
-impl ClusterSeen {
+impl ObservedCluster {
     /// Returns the input for the cluster ID, which makes the ID unique. Once it is in the status,
     /// that value is used.
     #[must_use]

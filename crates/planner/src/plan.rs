@@ -15,11 +15,12 @@ const BUSY: Pause = Pause { first: Duration::from_secs(1), longest: Duration::fr
 
 /// Polling while processes run and no leader answers: members do not announce that they are ready
 /// to answer.
-const UNHEARD: Pause = Pause { first: Duration::from_millis(500), longest: Duration::from_secs(8) };
+const LEADERLESS: Pause =
+    Pause { first: Duration::from_millis(500), longest: Duration::from_secs(8) };
 
 /// Polling while no process runs: changes of pods arrive as watch events, so only nodes, volumes
 /// and time need polling.
-const ASLEEP: Pause = Pause { first: Duration::from_secs(1), longest: Duration::from_secs(30) };
+const STOPPED: Pause = Pause { first: Duration::from_secs(1), longest: Duration::from_secs(30) };
 
 /// Time until the next reconciliation if no watch event comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,11 +61,11 @@ fn pause(observed: &Observed, operation: Option<&Operation>) -> Pause {
         return if operation.is_some() { BUSY } else { SERVED };
     }
     if observed.pods.values().any(|pod| pod.state.is_running()) {
-        return UNHEARD;
+        return LEADERLESS;
     }
     // The status must change when the operation passes its deadline.
     let left = operation.map(|operation| operation.deadline.0.duration_since(observed.now));
     let left = left.and_then(|left| Duration::try_from(left).ok());
     let left = left.map(|left| left + Duration::from_secs(1));
-    Pause { longest: left.map_or(ASLEEP.longest, |left| left.min(ASLEEP.longest)), ..ASLEEP }
+    Pause { longest: left.map_or(STOPPED.longest, |left| left.min(STOPPED.longest)), ..STOPPED }
 }

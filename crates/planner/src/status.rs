@@ -19,8 +19,8 @@ use crate::crd::{
 };
 use crate::decide::{self, Decision};
 use crate::observed::{
-    Admission, Audience, Health, Identity, Issued, Loss, MemberId, MemberSeen, Ordinal, View,
-    quorum,
+    Audience, ExternalCertificate, Health, Identity, Loss, MemberId, Membership, ObservedMember,
+    Ordinal, View, quorum,
 };
 use crate::step::Step;
 
@@ -29,8 +29,8 @@ pub use unknown::unknown;
 
 /// Returns the new status.
 pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus {
-    let seen = view.seen;
-    let before = &seen.cluster.status;
+    let observed = view.observed;
+    let before = &observed.cluster.status;
     let members = members(view, decision);
     let ready = members.iter().filter(|member| is_ready_voter(member)).count();
     let ready_members = count(ready);
@@ -39,17 +39,17 @@ pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus 
         Identity::NotFormed | Identity::Mixed(_) => None,
     };
     let mut status = RaftClusterStatus {
-        observed_generation: seen.cluster.generation,
-        replicas: count(seen.pods.len()),
+        observed_generation: observed.cluster.generation,
+        replicas: count(observed.pods.len()),
         ready_members,
         ready: format!("{ready_members}/{}", view.spec.replicas),
-        selector: format!("{GROUP}/cluster={}", seen.cluster.name),
+        selector: format!("{GROUP}/cluster={}", observed.cluster.name),
         summary: None,
         cluster_id: before.cluster_id.clone().or(known),
-        token: Some(seen.cluster.token()),
+        token: Some(observed.cluster.token()),
         operator_token: operator_token(view),
         leader: leader(view).or_else(|| before.leader.clone()),
-        quorum: quorum_status(view).or_else(|| unheard(before.quorum.as_ref())),
+        quorum: quorum_status(view).or_else(|| quorum_without_leader(before.quorum.as_ref())),
         versions: version_status(view),
         template: Some(before.template_for(&view.spec.version)),
         operation: operation::operation(view, decision),
@@ -77,8 +77,8 @@ pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus 
 /// Returns the UID of the Secret with the operator's token. If the Secret was deleted, the pods
 /// keep the old token until there is a new one.
 fn operator_token(view: &View<'_>) -> Option<String> {
-    let before = || view.seen.cluster.status.operator_token.clone();
-    view.seen.auth.token.as_ref().map(|token| token.uid.0.clone()).or_else(before)
+    let before = || view.observed.cluster.status.operator_token.clone();
+    view.observed.auth.token.as_ref().map(|token| token.uid.0.clone()).or_else(before)
 }
 
 fn is_ready_voter(member: &MemberStatus) -> bool {
@@ -102,9 +102,9 @@ fn leader(view: &View<'_>) -> Option<LeaderStatus> {
         name: view.pod_name(ordinal),
         member_id: leader_report.leader.to_string(),
         term: leader_report.term.to_string(),
-        since: Time(view.seen.now),
+        since: Time(view.observed.now),
     };
-    if let Some(before) = &view.seen.cluster.status.leader
+    if let Some(before) = &view.observed.cluster.status.leader
         && before.member_id == leader.member_id
         && before.term == leader.term
     {
@@ -128,7 +128,7 @@ fn quorum_status(view: &View<'_>) -> Option<QuorumStatus> {
 }
 
 /// Returns the quorum status while no leader answers: the previous size, and no healthy voter.
-fn unheard(before: Option<&QuorumStatus>) -> Option<QuorumStatus> {
+fn quorum_without_leader(before: Option<&QuorumStatus>) -> Option<QuorumStatus> {
     before.map(|before| QuorumStatus {
         healthy_voters: 0,
         summary: format!("{}/0", before.required),
@@ -137,7 +137,7 @@ fn unheard(before: Option<&QuorumStatus>) -> Option<QuorumStatus> {
 }
 
 fn version_status(view: &View<'_>) -> VersionStatus {
-    let before = &view.seen.cluster.status.versions;
+    let before = &view.observed.cluster.status.versions;
     let target = Some(view.spec.version.clone());
     let floor = decide::versions::floor(view).as_ref().map(decide::versions::text);
     let running = decide::versions::running(view);
@@ -152,7 +152,7 @@ fn version_status(view: &View<'_>) -> VersionStatus {
 
 fn volume_status(view: &View<'_>) -> VolumeStatus {
     let growth = decide::autogrow::growth(view);
-    let seen = view.seen.volumes.iter();
+    let observed = view.observed.volumes.iter();
     VolumeStatus {
         desired: Some(match growth.as_ref().and_then(|_| decide::autogrow::wanted_size(view)) {
             Some(size) => quantity_of(size),
@@ -162,20 +162,21 @@ fn volume_status(view: &View<'_>) -> VolumeStatus {
         largest: volumes::largest(view),
         storage_class_name: Some(decide::relocate::wanted_class(view).to_owned()),
         moving_since: decide::relocate::since(view).map(Time),
-        actual: seen
+        actual: observed
             .filter_map(|(ordinal, volume)| Some((view.pod_name(*ordinal), volume.size.clone()?)))
             .collect(),
     }
 }
 
 fn certificates(view: &View<'_>) -> CertificateTimes {
-    let of = |audience: Audience| view.seen.certificates.get(&audience);
+    let of = |audience: Audience| view.observed.certificates.get(&audience);
     let leaf = |audience: Audience| {
         let own = || of(audience)?.leaf.as_ref().map(|leaf| leaf.validity);
-        let issued = view.seen.issued.get(&audience).and_then(Issued::validity);
+        let issued = view.observed.issued.get(&audience).and_then(ExternalCertificate::validity);
         Some(Time(issued.or_else(own)?.not_after))
     };
-    let newest = view.seen.certificates.values().filter_map(|seen| seen.authorities.last());
+    let newest =
+        view.observed.certificates.values().filter_map(|observed| observed.authorities.last());
     CertificateTimes {
         client_not_after: leaf(Audience::Client),
         peer_not_after: leaf(Audience::Peer),
@@ -188,10 +189,11 @@ fn certificates(view: &View<'_>) -> CertificateTimes {
 /// Returns the members, the pods that are to become members, and, while no leader answers, all
 /// previous members.
 fn members(view: &View<'_>, decision: &Decision) -> Vec<MemberStatus> {
-    let mut ordinals: Vec<Ordinal> = view.seen.pods.keys().copied().chain(view.wanted()).collect();
+    let mut ordinals: Vec<Ordinal> =
+        view.observed.pods.keys().copied().chain(view.wanted()).collect();
     ordinals.extend(view.members().map(|(ordinal, ..)| ordinal));
     if view.leader_report().is_none() {
-        let before = view.seen.cluster.status.members.iter();
+        let before = view.observed.cluster.status.members.iter();
         let members = before.filter(|member| member.member_id.is_some());
         ordinals.extend(members.map(|member| Ordinal(member.ordinal)));
     }
@@ -208,9 +210,9 @@ fn member(view: &View<'_>, decision: &Decision, ordinal: Ordinal) -> MemberStatu
         ordinal: ordinal.0,
         member_id: None,
         role: MemberRole::Unknown,
-        phase: match pod.map(|pod| &pod.admission) {
-            Some(Admission::Awaiting(_)) => MemberPhase::Joining,
-            Some(Admission::Silent | Admission::Member { .. }) | None => MemberPhase::Pending,
+        phase: match pod.map(|pod| &pod.membership) {
+            Some(Membership::Awaiting(_)) => MemberPhase::Joining,
+            Some(Membership::Silent | Membership::Member { .. }) | None => MemberPhase::Pending,
         },
         ready: pod.is_some_and(|pod| pod.ready_since.is_some() && !pod.is_deleting),
         version: None,
@@ -221,7 +223,9 @@ fn member(view: &View<'_>, decision: &Decision, ordinal: Ordinal) -> MemberStatu
         last_seen: None,
     };
     match (view.member(ordinal), before) {
-        (Some((id, member)), before) => seated(view, decision, &mut status, (id, member), before),
+        (Some((id, member)), before) => {
+            fill_from_leader(view, decision, &mut status, (id, member), before)
+        }
         (None, Some(before)) if view.leader_report().is_none() && before.member_id.is_some() => {
             // It is still a member as far as anyone knows, so its last known values are kept.
             status.member_id.clone_from(&before.member_id);
@@ -229,7 +233,7 @@ fn member(view: &View<'_>, decision: &Decision, ordinal: Ordinal) -> MemberStatu
             status.term.clone_from(&before.term);
             status.phase = MemberPhase::Unhealthy;
             status.ready = false;
-            status.last_seen = before.last_seen.clone().or(Some(Time(view.seen.now)));
+            status.last_seen = before.last_seen.clone().or(Some(Time(view.observed.now)));
         }
         (None, Some(_) | None) => {
             if view.spec.replicas <= ordinal.0 {
@@ -242,11 +246,11 @@ fn member(view: &View<'_>, decision: &Decision, ordinal: Ordinal) -> MemberStatu
 }
 
 /// Fills in the leader's data about a member.
-fn seated(
+fn fill_from_leader(
     view: &View<'_>,
     decision: &Decision,
     status: &mut MemberStatus,
-    (id, member): (MemberId, &MemberSeen),
+    (id, member): (MemberId, &ObservedMember),
     before: Option<&MemberStatus>,
 ) {
     let ordinal = Ordinal(status.ordinal);
@@ -272,7 +276,7 @@ fn seated(
             status.phase =
                 if member.has_started { MemberPhase::Unhealthy } else { MemberPhase::Joining };
             let last = before.and_then(|before| before.last_seen.clone());
-            status.last_seen = last.or(Some(Time(view.seen.now)));
+            status.last_seen = last.or(Some(Time(view.observed.now)));
         }
     }
     let goes = matches!(&decision.step, Some(Step::RemoveMember(at, _)) if *at == ordinal);

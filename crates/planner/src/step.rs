@@ -16,7 +16,7 @@ use crate::observed::{Child, Mark, MemberId, Ordinal, Uid};
 
 pub use auth::AuthStep;
 pub use certificate::CertificateStep;
-pub use event::{Event, EventReason, Follows, Severity};
+pub use event::{Event, EventReason, PublishAfter, Severity};
 pub use follow::FollowStep;
 pub use recover::{RecoverStep, Survivor};
 pub use storage::StorageStep;

@@ -45,7 +45,7 @@ fn scripts_print_what_was_recorded() {
         .filter(|path| path.is_file() && path.extension().is_none())
         .collect();
     paths.sort();
-    assert!(SCRIPTS_MIN <= paths.len(), "there are only {} scripts", paths.len());
+    assert!(paths.len() >= SCRIPTS_MIN, "there are only {} scripts", paths.len());
     let is_update = std::env::var("UPDATE_GOLDENFILES").is_ok_and(|value| value == "1");
     let mut failures = Vec::new();
     for path in paths {

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result};
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::{Patch, PatchParams};
-use planner::observed::Applied;
+use planner::observed::AppliedPassword;
 use planner::step::AuthStep;
 use serde_json::json;
 
@@ -22,15 +22,19 @@ impl Executor<'_> {
             AuthStep::AddRoot => {
                 let (password, digest) = self.root_password().await?.unzip();
                 self.any()?.add_root(password.as_deref()).await?;
-                self.record(&digest.map_or(Applied::NoPassword, Applied::Digest)).await
+                self.record(&digest.map_or(AppliedPassword::NoPassword, AppliedPassword::Digest))
+                    .await
             }
             AuthStep::DeleteRoot => self.any()?.delete_root().await,
             AuthStep::ChangePassword => {
                 let (password, digest) =
                     self.root_password().await?.context("spec.auth names no password")?;
                 let has_password = self.any()?.change_root_password(&password).await?;
-                let applied =
-                    if has_password { Applied::Digest(digest) } else { Applied::NoPassword };
+                let applied = if has_password {
+                    AppliedPassword::Digest(digest)
+                } else {
+                    AppliedPassword::NoPassword
+                };
                 self.record(&applied).await
             }
             AuthStep::GrantRoot => self.any()?.grant_root().await,
@@ -59,7 +63,7 @@ impl Executor<'_> {
 
     /// Records which password the user `root` has. If the operator stops before, the step is
     /// repeated.
-    async fn record(&self, applied: &Applied) -> Result<()> {
+    async fn record(&self, applied: &AppliedPassword) -> Result<()> {
         let note = json!({ auth::applied_key(): auth::applied_text(applied) });
         let patch = json!({"metadata": { "annotations": note }});
         let parameters =

@@ -35,24 +35,24 @@ impl Executor<'_> {
     /// bootstrap one. Claims are read by name, so that those without the label count as well.
     pub(super) async fn ensure_not_formed(&self, founder: Option<Ordinal>) -> Result<()> {
         let claims = self.api::<PersistentVolumeClaim>();
-        for place in self.site.places() {
-            let name = self.site.claim(place);
+        for ordinal in self.site.ordinals() {
+            let name = self.site.claim(ordinal);
             let found = claims.get_opt(&name).await?;
             let Some(claim) = found.as_ref().and_then(ClaimRow::of) else { continue };
             if claim.cluster_id.is_some() {
                 bail!("volume claim {name} already belongs to a cluster");
             }
-            let is_other = claim.is_founder && founder != Some(place);
+            let is_other = claim.is_founder && founder != Some(ordinal);
             ensure!(!is_other, StaleObservation("another member was chosen to found the cluster"));
         }
         Ok(())
     }
 
-    /// Fails unless the data of a place is lost: the claim or the node is gone, or the process has
-    /// just reported an empty volume.
+    /// Fails unless the data at an ordinal is lost: the claim or the node is gone, or the process
+    /// has just reported an empty volume.
     pub(super) async fn ensure_lost(&self, ordinal: Ordinal) -> Result<()> {
         let pod = self.view.observed.pods.get(&ordinal);
-        if pod.is_some_and(|pod| pod.admission.is_awaiting()) {
+        if pod.is_some_and(|pod| pod.membership.is_awaiting()) {
             return Ok(());
         }
         let claims = self.api::<PersistentVolumeClaim>();
@@ -109,7 +109,7 @@ impl Executor<'_> {
         let is_beyond = self.cluster.spec.replicas <= ordinal.0;
         let pod = self.view.observed.pods.get(&ordinal);
         let holds_removed = claim.member_id.is_some()
-            || pod.is_some_and(|pod| pod.admission.cluster_id().is_some());
+            || pod.is_some_and(|pod| pod.membership.cluster_id().is_some());
         if !is_beyond && !holds_removed {
             self.ensure_lost(ordinal).await.with_context(|| format!("{name} is kept"))?;
         }

@@ -25,7 +25,7 @@ impl Executor<'_> {
                 let found = claims.get_metadata(&self.site.claim(*ordinal)).await?;
                 let is_same = found.metadata.uid.as_ref() == Some(&claim.0);
                 ensure!(is_same, StaleObservation("the volume claim was replaced"));
-                let moment = RestoredMoment {
+                let reported_time = RestoredMoment {
                     cluster_id: cluster_id.0,
                     revision: *revision,
                     approval: approval.clone(),
@@ -33,7 +33,7 @@ impl Executor<'_> {
                 };
                 let first = (ordinal.pod_name(&self.site.name), self.peer_url(*ordinal));
                 let token = self.view.observed.cluster.token();
-                self.member(*ordinal)?.form(token, first, Some(moment)).await
+                self.member(*ordinal)?.form(token, first, Some(reported_time)).await
             }
         }
     }
@@ -65,7 +65,7 @@ mod tests {
     use crate::fake_member::start;
     use crate::names::Site;
 
-    /// Executes a step on a cluster of one member, for which a place must still be gone. Returns
+    /// Executes a step on a cluster of one member, for which a member must still be gone. Returns
     /// the requests to the member.
     async fn execute(generation: i64, started: bool, claim: Option<Value>) -> Vec<String> {
         let metadata = |generation| json!({"name": "demo", "uid": "u", "generation": generation});

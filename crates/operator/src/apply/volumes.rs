@@ -14,7 +14,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::{Executor, StaleObservation};
-use crate::cache::{ClaimRow, Row as _, plain};
+use crate::cache::{ClaimRow, Row as _, one_line};
 use crate::names::{MANAGER, ours};
 
 /// Interval between requests while Kubernetes deletes the StatefulSet.
@@ -143,7 +143,7 @@ impl Executor<'_> {
         match api.patch(&name, &parameters, &Patch::Merge(&patch)).await {
             Ok(_) => Ok(()),
             Err(kube::Error::Api(status)) if matches!(status.code, 403 | 422) => {
-                let refused = RefusedSize { size, why: plain(&status.message) };
+                let refused = RefusedSize { size, why: one_line(&status.message) };
                 let patch = json!({"metadata": metadata(Some(&refused))});
                 api.patch_metadata(&name, &parameters, &Patch::Merge(&patch)).await?;
                 Ok(())

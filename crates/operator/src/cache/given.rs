@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
 use parking_lot::Mutex;
 
-use crate::certificates::{Outline, flaw};
+use crate::certificates::{SecretSummary, flaw};
 use crate::names::Site;
 
 /// Age at which a Secret is read again. Nodes take longer than this to update it in pods.
@@ -20,8 +20,8 @@ const FORGET_AFTER: Duration = Duration::from_secs(300);
 
 /// The Secrets that were read.
 #[derive(Debug, Default)]
-pub(crate) struct GivenSecrets {
-    read: Mutex<BTreeMap<Key, Given>>,
+pub(crate) struct UserSecrets {
+    read: Mutex<BTreeMap<Key, UserSecret>>,
 }
 
 /// Namespace, cluster, and name of the Secret.
@@ -33,15 +33,15 @@ fn key(site: &Site, name: &str) -> Key {
 
 /// A Secret as one cluster needs it.
 #[derive(Clone, Debug)]
-pub(crate) struct Given {
+pub(crate) struct UserSecret {
     read_at: Instant,
     /// The fields that are kept.
-    pub(crate) outline: Outline,
+    pub(crate) summary: SecretSummary,
     /// Why members cannot use the Secret, if that is known.
     pub(crate) flaw: Option<String>,
 }
 
-impl GivenSecrets {
+impl UserSecrets {
     /// Reads a Secret, unless a usable one was read recently. Checks that it suits a cluster of
     /// `replicas` members.
     ///
@@ -56,7 +56,8 @@ impl GivenSecrets {
         replicas: u32,
     ) -> Result<()> {
         let key = key(site, name);
-        let is_fresh = |given: &Given| given.flaw.is_none() && given.read_at.elapsed() < READ_AGAIN;
+        let is_fresh =
+            |given: &UserSecret| given.flaw.is_none() && given.read_at.elapsed() < READ_AGAIN;
         if self.read.lock().get(&key).is_some_and(is_fresh) {
             return Ok(());
         }
@@ -64,10 +65,11 @@ impl GivenSecrets {
         let found = api.get_opt(name).await;
         let found = found.with_context(|| format!("cannot read Secret {name}"))?;
         let mut read = self.read.lock();
-        match found.and_then(|secret| Some((Outline::of(&secret)?, flaw(&secret, site, replicas))))
+        match found
+            .and_then(|secret| Some((SecretSummary::of(&secret)?, flaw(&secret, site, replicas))))
         {
-            Some((outline, flaw)) => {
-                read.insert(key, Given { read_at: Instant::now(), outline, flaw });
+            Some((summary, flaw)) => {
+                read.insert(key, UserSecret { read_at: Instant::now(), summary, flaw });
             }
             None => drop(read.remove(&key)),
         }
@@ -77,7 +79,7 @@ impl GivenSecrets {
 
     /// Returns the Secret as it was last read. `None` if it does not exist.
     #[must_use]
-    pub(crate) fn get(&self, site: &Site, name: &str) -> Option<Given> {
+    pub(crate) fn get(&self, site: &Site, name: &str) -> Option<UserSecret> {
         self.read.lock().get(&key(site, name)).cloned()
     }
 }

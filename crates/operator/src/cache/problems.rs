@@ -13,7 +13,7 @@ use kube::{Api, Client, ResourceExt as _};
 use parking_lot::Mutex;
 use planner::observed::Ordinal;
 
-use super::row::plain;
+use super::row::one_line;
 use crate::names::{Site, ours};
 
 /// Time that pods and volumes may take before the operator looks for an explanation.
@@ -25,7 +25,7 @@ const ASK_AGAIN: Duration = Duration::from_secs(20);
 /// Maximum number of events to read for one object. They are not sorted.
 const EVENTS_MAX: u32 = 100;
 
-/// What is missing at a place.
+/// What is missing at an ordinal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Missing {
     /// The pod does not exist.
@@ -49,7 +49,7 @@ pub(crate) struct Problems {
 struct ClusterProblems {
     since: Instant,
     asked: Option<Instant>,
-    said: BTreeMap<Ordinal, String>,
+    messages: BTreeMap<Ordinal, String>,
 }
 
 impl Problems {
@@ -68,27 +68,31 @@ impl Problems {
                 clusters.remove(&key);
                 return BTreeMap::new();
             }
-            let new =
-                || ClusterProblems { since: Instant::now(), asked: None, said: BTreeMap::new() };
+            let new = || ClusterProblems {
+                since: Instant::now(),
+                asked: None,
+                messages: BTreeMap::new(),
+            };
             let case = clusters.entry(key.clone()).or_insert_with(new);
             let is_early = case.since.elapsed() < ASK_AFTER;
             if is_early || case.asked.is_some_and(|asked| asked.elapsed() < ASK_AGAIN) {
-                let still = case.said.iter().filter(|(ordinal, _)| missing.contains_key(ordinal));
+                let still =
+                    case.messages.iter().filter(|(ordinal, _)| missing.contains_key(ordinal));
                 return still.map(|(ordinal, text)| (*ordinal, text.clone())).collect();
             }
             case.asked = Some(Instant::now());
         }
-        let mut said = BTreeMap::new();
+        let mut messages = BTreeMap::new();
         for (ordinal, what) in missing {
             match read(client, site, *ordinal, *what).await {
-                Ok(text) => said.extend(text.map(|text| (*ordinal, text))),
+                Ok(text) => messages.extend(text.map(|text| (*ordinal, text))),
                 Err(error) => tracing::debug!(%error, "cannot read events"),
             }
         }
         if let Some(case) = self.clusters.lock().get_mut(&key) {
-            case.said.clone_from(&said);
+            case.messages.clone_from(&messages);
         }
-        said
+        messages
     }
 
     /// Forgets a deleted cluster.
@@ -143,7 +147,7 @@ fn newest(events: &[Event], pod: Option<&String>) -> Option<String> {
     let note = newest.note.as_deref()?;
     // The first part repeats what Kubernetes tried. The second says why it failed.
     let why = note.split_once(" failed error: ").map_or(note, |(_, why)| why);
-    Some(plain(why))
+    Some(one_line(why))
 }
 
 fn time(event: &Event) -> Option<Timestamp> {

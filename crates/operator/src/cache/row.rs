@@ -13,12 +13,12 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::core::{ObjectMeta, PartialObjectMeta};
 use kube::{Resource, ResourceExt};
 use planner::observed::{
-    Admission, BudgetSeen, ChildSeen, ClusterId, Domain, MemberId, PodSeen, PodState,
-    RehearsalSeen, StatefulSetSeen, StorageSeen, Uid,
+    ClusterId, Domain, MemberId, Membership, ObservedBudget, ObservedChild, ObservedPod,
+    ObservedRehearsal, ObservedStatefulSet, ObservedStorage, PodState, Uid,
 };
 
 use super::storage::storage_of;
-use crate::certificates::Outline;
+use crate::certificates::SecretSummary;
 use crate::children::{self, is_owned};
 use crate::names::{CONTAINER, ours};
 
@@ -32,7 +32,7 @@ pub(crate) trait Row<K>: PartialEq + Send + Sync + Sized + 'static {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PodRow {
     /// The pod as Kubernetes reports it. The process itself has not been asked.
-    pub(crate) seen: PodSeen,
+    pub(crate) observed: ObservedPod,
     /// IP address of the pod.
     pub(crate) address: Option<String>,
     /// Version of the server in the pod.
@@ -67,7 +67,7 @@ pub(crate) struct ClaimRow {
     /// Size of the volume.
     pub(crate) size: Option<String>,
     /// Requested size and StorageClass.
-    pub(crate) storage: StorageSeen,
+    pub(crate) storage: ObservedStorage,
 }
 
 /// A node.
@@ -84,13 +84,13 @@ pub(crate) struct VolumeRow {
     pub(crate) terms: Option<Vec<NodeSelectorTerm>>,
 }
 
-/// The CronJob that restores backups on trial.
+/// The CronJob that rehearses restores.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RehearsalRow {
     /// The object.
-    pub(crate) child: ChildSeen,
-    /// Its last trials.
-    pub(crate) seen: RehearsalSeen,
+    pub(crate) child: ObservedChild,
+    /// Its last rehearsals.
+    pub(crate) observed: ObservedRehearsal,
 }
 
 /// Maximum length of texts from other programs, in characters.
@@ -109,23 +109,23 @@ fn version_key() -> String {
     ours("version")
 }
 
-impl<K> Row<PartialObjectMeta<K>> for ChildSeen
+impl<K> Row<PartialObjectMeta<K>> for ObservedChild
 where
     K: Resource<DynamicType = ()> + 'static,
 {
-    fn of(object: &PartialObjectMeta<K>) -> Option<ChildSeen> {
-        Some(ChildSeen { uid: Uid(object.uid()?), digest: digest(object.meta()) })
+    fn of(object: &PartialObjectMeta<K>) -> Option<ObservedChild> {
+        Some(ObservedChild { uid: Uid(object.uid()?), digest: digest(object.meta()) })
     }
 }
 
-impl Row<StatefulSet> for StatefulSetSeen {
-    fn of(set: &StatefulSet) -> Option<StatefulSetSeen> {
+impl Row<StatefulSet> for ObservedStatefulSet {
+    fn of(set: &StatefulSet) -> Option<ObservedStatefulSet> {
         let spec = set.spec.as_ref()?;
         let status = set.status.as_ref();
         let is_current =
             status.and_then(|status| status.observed_generation) == set.metadata.generation;
         let revision = status.and_then(|status| status.update_revision.clone());
-        Some(StatefulSetSeen {
+        Some(ObservedStatefulSet {
             uid: Uid(set.uid()?),
             digest: digest(&set.metadata),
             replicas: u32::try_from(spec.replicas.unwrap_or(1)).unwrap_or_default(),
@@ -138,20 +138,20 @@ impl Row<StatefulSet> for StatefulSetSeen {
 
 impl Row<CronJob> for RehearsalRow {
     fn of(job: &CronJob) -> Option<RehearsalRow> {
-        let child = ChildSeen { uid: Uid(job.uid()?), digest: digest(&job.metadata) };
+        let child = ObservedChild { uid: Uid(job.uid()?), digest: digest(&job.metadata) };
         let status = job.status.clone().unwrap_or_default();
-        let seen = RehearsalSeen {
+        let observed = ObservedRehearsal {
             is_possible: true,
             is_active: status.active.is_some_and(|active| !active.is_empty()),
             began: status.last_schedule_time.map(|time| time.0),
             succeeded: status.last_successful_time.map(|time| time.0),
         };
-        Some(RehearsalRow { child, seen })
+        Some(RehearsalRow { child, observed })
     }
 }
 
-impl Row<PodDisruptionBudget> for BudgetSeen {
-    fn of(budget: &PodDisruptionBudget) -> Option<BudgetSeen> {
+impl Row<PodDisruptionBudget> for ObservedBudget {
+    fn of(budget: &PodDisruptionBudget) -> Option<ObservedBudget> {
         let spec = budget.spec.as_ref();
         let available_min = match spec.and_then(|spec| spec.min_available.as_ref()) {
             Some(IntOrString::Int(count)) => u32::try_from(*count).ok(),
@@ -159,13 +159,13 @@ impl Row<PodDisruptionBudget> for BudgetSeen {
         };
         let is_ours = is_owned(&budget.metadata) && children::others(&budget.metadata).is_none();
         let available_min = available_min.filter(|_| is_ours);
-        Some(BudgetSeen { uid: Uid(budget.uid()?), available_min })
+        Some(ObservedBudget { uid: Uid(budget.uid()?), available_min })
     }
 }
 
-impl Row<Secret> for Outline {
-    fn of(secret: &Secret) -> Option<Outline> {
-        Outline::of(secret)
+impl Row<Secret> for SecretSummary {
+    fn of(secret: &Secret) -> Option<SecretSummary> {
+        SecretSummary::of(secret)
     }
 }
 
@@ -223,7 +223,7 @@ impl Row<Pod> for PodRow {
         });
         let ready_since =
             ready.and_then(|found| found.last_transition_time.as_ref().map(|time| time.0));
-        let seen = PodSeen {
+        let observed = ObservedPod {
             uid: Uid(pod.uid()?),
             is_deleting: pod.metadata.deletion_timestamp.is_some(),
             revision: pod.labels().get("controller-revision-hash").cloned().unwrap_or_default(),
@@ -234,10 +234,10 @@ impl Row<Pod> for PodRow {
             ready_since,
             node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
             is_restoring: false,
-            admission: Admission::Silent,
+            membership: Membership::Silent,
         };
         let address = status.and_then(|status| status.pod_ip.clone());
-        Some(PodRow { seen, address, version: pod.annotations().get(&version_key()).cloned() })
+        Some(PodRow { observed, address, version: pod.annotations().get(&version_key()).cloned() })
     }
 }
 
@@ -287,13 +287,13 @@ fn problem(pod: &Pod) -> Option<String> {
     let others = status.init_container_statuses.iter().flatten();
     let mut waits = own.into_iter().chain(others).filter_map(|container| {
         let waits = container.state.as_ref()?.waiting.as_ref()?;
-        said(waits.reason.as_deref(), waits.message.as_deref())
+        explanation(waits.reason.as_deref(), waits.message.as_deref())
     });
     let waits = waits.next();
-    let evicted = || said(status.reason.as_deref(), status.message.as_deref());
+    let evicted = || explanation(status.reason.as_deref(), status.message.as_deref());
     let unmet = || {
         let unmet = unmet(pod).filter(|_| own.is_none())?;
-        said(unmet.reason.as_deref(), unmet.message.as_deref())
+        explanation(unmet.reason.as_deref(), unmet.message.as_deref())
     };
     waits.or_else(evicted).or_else(unmet).or_else(|| silent_node(pod))
 }
@@ -319,19 +319,19 @@ fn last_end(container: &ContainerStatus) -> Option<String> {
     let ended = now.or(last).filter(|ended| !container.ready && ended.exit_code != 0)?;
     let why = ended.reason.as_deref().unwrap_or("Error");
     let text = format!("the process exited with code {} ({why})", ended.exit_code);
-    Some(match ended.message.as_deref().map(plain).filter(|words| !words.is_empty()) {
+    Some(match ended.message.as_deref().map(one_line).filter(|words| !words.is_empty()) {
         Some(words) => format!("{text}: {words}"),
         None => format!("{text}; see its log"),
     })
 }
 
-fn said(reason: Option<&str>, message: Option<&str>) -> Option<String> {
+fn explanation(reason: Option<&str>, message: Option<&str>) -> Option<String> {
     let message = message.filter(|message| !message.is_empty())?;
-    Some(plain(&format!("{}: {message}", reason.unwrap_or("Waiting"))))
+    Some(one_line(&format!("{}: {message}", reason.unwrap_or("Waiting"))))
 }
 
 /// Puts a text from another program on one line, and truncates it.
-pub(crate) fn plain(text: &str) -> String {
+pub(crate) fn one_line(text: &str) -> String {
     let words: Vec<&str> = text
         .split(|c: char| c.is_whitespace() || c.is_control())
         .filter(|w| !w.is_empty())
@@ -349,9 +349,9 @@ mod tests {
 
     use super::*;
 
-    fn row(status: Value) -> PodSeen {
+    fn row(status: Value) -> ObservedPod {
         let pod = json!({"metadata": {"name": "demo-0", "uid": "p"}, "status": status});
-        PodRow::of(&serde_json::from_value(pod).unwrap()).unwrap().seen
+        PodRow::of(&serde_json::from_value(pod).unwrap()).unwrap().observed
     }
 
     fn status(name: &str, state: Value) -> Value {
@@ -390,7 +390,7 @@ mod tests {
         let problem = |ready: Value| {
             let pod = json!({"metadata": {"uid": "p"}, "spec": {"nodeName": "n", "containers": []},
                 "status": {"conditions": [ready, {"type": "ContainersReady", "status": "True"}]}});
-            PodRow::of(&serde_json::from_value(pod).unwrap()).unwrap().seen.problem
+            PodRow::of(&serde_json::from_value(pod).unwrap()).unwrap().observed.problem
         };
         let silent = problem(json!({"type": "Ready", "status": "False"}));
         assert_eq!(silent.as_deref(), Some("node n does not answer Kubernetes"));

@@ -5,9 +5,9 @@ use k8s_openapi::api::storage::v1::StorageClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt as _;
 use planner::crd::in_bytes;
-use planner::observed::{RefusedSize, Resize, StorageSeen};
+use planner::observed::{ObservedStorage, RefusedSize, Resize};
 
-use super::row::{Row, plain};
+use super::row::{Row, one_line};
 use crate::names::ours;
 
 /// A StorageClass.
@@ -24,14 +24,14 @@ impl Row<StorageClass> for ClassRow {
 }
 
 /// Returns what a claim reports about its size. It does not know whether its class allows growth.
-pub(super) fn storage_of(claim: &PersistentVolumeClaim) -> StorageSeen {
+pub(super) fn storage_of(claim: &PersistentVolumeClaim) -> ObservedStorage {
     let spec = claim.spec.as_ref();
     let requests = spec.and_then(|spec| spec.resources.as_ref()?.requests.as_ref());
     let note = |key: &str| claim.annotations().get(&ours(key));
     let refused = note("refused-size")
         .and_then(|size| in_bytes(size))
         .map(|size| RefusedSize { size, why: note("refusal").cloned().unwrap_or_default() });
-    StorageSeen {
+    ObservedStorage {
         requested: requests.and_then(|sizes| in_bytes(&sizes.get("storage")?.0)),
         class: spec.and_then(|spec| spec.storage_class_name.clone()),
         created: claim.metadata.creation_timestamp.as_ref().map(|created| created.0),
@@ -48,7 +48,7 @@ fn resize(status: &PersistentVolumeClaimStatus) -> Resize {
         found.find(|found| found.status == "True" && kinds.contains(&found.type_.as_str()))
     };
     let error = condition(&["ControllerResizeError", "NodeResizeError"]);
-    let why = error.and_then(|error| error.message.as_deref()).map(plain);
+    let why = error.and_then(|error| error.message.as_deref()).map(one_line);
     let allocated = status.allocated_resource_statuses.as_ref();
     let state = allocated.and_then(|states| states.get("storage")).map(String::as_str);
     if matches!(state, Some("ControllerResizeInfeasible" | "NodeResizeInfeasible")) {
@@ -68,7 +68,7 @@ mod tests {
 
     use super::*;
 
-    fn seen(status: Value) -> Resize {
+    fn observed(status: Value) -> Resize {
         let claim = json!({"metadata": {}, "status": status});
         storage_of(&serde_json::from_value(claim).unwrap()).resize
     }
@@ -79,14 +79,14 @@ mod tests {
             json!([{"type": kind, "status": "True", "message": "no\nspace",
                 "lastTransitionTime": "2026-01-01T00:00:00Z"}])
         };
-        assert_eq!(seen(json!({})), Resize::Quiet);
-        assert_eq!(seen(json!({"conditions": condition("Resizing")})), Resize::Quiet);
-        let failing = seen(json!({"conditions": condition("ControllerResizeError")}));
+        assert_eq!(observed(json!({})), Resize::Quiet);
+        assert_eq!(observed(json!({"conditions": condition("Resizing")})), Resize::Quiet);
+        let failing = observed(json!({"conditions": condition("ControllerResizeError")}));
         assert_eq!(failing, Resize::Failing("no space".to_owned()));
         let since = "2026-01-01T00:00:00Z".parse().unwrap();
-        let pending = seen(json!({"conditions": condition("FileSystemResizePending")}));
+        let pending = observed(json!({"conditions": condition("FileSystemResizePending")}));
         assert_eq!(pending, Resize::AwaitsNode(since));
-        let infeasible = seen(json!({"conditions": condition("ControllerResizeError"),
+        let infeasible = observed(json!({"conditions": condition("ControllerResizeError"),
             "allocatedResourceStatuses": {"storage": "ControllerResizeInfeasible"}}));
         assert_eq!(infeasible, Resize::Infeasible("no space".to_owned()));
     }
@@ -96,8 +96,8 @@ mod tests {
         let claim = json!({"metadata": {"annotations": {
                 ours("refused-size"): "16Gi", ours("refusal"): "full"}},
             "spec": {"storageClassName": "fast", "resources": {"requests": {"storage": "8Gi"}}}});
-        let seen = storage_of(&serde_json::from_value(claim).unwrap());
-        assert_eq!((seen.requested, seen.class.as_deref()), (Some(8 << 30), Some("fast")));
-        assert_eq!(seen.refused, Some(RefusedSize { size: 16 << 30, why: "full".to_owned() }));
+        let observed = storage_of(&serde_json::from_value(claim).unwrap());
+        assert_eq!((observed.requested, observed.class.as_deref()), (Some(8 << 30), Some("fast")));
+        assert_eq!(observed.refused, Some(RefusedSize { size: 16 << 30, why: "full".to_owned() }));
     }
 }

@@ -29,7 +29,7 @@ pub(super) struct Writer<R> {
     is_complete: watch::Sender<bool>,
     /// Rows of an unfinished list.
     arriving: BTreeMap<Box<str>, R>,
-    /// Whether a list has been completed. The first list triggers no notices, because every cluster
+    /// Whether a list has been completed. The first list triggers nothing, because every cluster
     /// is reconciled after it anyway.
     was_listed: bool,
 }
@@ -59,14 +59,14 @@ impl<R> Table<R> {
         is_complete.wait_for(|is_complete| *is_complete).await.map(drop).map_err(|_| Stopped)
     }
 
-    /// Tells whether the table is complete. It is not before the first list, nor after the operator
-    /// lost the right to read the kind.
+    /// Returns whether the table is complete. It is not before the first list, nor after the
+    /// operator lost the right to read the kind.
     #[must_use]
     pub(crate) fn is_complete(&self) -> bool {
         *self.is_complete.borrow()
     }
 
-    /// Tells whether a predicate holds for any row. It also receives the key, which for objects
+    /// Returns whether a predicate holds for any row. It also receives the key, which for objects
     /// without a namespace is their name.
     pub(crate) fn any(&self, mut is_it: impl FnMut(&str, &R) -> bool) -> bool {
         self.rows.read().iter().any(|(key, row)| is_it(key, row))
@@ -195,7 +195,7 @@ mod tests {
     use k8s_openapi::api::core::v1::ServiceAccount;
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
     use kube::core::{ObjectMeta, PartialObjectMeta};
-    use planner::observed::ChildSeen;
+    use planner::observed::ObservedChild;
 
     use super::*;
     use crate::children;
@@ -229,7 +229,7 @@ mod tests {
     }
 
     /// Applies watch events, and returns the reported keys.
-    fn reported(writer: &mut Writer<ChildSeen>, events: Vec<Event<Account>>) -> Vec<String> {
+    fn reported(writer: &mut Writer<ObservedChild>, events: Vec<Event<Account>>) -> Vec<String> {
         let reported = RefCell::new(Vec::new());
         for event in events {
             writer.take(event, &key, &|key: &str| reported.borrow_mut().push(key.to_owned()));

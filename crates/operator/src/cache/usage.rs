@@ -40,7 +40,7 @@ struct Answer {
 }
 
 impl VolumeUsage {
-    /// Returns the places whose volumes are nearly full. Members that do not answer do not count.
+    /// Returns the ordinals whose volumes are nearly full. Members that do not answer do not count.
     pub(crate) async fn nearly_full(
         &self,
         site: &Site,

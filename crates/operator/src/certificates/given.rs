@@ -4,14 +4,14 @@ use planner::observed::Ordinal;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 
-use super::{CERTIFICATE, KEY, Outline, Secret, blocks, text};
+use super::{CERTIFICATE, KEY, Secret, SecretSummary, blocks, text};
 use crate::names::Site;
 
 /// Returns why a cluster of `replicas` members cannot use a Secret, if that can be detected.
 /// Otherwise TLS would fail later, with a less helpful message.
 #[must_use]
 pub(crate) fn flaw(secret: &Secret, site: &Site, replicas: u32) -> Option<String> {
-    if let Some(flaw) = Outline::of(secret).and_then(|outline| outline.flaw()) {
+    if let Some(flaw) = SecretSummary::of(secret).and_then(|summary| summary.flaw()) {
         return Some(flaw);
     }
     if !text(secret, KEY)?.contains("PRIVATE KEY-----") {
@@ -19,7 +19,7 @@ pub(crate) fn flaw(secret: &Secret, site: &Site, replicas: u32) -> Option<String
     }
     let blocks = blocks(&text(secret, CERTIFICATE)?);
     let certificate = blocks.first()?.parse_x509().ok()?;
-    unnamed(&certificate, site, replicas).or_else(|| useless(&certificate))
+    unnamed(&certificate, site, replicas).or_else(|| missing_usage(&certificate))
 }
 
 /// Checks the names in the certificate: members and the operator connect to a member by the name of
@@ -48,7 +48,7 @@ fn unnamed(certificate: &X509Certificate<'_>, site: &Site, replicas: u32) -> Opt
 
 /// Checks the usages of the certificate: members accept connections and open them, and the operator
 /// uses the same certificate as a client.
-fn useless(certificate: &X509Certificate<'_>) -> Option<String> {
+fn missing_usage(certificate: &X509Certificate<'_>) -> Option<String> {
     let usage = certificate.extended_key_usage().ok()??.value;
     let is_fit = usage.any || (usage.server_auth && usage.client_auth);
     (!is_fit).then(|| {

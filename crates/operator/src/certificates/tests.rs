@@ -25,14 +25,14 @@ fn an_authority_comes_beside_the_old_one_and_then_takes_its_place() {
     let now = SystemTime::now();
     for audience in [Audience::Client, Audience::Peer] {
         let none = Secrets::default();
-        assert_eq!(none.seen(&site, audience), AudienceSeen::default());
+        assert_eq!(none.observed(&site, audience), ObservedPki::default());
         let first = make(&site, CertificateStep::AddAuthority(audience), none, now);
         let first = secret(first.expect("made"));
         let with_first = Secrets { authority: Some(&first), leaf: None };
         let leaf = make(&site, CertificateStep::IssueLeaf(audience), with_first, now);
         let leaf = secret(leaf.expect("made"));
         let both = Secrets { authority: Some(&first), leaf: Some(&leaf) };
-        let found = both.seen(&site, audience);
+        let found = both.observed(&site, audience);
         assert_eq!(found.authorities.len(), 1);
         let found_leaf = found.leaf.expect("there is one");
         assert!(found_leaf.is_by_newest && found_leaf.is_complete);
@@ -40,7 +40,7 @@ fn an_authority_comes_beside_the_old_one_and_then_takes_its_place() {
         let second = make(&site, CertificateStep::AddAuthority(audience), both, now);
         let second = secret(second.expect("made"));
         let both = Secrets { authority: Some(&second), leaf: Some(&leaf) };
-        let found = both.seen(&site, audience);
+        let found = both.observed(&site, audience);
         assert_eq!(found.authorities.len(), 2);
         let found_leaf = found.leaf.expect("there is one");
         assert!(!found_leaf.is_by_newest && !found_leaf.is_bundle_shared);
@@ -48,17 +48,17 @@ fn an_authority_comes_beside_the_old_one_and_then_takes_its_place() {
         let shared = secret(shared.expect("made"));
         assert_eq!(text(&shared, CERTIFICATE), text(&leaf, CERTIFICATE));
         let both = Secrets { authority: Some(&second), leaf: Some(&shared) };
-        let found_leaf = both.seen(&site, audience).leaf.expect("there is one");
+        let found_leaf = both.observed(&site, audience).leaf.expect("there is one");
         assert!(found_leaf.is_bundle_shared && found_leaf.is_complete && !found_leaf.is_by_newest);
 
         let leaf = make(&site, CertificateStep::IssueLeaf(audience), both, now);
         let leaf = secret(leaf.expect("made"));
         let both = Secrets { authority: Some(&second), leaf: Some(&leaf) };
-        assert!(both.seen(&site, audience).leaf.expect("there is one").is_by_newest);
+        assert!(both.observed(&site, audience).leaf.expect("there is one").is_by_newest);
         let third = make(&site, CertificateStep::RetireAuthorities(audience), both, now);
         let third = secret(third.expect("made"));
         let both = Secrets { authority: Some(&third), leaf: Some(&leaf) };
-        let found = both.seen(&site, audience);
+        let found = both.observed(&site, audience);
         assert_eq!(found.authorities.len(), 1);
         assert!(found.leaf.expect("there is one").is_by_newest);
     }
@@ -70,7 +70,7 @@ fn a_step_that_was_done_is_not_planned_again_by_what_is_there_then() {
     let now = SystemTime::now();
     let planned = |secrets: Secrets<'_>| {
         let now = Timestamp::try_from(now).expect("a time of today");
-        certificate_step(audience, &secrets.seen(&site, audience), now)
+        certificate_step(audience, &secrets.observed(&site, audience), now)
     };
     let long_ago = now - AUTHORITY_LIFE + Duration::from_hours(24);
     let old = make(&site, CertificateStep::AddAuthority(audience), Secrets::default(), long_ago);
@@ -97,7 +97,7 @@ fn another_domain_makes_a_certificate_incomplete() {
     let leaf = secret(leaf.expect("made"));
     let secrets = Secrets { authority: Some(&authority), leaf: Some(&leaf) };
     let there = Site { domain: "other.example".into(), ..here };
-    let found = secrets.seen(&there, Audience::Client);
+    let found = secrets.observed(&there, Audience::Client);
     assert!(!found.leaf.expect("there is one").is_complete);
 }
 
@@ -112,7 +112,7 @@ fn authorities_that_were_deleted_are_believed_until_the_next_one_has_signed() {
     let alone = Secrets { authority: None, leaf: Some(&leaf) };
     let next = make(&site, CertificateStep::AddAuthority(audience), alone, now);
     let next = secret(next.expect("made"));
-    let found = Secrets { authority: Some(&next), leaf: Some(&leaf) }.seen(&site, audience);
+    let found = Secrets { authority: Some(&next), leaf: Some(&leaf) }.observed(&site, audience);
     assert_eq!(found.authorities.len(), 2);
     assert!(!found.leaf.expect("there is one").is_by_newest);
 }
@@ -130,7 +130,7 @@ fn secrets_that_were_left_behind_are_owned_again_and_stay_as_they_are() {
     let planned = |authority: &Secret, leaf: &Secret| {
         let found = Secrets { authority: Some(authority), leaf: Some(leaf) };
         let now = Timestamp::try_from(now).expect("a time of today");
-        certificate_step(audience, &found.seen(&site, audience), now)
+        certificate_step(audience, &found.observed(&site, audience), now)
     };
     assert_eq!(planned(&authority, &leaf), Some(CertificateStep::OwnAuthorities(audience)));
     let secrets = Secrets { authority: Some(&authority), leaf: Some(&leaf) };

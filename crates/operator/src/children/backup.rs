@@ -45,13 +45,13 @@ pub(super) fn arguments(backup: &BackupSpec, site: &Site) -> Vec<String> {
 }
 
 /// Returns URL and flags with which a command reads the backups of a cluster.
-pub(super) fn place_arguments(backup: &BackupSpec, site: &Site) -> Vec<String> {
+pub(super) fn repository_arguments(backup: &BackupSpec, site: &Site) -> Vec<String> {
     let mut arguments = vec![format!("{}/{}", url(backup), prefix(&site.namespace, &site.name))];
     arguments.extend(access(backup));
     arguments
 }
 
-/// Returns the URL as members see the place.
+/// Returns the URL as members see the repository.
 fn url(backup: &BackupSpec) -> String {
     match claim(backup) {
         Some((_, path)) => format!("file://{PLACE_PATH}{path}"),
@@ -59,7 +59,7 @@ fn url(backup: &BackupSpec) -> String {
     }
 }
 
-/// Returns the flags with which the place is reached.
+/// Returns the flags with which the repository is reached.
 fn access(backup: &BackupSpec) -> Vec<String> {
     let mut arguments = Vec::new();
     if let Some(region) = &backup.region {
@@ -146,8 +146,8 @@ pub(super) fn volumes(backup: &BackupSpec) -> Vec<(Value, Value)> {
 
 /// Returns the volume claim for backups and the path in it, which is empty or begins with `/`.
 fn claim(backup: &BackupSpec) -> Option<(&str, &str)> {
-    let place = backup.url.strip_prefix("pvc://")?.trim_end_matches('/');
-    Some(place.split_at(place.find('/').unwrap_or(place.len())))
+    let path = backup.url.strip_prefix("pvc://")?.trim_end_matches('/');
+    Some(path.split_at(path.find('/').unwrap_or(path.len())))
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ use planner::observed::Audience;
 use serde_json::{Map, Value, json};
 
 use super::{backup, follow};
-use crate::names::{CLIENT_PORT, METRICS_PORT, PEER_PORT, Site, Source, ours, source};
+use crate::names::{CLIENT_PORT, CertificateSource, METRICS_PORT, PEER_PORT, Site, ours, source};
 
 /// Mount path of the volume.
 const VOLUME_PATH: &str = "/var/lib/holdfast";
@@ -108,7 +108,7 @@ pub(super) fn pod(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
         set("affinity", affinity);
     }
     let mut nodes = given.node_selector.clone();
-    if 2 <= generation {
+    if generation >= 2 {
         nodes.entry("kubernetes.io/os".to_owned()).or_insert_with(|| "linux".to_owned());
     }
     if !nodes.is_empty() {
@@ -234,7 +234,7 @@ fn arguments(cluster: &RaftCluster, site: &Site, token: &str) -> Vec<String> {
     let host = format!("$(POD_NAME).{}.{}.svc", site.peer_service(), site.namespace);
     // The list contains all possible members, so that scaling out restarts no pod.
     let join: Vec<String> =
-        site.places().map(|place| format!("{}:{PEER_PORT}", site.host(place))).collect();
+        site.ordinals().map(|ordinal| format!("{}:{PEER_PORT}", site.host(ordinal))).collect();
     let mode = match server.auto_compaction.mode {
         CompactionMode::Periodic => "periodic",
         CompactionMode::Revision => "revision",
@@ -287,14 +287,14 @@ fn volumes(cluster: &RaftCluster, site: &Site) -> Vec<Value> {
         let all = ["ca.crt", "tls.crt", "tls.key"];
         let leaf = site.leaf_secret(audience);
         let sources = match source(cluster, audience) {
-            Source::Off => continue,
+            CertificateSource::Off => continue,
             // Bundle and certificate are in two Secrets because they change at different times.
-            Source::Auto => vec![
+            CertificateSource::Auto => vec![
                 piece(&site.authority_secret(audience), &["ca.crt"]),
                 piece(&leaf, &["tls.crt", "tls.key"]),
             ],
-            Source::Secret(name) => vec![piece(name, &all)],
-            Source::Issuer(_) => vec![piece(&leaf, &all)],
+            CertificateSource::Secret(name) => vec![piece(name, &all)],
+            CertificateSource::Issuer(_) => vec![piece(&leaf, &all)],
         };
         volumes.push(json!({
             "name": format!("{audience}-tls"),

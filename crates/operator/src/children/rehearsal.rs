@@ -1,4 +1,4 @@
-//! The CronJob that restores backups on trial: nobody should learn only in an emergency that they
+//! The CronJob that rehearses restores: nobody should learn only in an emergency that they
 //! cannot be restored.
 //!
 //! Its pods lack the label by which the PodDisruptionBudget, the Services and the operator count
@@ -39,7 +39,7 @@ pub(super) fn spec(cluster: &RaftCluster, site: &Site) -> Option<Value> {
         Rehearsal::Never => return None,
     };
     let mut arguments = vec!["backup".to_owned(), "verify".to_owned()];
-    arguments.extend(backup::place_arguments(backup, site));
+    arguments.extend(backup::repository_arguments(backup, site));
     arguments.push(format!("--cluster-id={cluster_id}"));
     let mut pod = pod(cluster, site, Access::Backups);
     pod["containers"][0]["args"] = json!(arguments);

@@ -25,7 +25,7 @@ pub(super) fn spec(cluster: &RaftCluster, site: &Site) -> Option<Value> {
     let id = before.and_then(|before| before.id.as_ref());
     let is_approved = id.is_some() && id == cluster.spec.approve.as_ref();
     let mut arguments = vec!["backup".to_owned(), "revert".to_owned()];
-    arguments.extend(backup::place_arguments(backup, site));
+    arguments.extend(backup::repository_arguments(backup, site));
     arguments.push(format!("--cluster-id={cluster_id}"));
     arguments.extend(revert.time.as_ref().map(|time| format!("--time={}", time.0)));
     arguments.extend(revert.revision.as_ref().map(|revision| format!("--revision={revision}")));

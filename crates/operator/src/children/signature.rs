@@ -12,8 +12,8 @@ use sha2::{Digest as _, Sha256};
 
 use crate::names::{MANAGER, ours};
 
-/// Tells whether an object is deleted together with its cluster. An object that `--cascade=orphan`
-/// left behind is not, until it is applied again.
+/// Returns whether an object is deleted together with its cluster. An object that
+/// `--cascade=orphan` left behind is not, until it is applied again.
 pub(crate) fn is_owned(metadata: &ObjectMeta) -> bool {
     let mut owners = metadata.owner_references.iter().flatten();
     owners.any(|owner| owner.controller == Some(true))

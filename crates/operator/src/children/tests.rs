@@ -164,9 +164,9 @@ fn the_number_of_members_restarts_nobody() {
 #[test]
 fn addresses_name_pods() {
     let site = site();
-    for place in site.places() {
-        let url = site.peer_url(place, Source::Auto);
-        assert_eq!(site.ordinal_of(&url), Some(place), "{url}");
+    for ordinal in site.ordinals() {
+        let url = site.peer_url(ordinal, CertificateSource::Auto);
+        assert_eq!(site.ordinal_of(&url), Some(ordinal), "{url}");
     }
     assert_eq!(site.ordinal_of("https://demo-0.other.shop.svc:2380"), None);
     assert_eq!(site.ordinal_of("https://10.0.0.1:2380"), None);

@@ -19,11 +19,11 @@ use kube::runtime::watcher::Event as Change;
 use kube::runtime::{WatchStreamExt as _, reflector, watcher};
 use kube::{Resource as _, ResourceExt as _};
 use planner::crd::{BackupCondition, ConditionStatus, RaftBackup, RaftBackupStatus, RaftCluster};
-use planner::observed::moment;
+use planner::observed::reported_time;
 use tracing::{debug, info};
 
 use super::Context;
-use crate::cache::{PAGE_LEN, plain};
+use crate::cache::{PAGE_LEN, one_line};
 use crate::members::Member;
 use crate::names::MANAGER;
 use crate::observe::observe;
@@ -34,8 +34,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(10);
 /// Pause after the status could not be written.
 const CONFLICT_PAUSE: Duration = Duration::from_secs(1);
 
-/// Longest pause before a complete backup is looked at again.
-const LOOK_PAUSE_MAX: Duration = Duration::from_hours(24);
+/// Longest pause before a complete backup is checked again.
+const RECHECK_PAUSE_MAX: Duration = Duration::from_hours(24);
 
 const COMPLETE: &str = "Complete";
 const EXPIRED: &str = "Expired";
@@ -49,11 +49,11 @@ pub(super) async fn run(context: Arc<Context>, namespace: Option<&str>) {
         None => Api::all(client),
     };
     let (backups, writer) = reflector::store();
-    let told = context.clone();
+    let watching = context.clone();
     let changes = watcher(api, watcher::Config::default().page_size(PAGE_LEN)).default_backoff();
     let changes = changes.inspect(move |change| {
         if let Ok(Change::Delete(backup)) = change {
-            tokio::spawn(release(told.clone(), backup.clone()));
+            tokio::spawn(release(watching.clone(), backup.clone()));
         }
     });
     Controller::for_stream(changes.reflect(writer).applied_objects(), backups)
@@ -71,24 +71,24 @@ async fn reconcile(backup: Arc<RaftBackup>, context: Arc<Context>) -> Result<Act
     let now = Timestamp::now();
     let (status, pause) = match &before.expires_at {
         Some(expires) => match u64::try_from(expires.0.duration_since(now).as_secs()) {
-            Ok(left) if 0 < left => {
-                return Ok(Action::requeue(Duration::from_secs(left).min(LOOK_PAUSE_MAX)));
+            Ok(left) if left > 0 => {
+                return Ok(Action::requeue(Duration::from_secs(left).min(RECHECK_PAUSE_MAX)));
             }
             Ok(_) | Err(_) => {
                 let text = "spec.keepDays are over: spec.backup.keep of the cluster decides now";
-                (told(&backup, before.clone(), EXPIRED, text), None)
+                (with_condition(&backup, before.clone(), EXPIRED, text), None)
             }
         },
         None => match make(&context, &backup).await {
             Ok(made) => {
                 info!(namespace, name, "backup made");
                 // The watch shows the status next, which says until when the backup is kept.
-                (told(&backup, made, COMPLETE, "the backup is stored"), None)
+                (with_condition(&backup, made, COMPLETE, "the backup is stored"), None)
             }
             Err(error) => {
-                let text = plain(&format!("{error:#}"));
+                let text = one_line(&format!("{error:#}"));
                 debug!(namespace, name, error = text, "backup not made");
-                (told(&backup, before.clone(), WAITING, &text), Some(RETRY_PAUSE))
+                (with_condition(&backup, before.clone(), WAITING, &text), Some(RETRY_PAUSE))
             }
         },
     };
@@ -107,7 +107,7 @@ async fn make(context: &Context, backup: &RaftBackup) -> Result<RaftBackupStatus
     let keep = SignedDuration::from_hours(24 * i64::from(backup.spec.keep_days));
     let (leader, url) = leader(context, backup).await?;
     let made = leader.create_backup(&stored_name(backup), keep.unsigned_abs()).await?;
-    let taken = moment(made.taken_milliseconds).context("the backup has no time")?;
+    let taken = reported_time(made.taken_milliseconds).context("the backup has no time")?;
     Ok(RaftBackupStatus {
         url: Some(url),
         revision: Some(made.revision.to_string()),
@@ -162,7 +162,7 @@ fn stored_name(backup: &RaftBackup) -> String {
 }
 
 /// Returns the status with the condition `Complete`.
-fn told(
+fn with_condition(
     backup: &RaftBackup,
     status: RaftBackupStatus,
     reason: &str,

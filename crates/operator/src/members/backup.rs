@@ -8,11 +8,11 @@ use etcd_api::holdfast::{
     BackupState as State, BackupStatusRequest, CreateBackupRequest, CreateBackupResponse,
     ReleaseBackupRequest,
 };
-use planner::observed::{BackupReport, BackupState, moment};
+use planner::observed::{BackupReport, BackupState, reported_time};
 use tonic::transport::Channel;
 
 use super::{ASK_LIMIT, Member, within};
-use crate::cache::plain;
+use crate::cache::one_line;
 
 /// Timeout for a backup on demand, which stores everything. The member continues without the
 /// operator, and returns the same backup to the next request.
@@ -33,10 +33,10 @@ impl Member {
         let found = within(ASK_LIMIT, client.status(self.request(BackupStatusRequest {}))).await?;
         Ok(BackupReport {
             state: state(found.state()),
-            explanation: plain(&found.explanation),
-            url: plain(&found.url),
-            since: moment(found.since_milliseconds),
-            until: moment(found.until_milliseconds),
+            explanation: one_line(&found.explanation),
+            url: one_line(&found.url),
+            since: reported_time(found.since_milliseconds),
+            until: reported_time(found.until_milliseconds),
             snapshot_revision: found.snapshot_revision,
             snapshot_bytes: found.snapshot_bytes,
         })
@@ -46,7 +46,7 @@ impl Member {
     ///
     /// # Errors
     ///
-    /// If the place refuses it, or the member does not lead or answer.
+    /// If the object store refuses it, or the member does not lead or answer.
     pub(crate) async fn create_backup(
         &self,
         name: &str,
@@ -60,7 +60,7 @@ impl Member {
     ///
     /// # Errors
     ///
-    /// If the place refuses it, or the member does not lead or answer.
+    /// If the object store refuses it, or the member does not lead or answer.
     pub(crate) async fn release_backup(&self, name: &str) -> Result<()> {
         let request = ReleaseBackupRequest { name: name.to_owned() };
         within(ASK_LIMIT, self.backups().release(self.request(request))).await?;
@@ -90,7 +90,7 @@ mod tests {
         let (member, _) = start(None, move |_| Ok(answer)).await;
         let report = member.backup_report().await.unwrap();
         assert_eq!((report.state, &*report.explanation), (BackupState::Failing, "full"));
-        assert_eq!((report.since, report.until), (moment(1000), moment(2000)));
+        assert_eq!((report.since, report.until), (reported_time(1000), reported_time(2000)));
         assert_eq!(report.since.unwrap().as_second(), 1);
         assert_eq!(report.snapshot_revision, 9);
     }

@@ -13,7 +13,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 use super::{ASK_LIMIT, Member, within};
-use crate::cache::plain;
+use crate::cache::one_line;
 
 /// Timeout for a promotion and its checks, which read the whole store. The member continues without
 /// the operator, so a second request should not come too early.
@@ -33,10 +33,10 @@ impl Member {
         let mut client = self.following();
         let found = within(ASK_LIMIT, client.status(self.request(FollowStatusRequest {}))).await?;
         // A lag of zero also means that the member does not know it.
-        let is_known = 0 < found.lag_milliseconds || found.source_revision <= found.revision;
+        let is_known = found.lag_milliseconds > 0 || found.source_revision <= found.revision;
         Ok(FollowReport {
             state: state(found.state()),
-            explanation: plain(&found.explanation),
+            explanation: one_line(&found.explanation),
             revision: found.revision,
             source_revision: Some(found.source_revision).filter(|revision| *revision != 0),
             lag: is_known.then(|| Duration::from_millis(found.lag_milliseconds)),

@@ -4,11 +4,11 @@ use anyhow::Result;
 use etcd_api::holdfast::admission_client::AdmissionClient;
 use etcd_api::holdfast::{LatestBackupRequest, RecoverRequest, RetireRequest, StateResponse};
 use k8s_openapi::jiff::Timestamp;
-use planner::observed::{BackupEnd, ClusterId, LogReport, MemberId, moment};
+use planner::observed::{BackupEnd, ClusterId, LogReport, MemberId, reported_time};
 use planner::step::Survivor;
 
 use super::{CHANGE_LIMIT, Member, within};
-use crate::cache::plain;
+use crate::cache::one_line;
 
 impl Member {
     /// Asks how far the backups of a lost cluster reach.
@@ -17,11 +17,11 @@ impl Member {
         let request = self.request(LatestBackupRequest { cluster_id });
         match within(CHANGE_LIMIT, client.latest_backup(request)).await {
             Ok(end) if !end.restore_failure.is_empty() => {
-                BackupEnd::Unrestorable(plain(&end.restore_failure))
+                BackupEnd::Unrestorable(one_line(&end.restore_failure))
             }
-            Ok(end) => moment(end.until_milliseconds)
+            Ok(end) => reported_time(end.until_milliseconds)
                 .map_or(BackupEnd::Missing, |until| BackupEnd::Stored(end.revision, until)),
-            Err(error) => BackupEnd::Unreadable(plain(&error.to_string())),
+            Err(error) => BackupEnd::Unreadable(one_line(&error.to_string())),
         }
     }
 

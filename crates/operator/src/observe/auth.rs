@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::Result;
 use kube::Client;
 use planner::crd::RaftCluster;
-use planner::observed::{AuthReport, AuthSeen, LeaderReport, Ordinal, TokenSeen, Uid};
+use planner::observed::{AuthReport, LeaderReport, ObservedAuth, ObservedToken, Ordinal, Uid};
 
 use crate::auth;
 use crate::cache::Caches;
@@ -17,13 +17,13 @@ use crate::names::Site;
 /// # Errors
 ///
 /// If a Secret cannot be read.
-pub(super) async fn look(
+pub(super) async fn observe(
     client: &Client,
     caches: &Caches,
     cluster: &RaftCluster,
     site: &Site,
-) -> Result<AuthSeen> {
-    let token = caches.secrets.get(site, &site.token_secret()).map(|found| TokenSeen {
+) -> Result<ObservedAuth> {
+    let token = caches.secrets.get(site, &site.token_secret()).map(|found| ObservedToken {
         uid: Uid(found.uid.into()),
         is_owned: found.is_owned,
         applied: found.root_password.as_deref().map(auth::applied),
@@ -35,7 +35,7 @@ pub(super) async fn look(
         }
         (Some(_), None) | (None, _) => None,
     };
-    Ok(AuthSeen { token, password, ..AuthSeen::default() })
+    Ok(ObservedAuth { token, password, ..ObservedAuth::default() })
 }
 
 /// Asks about the users: the leader if possible, and first members that know the operator's token.
@@ -44,13 +44,13 @@ pub(super) async fn report(
     leader_report: Option<&LeaderReport>,
     distrusting: &BTreeSet<Ordinal>,
 ) -> Option<AuthReport> {
-    let places = match leader_report {
+    let ordinals = match leader_report {
         Some(leader_report) => leader_report.voters_from_leader(distrusting),
         // Without a leader nobody knows the users. But members that refuse the operator may have
         // one.
         None => distrusting.iter().copied().collect(),
     };
-    let member = places.iter().find_map(|place| members.get(place))?;
+    let member = ordinals.iter().find_map(|ordinal| members.get(ordinal))?;
     match member.auth_report().await {
         Ok(report) => Some(report),
         Err(error) => {

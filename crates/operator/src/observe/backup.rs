@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use planner::crd::{RaftCluster, RaftClusterSpec};
-use planner::observed::{BackupReport, Child, ChildSeen, LeaderReport, Ordinal, RehearsalSeen};
+use planner::observed::{
+    BackupReport, Child, LeaderReport, ObservedChild, ObservedRehearsal, Ordinal,
+};
 
 use crate::cache::Caches;
 use crate::children;
@@ -18,8 +20,8 @@ pub(super) async fn report(
     distrusting: &BTreeSet<Ordinal>,
 ) -> Option<BackupReport> {
     let leader_report = leader_report.filter(|_| spec.backup.is_some())?;
-    let place = leader_report.members.get(&leader_report.leader)?.ordinal?;
-    let member = members.get(&place).filter(|_| !distrusting.contains(&place))?;
+    let ordinal = leader_report.members.get(&leader_report.leader)?.ordinal?;
+    let member = members.get(&ordinal).filter(|_| !distrusting.contains(&ordinal))?;
     match member.backup_report().await {
         Ok(report) => Some(report),
         Err(error) => {
@@ -29,19 +31,19 @@ pub(super) async fn report(
     }
 }
 
-/// Returns the CronJob that restores the backups on trial, if there is one, and its last trials.
+/// Returns the CronJob that rehearses restores, if there is one, and its last runs.
 pub(super) fn rehearsal(
     caches: &Caches,
     cluster: &RaftCluster,
     site: &Site,
-) -> (Option<ChildSeen>, RehearsalSeen) {
+) -> (Option<ObservedChild>, ObservedRehearsal) {
     let status = cluster.status.as_ref().and_then(|status| status.backup.as_ref());
     if cluster.spec.backup.is_none() && status.is_none() {
-        return (None, RehearsalSeen::default());
+        return (None, ObservedRehearsal::default());
     }
     let jobs = caches.rehearsals();
     match jobs.get(site, &children::child_name(site, Child::Rehearsal)) {
-        Some(job) => (Some(job.child), job.seen),
-        None => (None, RehearsalSeen { is_possible: jobs.is_complete(), ..Default::default() }),
+        Some(job) => (Some(job.child), job.observed),
+        None => (None, ObservedRehearsal { is_possible: jobs.is_complete(), ..Default::default() }),
     }
 }

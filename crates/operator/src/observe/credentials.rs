@@ -12,7 +12,7 @@ use crate::auth;
 use crate::cache::Caches;
 use crate::certificates::{self, Identity};
 use crate::members::{Access, Credentials, Login};
-use crate::names::{Site, Source, source};
+use crate::names::{CertificateSource, Site, source};
 
 /// Returns which credentials are needed, with the versions of their Secrets.
 pub(super) fn needed(caches: &Caches, cluster: &RaftCluster, site: &Site) -> Access {
@@ -27,15 +27,15 @@ fn certificate(caches: &Caches, cluster: &RaftCluster, site: &Site) -> Credentia
     let version = |name: String| caches.secrets.get(site, &name).map(|found| found.version);
     let leaf = || version(site.leaf_secret(Audience::Client));
     match source(cluster, Audience::Client) {
-        Source::Off => Credentials::None,
-        Source::Auto => Credentials::Made {
+        CertificateSource::Off => Credentials::None,
+        CertificateSource::Auto => Credentials::Made {
             authority: version(site.authority_secret(Audience::Client)),
             leaf: leaf(),
         },
-        Source::Issuer(_) => Credentials::Issued { leaf: leaf() },
-        Source::Secret(name) => Credentials::Given {
+        CertificateSource::Issuer(_) => Credentials::ExternalCertificate { leaf: leaf() },
+        CertificateSource::Secret(name) => Credentials::Given {
             secret: name.to_owned(),
-            version: caches.given.get(site, name).map(|found| found.outline.version),
+            version: caches.given.get(site, name).map(|found| found.summary.version),
         },
     }
 }
@@ -74,14 +74,16 @@ async fn fetch_certificate(
     match credentials {
         Credentials::None => Ok(None),
         Credentials::Made { leaf: None, .. }
-        | Credentials::Issued { leaf: None }
+        | Credentials::ExternalCertificate { leaf: None }
         | Credentials::Given { version: None, .. } => Ok(None),
         Credentials::Made { .. } => {
             let authority = read(site.authority_secret(Audience::Client)).await?;
             let leaf = read(site.leaf_secret(Audience::Client)).await?;
             Ok(leaf.and_then(|leaf| certificates::identity(authority.as_ref(), &leaf)))
         }
-        Credentials::Issued { .. } => Ok(of_leaf(read(site.leaf_secret(Audience::Client)).await?)),
+        Credentials::ExternalCertificate { .. } => {
+            Ok(of_leaf(read(site.leaf_secret(Audience::Client)).await?))
+        }
         Credentials::Given { secret, .. } => Ok(of_leaf(read(secret.clone()).await?)),
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use planner::crd::{RaftClusterSpec, RaftClusterStatus};
-use planner::observed::{FollowReport, LeaderReport, Ordinal, is_open};
+use planner::observed::{FollowReport, LeaderReport, Ordinal, may_be_following};
 
 use crate::members::Member;
 
@@ -15,11 +15,11 @@ pub(super) async fn report(
     leader_report: Option<&LeaderReport>,
     distrusting: &BTreeSet<Ordinal>,
 ) -> Option<FollowReport> {
-    if !is_open(spec, status) {
+    if !may_be_following(spec, status) {
         return None;
     }
-    let places = leader_report?.voters_from_leader(distrusting);
-    let member = places.iter().find_map(|place| members.get(place))?;
+    let ordinals = leader_report?.voters_from_leader(distrusting);
+    let member = ordinals.iter().find_map(|ordinal| members.get(ordinal))?;
     match member.follow_report().await {
         Ok(report) => Some(report),
         Err(error) => {

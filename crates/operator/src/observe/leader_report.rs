@@ -6,7 +6,7 @@ use anyhow::Result;
 use etcd_api::etcdserverpb::{MemberListResponse, StatusResponse};
 use futures_util::future::join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use planner::observed::{ClusterId, Health, LeaderReport, MemberId, MemberSeen, Ordinal};
+use planner::observed::{ClusterId, Health, LeaderReport, MemberId, ObservedMember, Ordinal};
 
 use super::pods::Pods;
 use crate::members::{Denied, Member};
@@ -61,10 +61,10 @@ pub(super) async fn ask(site: &Site, pods: &mut Pods) -> (Option<LeaderReport>, 
     (leader_report, distrusting)
 }
 
-/// Tells whether a pod's probe succeeds. It makes a linearizable read, so the member then follows
+/// Returns whether a pod's probe succeeds. It makes a linearizable read, so the member then follows
 /// the leader, and is hardly behind.
 fn is_ready(pods: &Pods, ordinal: Ordinal) -> bool {
-    pods.seen.get(&ordinal).is_some_and(|pod| pod.ready_since.is_some() && !pod.is_deleting)
+    pods.observed.get(&ordinal).is_some_and(|pod| pod.ready_since.is_some() && !pod.is_deleting)
 }
 
 /// Requests the member list. A member that does not know the operator's token may know its
@@ -89,7 +89,7 @@ async fn status(member: &Member) -> (bool, Answer) {
     }
 }
 
-/// Tells whether the members have peer addresses without TLS. `None` if no member answers.
+/// Returns whether the members have peer addresses without TLS. `None` if no member answers.
 pub(super) async fn connect_in_the_clear(members: &BTreeMap<Ordinal, Member>) -> Option<bool> {
     let lists = join_all(members.values().map(Member::list_known)).await;
     let listed = lists.into_iter().flatten().flat_map(|list| list.members);
@@ -114,14 +114,14 @@ fn leader_report(
     let (leader, term) = (newest.leader, newest.raft_term);
     let leading = statuses.values().find(|status| id_of(status) == Some(leader));
     let end = leading.unwrap_or(newest).raft_index;
-    let members: BTreeMap<MemberId, MemberSeen> = list
+    let members: BTreeMap<MemberId, ObservedMember> = list
         .members
         .iter()
         .map(|member| {
             let ordinal = member.peer_ur_ls.iter().find_map(|url| site.ordinal_of(url));
             let status = statuses.values().find(|status| id_of(status) == Some(member.id));
-            let follows = status.filter(|status| status.leader == leader);
-            let health = match follows {
+            let publish_after = status.filter(|status| status.leader == leader);
+            let health = match publish_after {
                 Some(status) => Health::Serving {
                     lag_entries: end.saturating_sub(status.raft_applied_index),
                     version: ordinal
@@ -133,13 +133,13 @@ fn leader_report(
                     None => Health::Silent,
                 },
             };
-            let seen = MemberSeen {
+            let observed = ObservedMember {
                 ordinal,
                 has_started: !member.name.is_empty(),
                 is_learner: member.is_learner,
                 health,
             };
-            (MemberId(member.id), seen)
+            (MemberId(member.id), observed)
         })
         .collect();
     let leader = MemberId(leader);

@@ -7,10 +7,10 @@ use etcd_api::holdfast::StateResponse;
 use futures_util::future::join_all;
 use kube::Client;
 use planner::crd::RaftCluster;
-use planner::observed::{Admission, ClusterId, Domain, LogReport, MemberId, Ordinal, PodSeen};
+use planner::observed::{ClusterId, Domain, LogReport, MemberId, Membership, ObservedPod, Ordinal};
 
 use super::credentials;
-use crate::cache::{Caches, plain};
+use crate::cache::{Caches, one_line};
 use crate::members::recover::log_report;
 use crate::members::{Dialer, Member, TlsFailure};
 use crate::names::Site;
@@ -18,7 +18,7 @@ use crate::names::Site;
 /// The observed pods.
 #[derive(Default)]
 pub(super) struct Pods {
-    pub(super) seen: BTreeMap<Ordinal, PodSeen>,
+    pub(super) observed: BTreeMap<Ordinal, ObservedPod>,
     /// Connections to the pods that answer.
     pub(super) members: BTreeMap<Ordinal, Member>,
     /// Version of each pod.
@@ -32,7 +32,7 @@ pub(super) struct Pods {
 /// # Errors
 ///
 /// If the credentials for the members cannot be read.
-pub(super) async fn look(
+pub(super) async fn observe(
     client: &Client,
     caches: &Caches,
     dialer: &Dialer,
@@ -43,8 +43,8 @@ pub(super) async fn look(
     let mut addresses = BTreeMap::new();
     for (name, row) in caches.pods.of_cluster(site) {
         let Some(ordinal) = Ordinal::of_pod(&name, &site.name) else { continue };
-        let domain = domain(caches, cluster, row.seen.node.as_deref());
-        pods.seen.insert(ordinal, PodSeen { domain, ..row.seen });
+        let domain = domain(caches, cluster, row.observed.node.as_deref());
+        pods.observed.insert(ordinal, ObservedPod { domain, ..row.observed });
         if let Some(version) = row.version {
             pods.versions.insert(ordinal, version);
         }
@@ -60,28 +60,28 @@ pub(super) async fn look(
         (ordinal, member, state)
     });
     for (ordinal, member, state) in join_all(asked).await {
-        let Some(seen) = pods.seen.get_mut(&ordinal) else { continue };
+        let Some(observed) = pods.observed.get_mut(&ordinal) else { continue };
         match state {
             Ok(state) => {
-                seen.is_restoring = state.is_restoring;
+                observed.is_restoring = state.is_restoring;
                 pods.reports.extend(log_report(&state).map(|report| (ordinal, report)));
-                seen.admission = admission(state);
+                observed.membership = membership(state);
                 pods.members.insert(ordinal, member);
             }
             Err(error) => {
                 tracing::debug!(error = format!("{error:#}"), "member state request failed");
-                seen.tls_error = error.downcast_ref::<TlsFailure>().map(TlsFailure::to_string);
+                observed.tls_error = error.downcast_ref::<TlsFailure>().map(TlsFailure::to_string);
             }
         }
     }
     Ok(pods)
 }
 
-fn admission(state: StateResponse) -> Admission {
+fn membership(state: StateResponse) -> Membership {
     if state.member_id == 0 {
-        return Admission::Awaiting(plain(&state.awaiting));
+        return Membership::Awaiting(one_line(&state.awaiting));
     }
-    Admission::Member {
+    Membership::Member {
         cluster_id: ClusterId(state.cluster_id),
         member_id: MemberId(state.member_id),
     }

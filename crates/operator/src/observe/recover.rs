@@ -7,7 +7,9 @@ use k8s_openapi::api::core::v1::Node;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client, ResourceExt as _};
 use planner::crd::{RaftClusterSpec, RaftClusterStatus};
-use planner::observed::{ClusterId, LogReport, NodeState, Ordinal, RecoverSeen, is_due};
+use planner::observed::{
+    ClusterId, LogReport, NodeState, ObservedRecovery, Ordinal, is_recovery_due,
+};
 
 use super::volumes::{HOSTNAME, nodes_of};
 use crate::cache::Caches;
@@ -19,35 +21,35 @@ const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 
 /// Asks about the backups and reads the nodes of the members without a cache, if that can matter. A
 /// node that cannot be read is unknown, and its members may return.
-pub(super) async fn look(
+pub(super) async fn observe(
     (client, caches, site): (&Client, &Caches, &Site),
     (spec, status): (&RaftClusterSpec, &RaftClusterStatus),
     members: &BTreeMap<Ordinal, Member>,
     reports: BTreeMap<Ordinal, LogReport>,
-) -> RecoverSeen {
-    let mut seen = RecoverSeen { reports, ..RecoverSeen::default() };
-    let is_lost = status.recovery.is_some() || is_due(spec, status, Timestamp::now());
-    if !is_lost || seen.reports.values().any(|report| report.has_leader) {
-        return seen;
+) -> ObservedRecovery {
+    let mut observed = ObservedRecovery { reports, ..ObservedRecovery::default() };
+    let is_lost = status.recovery.is_some() || is_recovery_due(spec, status, Timestamp::now());
+    if !is_lost || observed.reports.values().any(|report| report.has_leader) {
+        return observed;
     }
     let cluster_id = status.cluster_id.as_deref().and_then(ClusterId::parse);
     if let Some(cluster_id) = cluster_id.filter(|_| spec.backup.is_some()) {
         let asked = members.values().map(|member| member.latest_backup(cluster_id));
-        seen.backups = members.keys().copied().zip(join_all(asked).await).collect();
+        observed.backups = members.keys().copied().zip(join_all(asked).await).collect();
     }
     let restoring = status.recovery.as_ref().and_then(|recovery| recovery.empty_volume.as_ref());
     let names = status.members.iter().filter_map(|member| member.data_node.as_ref());
     let names = names.chain(restoring.map(|volume| &volume.node)).collect();
     let (nodes, out_of_service) = nodes(client, names).await;
-    seen.nodes = nodes;
+    observed.nodes = nodes;
     for (name, claim) in caches.claims.of_cluster(site) {
         let volume = claim.volume.as_ref().and_then(|volume| caches.volumes.named(volume));
         let lies_on = volume.and_then(|volume| nodes_of(&volume, claim.selected_node.as_deref()));
         if lies_on.is_some_and(|lies_on| lies_on.is_subset(&out_of_service)) {
-            seen.out_of_service.extend(site.ordinal_of_claim(&name));
+            observed.out_of_service.extend(site.ordinal_of_claim(&name));
         }
     }
-    seen
+    observed
 }
 
 /// Returns the states of these nodes, and the names and hostnames of those that are out of service.

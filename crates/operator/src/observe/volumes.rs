@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result};
 use k8s_openapi::api::core::v1::{NodeSelectorTerm, PersistentVolumeClaim};
 use kube::{Api, Client};
 use planner::crd::RaftCluster;
-use planner::observed::{Location, Mark, Ordinal, StorageSeen, VolumeSeen};
+use planner::observed::{Location, Mark, ObservedStorage, ObservedVolume, Ordinal};
 
 use crate::cache::{Caches, ClaimRow, Row as _, VolumeRow};
 use crate::names::Site;
@@ -14,31 +14,34 @@ use crate::names::Site;
 /// Label with a node's own hostname.
 pub(super) const HOSTNAME: &str = "kubernetes.io/hostname";
 
-/// Observes all claims with the cluster's label, and those of `places` by name: a claim that has
+/// Observes all claims with the cluster's label, and those of `ordinals` by name: a claim that has
 /// lost its label still holds a member's data.
 ///
 /// # Errors
 ///
 /// If the API server does not tell whether a claim exists.
-pub(super) async fn look(
+pub(super) async fn observe(
     client: &Client,
     caches: &Caches,
     site: &Site,
-    places: &BTreeSet<Ordinal>,
-) -> Result<BTreeMap<Ordinal, VolumeSeen>> {
+    ordinals: &BTreeSet<Ordinal>,
+) -> Result<BTreeMap<Ordinal, ObservedVolume>> {
     let found = caches.claims.of_cluster(site).into_iter();
     let mut claims: BTreeMap<Ordinal, ClaimRow> =
         found.filter_map(|(name, claim)| Some((site.ordinal_of_claim(&name)?, claim))).collect();
     let api: Api<PersistentVolumeClaim> = Api::namespaced(client.clone(), &site.namespace);
-    for place in places {
-        if !claims.contains_key(place) {
-            let name = site.claim(*place);
+    for ordinal in ordinals {
+        if !claims.contains_key(ordinal) {
+            let name = site.claim(*ordinal);
             let found = api.get_opt(&name).await;
             let found = found.with_context(|| format!("cannot read volume claim {name}"))?;
-            claims.extend(found.as_ref().and_then(ClaimRow::of).map(|claim| (*place, claim)));
+            claims.extend(found.as_ref().and_then(ClaimRow::of).map(|claim| (*ordinal, claim)));
         }
     }
-    Ok(claims.into_iter().map(|(ordinal, claim)| (ordinal, seen(claim, caches, site))).collect())
+    Ok(claims
+        .into_iter()
+        .map(|(ordinal, claim)| (ordinal, observed(claim, caches, site)))
+        .collect())
 }
 
 /// Marks the volumes that are nearly full, if volumes may grow by themselves.
@@ -46,7 +49,7 @@ pub(super) async fn ask_members(
     caches: &Caches,
     cluster: &RaftCluster,
     site: &Site,
-    volumes: &mut BTreeMap<Ordinal, VolumeSeen>,
+    volumes: &mut BTreeMap<Ordinal, ObservedVolume>,
 ) {
     if cluster.spec.storage.max_size.is_none() {
         return;
@@ -62,8 +65,8 @@ pub(super) async fn ask_members(
     }
 }
 
-fn seen(claim: ClaimRow, caches: &Caches, site: &Site) -> VolumeSeen {
-    VolumeSeen {
+fn observed(claim: ClaimRow, caches: &Caches, site: &Site) -> ObservedVolume {
+    ObservedVolume {
         is_labelled: claim.label.as_ref() == Some(&site.name),
         is_leftover: !claim.clusters.is_empty()
             && claim.clusters.iter().all(|cluster| cluster.0 != site.uid),
@@ -74,7 +77,7 @@ fn seen(claim: ClaimRow, caches: &Caches, site: &Site) -> VolumeSeen {
             is_founder: claim.is_founder,
         },
         location: location(&claim, caches),
-        storage: StorageSeen {
+        storage: ObservedStorage {
             is_expandable: is_expandable(claim.storage.class.as_deref(), caches),
             ..claim.storage
         },
@@ -84,14 +87,14 @@ fn seen(claim: ClaimRow, caches: &Caches, site: &Site) -> VolumeSeen {
     }
 }
 
-/// Tells whether volumes of a class can grow, if that is known.
+/// Returns whether volumes of a class can grow, if that is known.
 fn is_expandable(class: Option<&str>, caches: &Caches) -> Option<bool> {
     let find = |class: &str| caches.classes.named(class).is_some_and(|class| class.is_expandable);
     caches.classes.is_complete().then(|| class.is_some_and(find))
 }
 
-/// Tells whether the data of a claim can be reached. If that is unknown, the data does not count as
-/// lost. Kubernetes itself marks claims whose volume no longer exists.
+/// Returns whether the data of a claim can be reached. If that is unknown, the data does not count
+/// as lost. Kubernetes itself marks claims whose volume no longer exists.
 fn location(claim: &ClaimRow, caches: &Caches) -> Location {
     if claim.is_lost {
         return Location::Gone;

@@ -11,7 +11,7 @@ use super::rule::{self, rules};
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = rules(rule::BACKUP)))]
 pub struct BackupSpec {
-    /// Place for the backups: `s3://BUCKET/PATH`, `gs://BUCKET/PATH`,
+    /// Repository for the backups: `s3://BUCKET/PATH`, `gs://BUCKET/PATH`,
     /// `az://ACCOUNT/CONTAINER/PATH`, or `pvc://CLAIM/PATH` for a volume that all members can
     /// mount. Several clusters can share it: each has a directory of its own, `NAMESPACE/NAME`.
     #[schemars(length(max = 1024))]
@@ -34,7 +34,7 @@ pub struct BackupSpec {
     /// How members log in to the storage service. Not for `pvc://`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auth: Option<BackupAuth>,
-    /// Seconds of changes that may be lost if all members are.
+    /// Recovery point objective in seconds: the longest span of writes that a restore may lack.
     #[serde(default = "BackupSpec::max_loss")]
     #[schemars(range(min = 2, max = 3600))]
     pub max_loss_seconds: u32,
@@ -77,7 +77,7 @@ impl EncryptionKeyRef {
     }
 }
 
-/// How often the backups are restored on trial.
+/// How often a restore is rehearsed.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Rehearsal {
     /// Each day.
@@ -113,7 +113,7 @@ pub struct BackupAuth {
     /// An application of Azure, without long-lived keys.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub azure: Option<AzureApplication>,
-    /// What the cloud gives to the pods' ServiceAccount or to their nodes.
+    /// The cloud identity of the pods' ServiceAccount or of their nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub platform: Option<PlatformIdentity>,
 }
@@ -155,7 +155,7 @@ pub struct AzureApplication {
     pub tenant_id: String,
 }
 
-/// What the cloud gives to pods. There are no options.
+/// The cloud identity of the pods. There are no options.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 pub struct PlatformIdentity {}
 
@@ -166,19 +166,19 @@ pub struct KeepSpec {
     /// Days in which every moment can be restored. 0 keeps everything.
     #[schemars(range(min = 0, max = 3660))]
     pub days: u32,
-    /// Number of days before, of which one snapshot each is kept.
+    /// Number of daily snapshots that are kept beyond `days`.
     #[schemars(range(min = 0, max = 3660))]
     pub daily: u32,
-    /// Number of weeks, of which one snapshot each is kept.
+    /// Number of weekly snapshots that are kept.
     #[schemars(range(min = 0, max = 520))]
     pub weekly: u32,
-    /// Number of months, of which one snapshot each is kept.
+    /// Number of monthly snapshots that are kept.
     #[schemars(range(min = 0, max = 120))]
     pub monthly: u32,
 }
 
-/// The state with which a new cluster begins: a moment in the backups of another one, at the same
-/// place (`spec.backup`).
+/// The state with which a new cluster begins: a moment in the backups of another one, in the same
+/// repository (`spec.backup`).
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = rules(rule::RESTORE)))]
@@ -216,7 +216,7 @@ pub struct RestoreSpec {
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = rules(rule::REVERT)))]
 pub struct RevertSpec {
-    /// The moment.
+    /// Time to return to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<Time>,
     /// Revision to return to, instead of a moment.
@@ -231,7 +231,7 @@ pub struct RevertSpec {
     pub prefix: String,
 }
 
-/// How far `spec.revert` is.
+/// Progress of `spec.revert`.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct RevertStatus {
@@ -246,11 +246,11 @@ pub struct RevertStatus {
     pub finished: bool,
 }
 
-/// What the backups hold.
+/// The restorable time range and the newest snapshot.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupStatus {
-    /// URL of the place.
+    /// URL of the backup repository.
     pub url: String,
     /// The first moment that can be restored.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -258,7 +258,7 @@ pub struct BackupStatus {
     /// The last moment that can be restored. Written about once an hour, and when backups fail.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Time>,
-    /// When the backups were last restored on trial, with success.
+    /// When the last successful rehearsal ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rehearsed_at: Option<Time>,
     /// Revision of the newest snapshot.

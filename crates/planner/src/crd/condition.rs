@@ -176,7 +176,7 @@ pub enum Reason {
     CutOff,
     /// The cluster fell too far behind, and copies the source again.
     CopyingAgain,
-    /// The source was restored or replaced, or something else did not fit.
+    /// The histories of this cluster and the source differ, so following has stopped.
     Parted,
     /// `spec.follow.promote` is `false`.
     NotRequested,
@@ -190,7 +190,7 @@ pub enum Reason {
     Current,
     /// Changes are not backed up at the moment.
     Late,
-    /// The place for backups refuses the credentials, or lacks a permission.
+    /// The object store refuses the credentials, or lacks a permission.
     Denied,
     /// The last rehearsal could not restore the backups.
     NotRestorable,

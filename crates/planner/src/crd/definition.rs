@@ -228,7 +228,7 @@ mod yaml {
         text.replace_range(hyphen..=hyphen, "-");
     }
 
-    /// Tells whether a value fits on one line: scalars and empty collections.
+    /// Returns whether a value fits on one line: scalars and empty collections.
     fn is_flat(value: &Value) -> bool {
         match value {
             Value::Object(fields) => fields.is_empty(),

@@ -88,7 +88,7 @@ fn password_key() -> String {
     "password".to_owned()
 }
 
-/// How far the cluster has followed the source.
+/// State and lag of following the source.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct FollowStatus {
@@ -129,7 +129,7 @@ pub enum FollowState {
     CutOff,
     /// The cluster fell too far behind, and copies the source again.
     CopyingAgain,
-    /// The source was restored or replaced, or something else did not fit.
+    /// The histories of this cluster and the source differ, so following has stopped.
     Parted,
     /// The cluster takes writes, and follows no more.
     Promoted,

@@ -1,4 +1,4 @@
-//! The custom resource `RaftBackup`: a backup that somebody asks for by name, and that is kept for
+//! The custom resource `RaftBackup`: a named backup on demand, and that is kept for
 //! longer than the others.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -55,7 +55,7 @@ fn keep_days() -> u32 {
 pub struct RaftBackupStatus {
     /// Generation of the specification that this status describes.
     pub observed_generation: i64,
-    /// URL of the place.
+    /// URL of the backup repository.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
     /// Revision of the cluster in the backup.

@@ -322,11 +322,11 @@ pub(super) const BACKUP: &[Rule] = &[
     ),
     (
         "!has(self.auth) || !has(self.auth.aws) || self.url.startsWith('s3://')",
-        "backup.auth.aws opens only s3://: use secretRef or platform for other places",
+        "backup.auth.aws opens only s3://: use secretRef or platform for other object stores",
     ),
     (
         "!has(self.auth) || !has(self.auth.azure) || self.url.startsWith('az://')",
-        "backup.auth.azure opens only az://: use secretRef or platform for other places",
+        "backup.auth.azure opens only az://: use secretRef or platform for other object stores",
     ),
     (
         "!has(self.region) || self.url.startsWith('s3://')",
@@ -343,7 +343,7 @@ pub(super) const BACKUP: &[Rule] = &[
 pub(super) const BACKUP_URL: &[Rule] = &[(
     "self.matches('^(s3|gs|pvc)://[a-z0-9]([-a-z0-9._]*[a-z0-9])?(/[-A-Za-z0-9._=]+)*/?$') || \
      self.matches('^az://[a-z0-9]{3,24}/[a-z0-9]([-a-z0-9]*[a-z0-9])?(/[-A-Za-z0-9._=]+)*/?$')",
-    "backup.url is no place for backups: write s3://BUCKET/PATH, gs://BUCKET/PATH, \
+    "backup.url is not a repository URL: write s3://BUCKET/PATH, gs://BUCKET/PATH, \
      az://ACCOUNT/CONTAINER/PATH or pvc://CLAIM/PATH",
 )];
 

@@ -55,16 +55,16 @@ pub struct RaftClusterStatus {
     /// The operation in progress.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub operation: Option<Operation>,
-    /// How far the cluster has followed the source. Absent without `spec.follow`.
+    /// State and lag of following the source. Absent without `spec.follow`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub follow: Option<FollowStatus>,
-    /// What the backups hold. Absent without `spec.backup`.
+    /// The restorable time range and the newest snapshot. Absent without `spec.backup`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub backup: Option<BackupStatus>,
-    /// How far `spec.revert` is.
+    /// Progress of `spec.revert`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub revert: Option<RevertStatus>,
-    /// What the operator can do about a lost majority, if you approve it.
+    /// A proposed recovery of a lost majority, which waits for `spec.approve`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proposal: Option<ProposalStatus>,
     /// An approved recovery that is not finished.

@@ -39,7 +39,7 @@ pub struct RetentionSpec {
     /// continues with retained volumes.
     pub when_deleted: Retention,
     /// Whether a volume is kept when `replicas` shrinks. A retained volume is deleted when a new
-    /// member needs its place, because a removed member must not return.
+    /// member needs its ordinal, because a removed member must not return.
     pub when_scaled: Retention,
 }
 

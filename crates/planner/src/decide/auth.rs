@@ -15,7 +15,7 @@
 
 use super::follow;
 use crate::crd::{ConditionStatus, ConditionType};
-use crate::observed::{Applied, AuthReport, Ordinal, Password, RootUser, View};
+use crate::observed::{AppliedPassword, AuthReport, Ordinal, Password, RootUser, View};
 use crate::step::{AuthStep, Next, Step};
 
 /// What the operator cannot do without rights, for the status.
@@ -24,7 +24,7 @@ const DENIED: &str = "authentication is on, and the members refuse the operator"
 /// Creates the operator's token for clusters with `spec.auth`, and restores it for those that had
 /// it.
 pub(super) fn token(view: &View<'_>) -> Next {
-    match &view.seen.auth.token {
+    match &view.observed.auth.token {
         Some(token) if token.is_owned => Next::Nothing,
         Some(_) => Next::Step(Step::Auth(AuthStep::ApplyToken)),
         None if is_token_wanted(view) => Next::Step(Step::Auth(AuthStep::ApplyToken)),
@@ -32,25 +32,25 @@ pub(super) fn token(view: &View<'_>) -> Next {
     }
 }
 
-/// Tells whether members must have a token: because of `spec.auth`, because users may come from a
+/// Returns whether members must have a token: because of `spec.auth`, because users may come from a
 /// source, or because they had one.
 fn is_token_wanted(view: &View<'_>) -> bool {
     view.spec.auth.is_some()
         || view.spec.follow.is_some()
-        || view.seen.cluster.status.operator_token.is_some()
+        || view.observed.cluster.status.operator_token.is_some()
 }
 
-/// Tells whether the wanted pods do not yet have the operator's token, because they are built from
-/// the status.
+/// Returns whether the wanted pods do not yet have the operator's token, because they are built
+/// from the status.
 pub(super) fn is_token_new(view: &View<'_>) -> bool {
-    let known = view.seen.cluster.status.operator_token.as_ref();
-    view.seen.auth.token.as_ref().is_some_and(|token| Some(&token.uid.0) != known)
+    let known = view.observed.cluster.status.operator_token.as_ref();
+    view.observed.auth.token.as_ref().is_some_and(|token| Some(&token.uid.0) != known)
 }
 
-/// Tells whether all pods have the operator's token. Otherwise the operator would lose its rights
+/// Returns whether all pods have the operator's token. Otherwise the operator would lose its rights
 /// when authentication is turned on.
 fn has_every_pod_the_token(view: &View<'_>) -> bool {
-    view.seen.auth.token.is_some()
+    view.observed.auth.token.is_some()
         && !is_token_new(view)
         && view.revision().is_some()
         && view.outdated().next().is_none()
@@ -63,7 +63,7 @@ pub(super) fn switch(view: &View<'_>) -> Next {
     if follow::owns_users(view) {
         return Next::Nothing;
     }
-    let Some(report) = view.seen.auth.report else {
+    let Some(report) = view.observed.auth.report else {
         return if is_pending(view) {
             Next::WaitFor("waiting for a member to report its users".to_owned())
         } else {
@@ -94,14 +94,16 @@ pub(super) fn switch(view: &View<'_>) -> Next {
 
 /// Prepares the user `root`, and then turns authentication on.
 fn root(view: &View<'_>, report: AuthReport) -> Next {
-    let auth = &view.seen.auth;
+    let auth = &view.observed.auth;
     let step = |step| Next::Step(Step::Auth(step));
     let applied = auth.token.as_ref().and_then(|token| token.applied.as_ref());
     let is_current = match (&auth.password, applied) {
         (Some(Password::Missing(_)), _) if report.is_enabled => true,
         (Some(Password::Missing(why)), _) => return Next::WaitFor(why.clone()),
-        (Some(Password::Digest(wanted)), Some(Applied::Digest(applied))) => wanted == applied,
-        (Some(Password::Digest(_)), Some(Applied::NoPassword) | None) => false,
+        (Some(Password::Digest(wanted)), Some(AppliedPassword::Digest(applied))) => {
+            wanted == applied
+        }
+        (Some(Password::Digest(_)), Some(AppliedPassword::NoPassword) | None) => false,
         (None, _) => true,
     };
     match report.root {
@@ -112,8 +114,8 @@ fn root(view: &View<'_>, report: AuthReport) -> Next {
                 // A user without password never gets one, so the user is added again. That is
                 // impossible while authentication is on: the condition then says what to do.
                 (false, _) => step(AuthStep::DeleteRoot),
-                (true, Some(Applied::NoPassword)) => Next::Nothing,
-                (true, Some(Applied::Digest(_)) | None) => step(AuthStep::ChangePassword),
+                (true, Some(AppliedPassword::NoPassword)) => Next::Nothing,
+                (true, Some(AppliedPassword::Digest(_)) | None) => step(AuthStep::ChangePassword),
             }
         }
         RootUser::Ordinary => step(AuthStep::GrantRoot),
@@ -122,25 +124,25 @@ fn root(view: &View<'_>, report: AuthReport) -> Next {
     }
 }
 
-/// Tells whether authentication is not yet as the specification asks.
+/// Returns whether authentication is not yet as the specification asks.
 pub(crate) fn is_pending(view: &View<'_>) -> bool {
     let Some(auth) = &view.spec.auth else { return false };
     if follow::owns_users(view) {
         return false;
     }
-    let before = view.seen.cluster.status.conditions.iter();
+    let before = view.observed.cluster.status.conditions.iter();
     let mut before = before.filter(|found| found.r#type == ConditionType::AuthEnabled);
     let was_enabled = || before.next().is_some_and(|found| found.status == ConditionStatus::True);
-    let is_enabled = view.seen.auth.report.map_or_else(was_enabled, |report| report.is_enabled);
+    let is_enabled = view.observed.auth.report.map_or_else(was_enabled, |report| report.is_enabled);
     is_enabled != auth.enabled
 }
 
-/// Tells whether authentication is on and the operator has no rights.
+/// Returns whether authentication is on and the operator has no rights.
 pub(crate) fn is_denied(view: &View<'_>) -> bool {
-    view.seen.auth.report.is_some_and(|report| report.root == RootUser::Hidden)
+    view.observed.auth.report.is_some_and(|report| report.root == RootUser::Hidden)
 }
 
-/// Tells whether the members would refuse a step, because the operator lacks the right to it.
+/// Returns whether the members would refuse a step, because the operator lacks the right to it.
 pub(super) fn is_refused(view: &View<'_>, step: &Step) -> bool {
     match step {
         Step::AddLearner(_) | Step::Promote(..) | Step::RemoveMember(..) => is_denied(view),
@@ -162,9 +164,9 @@ pub(super) fn is_refused(view: &View<'_>, step: &Step) -> bool {
     }
 }
 
-/// Tells whether a member refuses requests that only administrators may make.
+/// Returns whether a member refuses requests that only administrators may make.
 pub(super) fn refuses(view: &View<'_>, ordinal: Ordinal) -> bool {
-    is_denied(view) || view.seen.auth.distrusting.contains(&ordinal)
+    is_denied(view) || view.observed.auth.distrusting.contains(&ordinal)
 }
 
 /// Describes why the operator has no rights, and what to do.

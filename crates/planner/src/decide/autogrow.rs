@@ -6,7 +6,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use crate::crd::{VolumeGrowth, in_bytes, quantity_of};
-use crate::observed::{View, VolumeSeen};
+use crate::observed::{ObservedVolume, View};
 
 /// Seconds between two changes of the size.
 const PAUSE_SECONDS: u32 = 6 * 3600;
@@ -18,10 +18,10 @@ const STEP_MIN: u64 = 5 << 30;
 /// is nearly full.
 pub(crate) fn growth(view: &View<'_>) -> Option<VolumeGrowth> {
     let limit = in_bytes(&view.spec.storage.max_size.as_ref()?.0)?;
-    let before = view.seen.cluster.status.volumes.growth.clone();
+    let before = view.observed.cluster.status.volumes.growth.clone();
     let size = size(view, before.as_ref())?;
-    let volumes: Vec<&VolumeSeen> = view.wanted().filter_map(|at| view.volume(at)).collect();
-    let has_size = |volume: &VolumeSeen| {
+    let volumes: Vec<&ObservedVolume> = view.wanted().filter_map(|at| view.volume(at)).collect();
+    let has_size = |volume: &ObservedVolume| {
         volume.size.as_deref().and_then(in_bytes).is_some_and(|capacity| size <= capacity)
             && !volume.is_growing()
     };
@@ -35,7 +35,7 @@ pub(crate) fn growth(view: &View<'_>) -> Option<VolumeGrowth> {
         return before;
     }
     let next = present.saturating_add((present / 2).max(STEP_MIN)).min(limit);
-    Some(VolumeGrowth { size: quantity_of(next), at: Time(view.seen.now) })
+    Some(VolumeGrowth { size: quantity_of(next), at: Time(view.observed.now) })
 }
 
 /// Returns the size that the volumes should have, in bytes.

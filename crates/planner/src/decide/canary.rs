@@ -3,7 +3,7 @@
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 use crate::crd::Operation;
-use crate::observed::{Ordinal, PodSeen, View};
+use crate::observed::{ObservedPod, Ordinal, View};
 
 /// Returns the message while the second restart waits for the first changed pod.
 pub(super) fn trial(view: &View<'_>) -> Option<String> {
@@ -13,7 +13,7 @@ pub(super) fn trial(view: &View<'_>) -> Option<String> {
         return None;
     }
     let (name, version) = (view.pod_name(ordinal), &view.spec.version);
-    let served = view.seen.now.duration_since(since).as_secs().max(0) / 60;
+    let served = view.observed.now.duration_since(since).as_secs().max(0) / 60;
     Some(format!("{name} runs {version} for {served} min of {}", seconds.div_ceil(60)))
 }
 
@@ -31,10 +31,10 @@ pub(crate) fn deadline(view: &View<'_>, before: Option<&Operation>, usual: Times
 }
 
 /// Returns the only pod that has changed while others have not, and since when it is ready.
-fn canary<'a>(view: &View<'a>) -> Option<(Ordinal, &'a PodSeen, Timestamp)> {
+fn canary<'a>(view: &View<'a>) -> Option<(Ordinal, &'a ObservedPod, Timestamp)> {
     let wanted = view.revision()?;
-    let mut changed = view.seen.pods.iter().filter(|(_, pod)| pod.revision == wanted);
+    let mut changed = view.observed.pods.iter().filter(|(_, pod)| pod.revision == wanted);
     let (ordinal, pod) = changed.next()?;
-    let is_only = changed.next().is_none() && 1 < view.seen.pods.len();
+    let is_only = changed.next().is_none() && view.observed.pods.len() > 1;
     is_only.then_some((*ordinal, pod, pod.ready_since?))
 }

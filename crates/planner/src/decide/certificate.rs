@@ -13,31 +13,31 @@
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
-use crate::observed::{Audience, AudienceSeen, CertificatesSeen};
+use crate::observed::{Audience, ObservedCertificates, ObservedPki};
 use crate::step::CertificateStep;
 
 /// Time within which every node updates a changed Secret in its pods, and every pod reads it.
 const SETTLE: SignedDuration = SignedDuration::from_mins(5);
 
 /// Returns the next step for the certificates, if one is due.
-pub(super) fn step(seen: &CertificatesSeen, now: Timestamp) -> Option<CertificateStep> {
-    seen.iter().find_map(|(audience, seen)| step_for(*audience, seen, now))
+pub(super) fn step(observed: &ObservedCertificates, now: Timestamp) -> Option<CertificateStep> {
+    observed.iter().find_map(|(audience, observed)| step_for(*audience, observed, now))
 }
 
 /// Returns the next step for one audience, if one is due.
 #[must_use]
 pub fn step_for(
     audience: Audience,
-    seen: &AudienceSeen,
+    observed: &ObservedPki,
     now: Timestamp,
 ) -> Option<CertificateStep> {
-    let Some(newest) = seen.authorities.last() else {
+    let Some(newest) = observed.authorities.last() else {
         return Some(CertificateStep::AddAuthority(audience));
     };
-    if !seen.is_owned {
+    if !observed.is_owned {
         return Some(CertificateStep::OwnAuthorities(audience));
     }
-    let Some(leaf) = &seen.leaf else {
+    let Some(leaf) = &observed.leaf else {
         return Some(CertificateStep::IssueLeaf(audience));
     };
     if newest.is_due(now) {
@@ -47,10 +47,11 @@ pub fn step_for(
     if !leaf.is_bundle_shared {
         return Some(CertificateStep::ShareBundle(audience));
     }
-    let is_bundle_read = seen.bundle_since.is_none_or(|since| SETTLE <= now.duration_since(since));
+    let is_bundle_read =
+        observed.bundle_since.is_none_or(|since| now.duration_since(since) >= SETTLE);
     if leaf.is_by_newest {
-        let is_leaf_read = SETTLE <= now.duration_since(leaf.validity.not_before);
-        if 1 < seen.authorities.len() && is_bundle_read && is_leaf_read && leaf.is_complete {
+        let is_leaf_read = now.duration_since(leaf.validity.not_before) >= SETTLE;
+        if observed.authorities.len() > 1 && is_bundle_read && is_leaf_read && leaf.is_complete {
             return Some(CertificateStep::RetireAuthorities(audience));
         }
         let is_renewed = leaf.validity.is_due(now) || !leaf.is_complete;

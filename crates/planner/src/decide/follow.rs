@@ -15,7 +15,7 @@
 //! off, so that the source takes writes again.
 
 use crate::crd::FollowState;
-use crate::observed::{FollowReport, View, is_open};
+use crate::observed::{FollowReport, View, may_be_following};
 use crate::step::{FollowStep, Next, Step};
 
 /// Lag up to which a cluster is in step with its source.
@@ -24,14 +24,14 @@ const LAG_MAX_SECONDS: u32 = 10;
 /// Lag that is shown as zero. Members ask the source about once a second.
 const LAG_NEGLIGIBLE_SECONDS: u32 = 2;
 
-/// Tells whether users and roles come from the source, or are about to.
+/// Returns whether users and roles come from the source, or are about to.
 pub(crate) fn owns_users(view: &View<'_>) -> bool {
     let is_promoted =
-        view.seen.follow.as_ref().is_some_and(|report| report.state == FollowState::Promoted);
-    is_open(view.spec, &view.seen.cluster.status) && !is_promoted
+        view.observed.follow.as_ref().is_some_and(|report| report.state == FollowState::Promoted);
+    may_be_following(view.spec, &view.observed.cluster.status) && !is_promoted
 }
 
-/// Tells whether a cluster in this state takes writes of its own.
+/// Returns whether a cluster in this state takes writes of its own.
 pub(crate) fn is_independent(state: FollowState) -> bool {
     match state {
         FollowState::NotFollowing | FollowState::Promoted => true,
@@ -48,8 +48,8 @@ pub(crate) fn is_independent(state: FollowState) -> bool {
 /// This never waits: the cluster matches its specification as long as it follows. The condition
 /// `Promoted` says what is missing.
 pub(super) fn promotion(view: &View<'_>) -> Next {
-    let Some(report) = &view.seen.follow else { return Next::Nothing };
-    let before = view.seen.cluster.status.follow.as_ref();
+    let Some(report) = &view.observed.follow else { return Next::Nothing };
+    let before = view.observed.cluster.status.follow.as_ref();
     let has_begun = before.is_some_and(|before| before.promoting);
     if is_independent(report.state) {
         Next::Nothing

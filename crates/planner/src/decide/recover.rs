@@ -3,8 +3,8 @@
 //! ```text
 //!  no leader for long ─► guard ─► status.proposal ─► spec.approve ─► status.recovery
 //!                                                                          │
-//!  places of the old cluster ◄─ status.clusterID changes ◄─ survivor ◄─ other survivors retire
-//!  are emptied and join again                               begins alone
+//!  old volumes are deleted, ◄── status.clusterID changes ◄─ survivor ◄─ other survivors retire
+//!  and their pods join again                                begins alone
 //! ```
 //!
 //! The survivor with the newest last entry continues: it has every committed entry that any of them
@@ -23,14 +23,14 @@ use k8s_openapi::jiff::Timestamp;
 
 use crate::crd::{ProposalStatus, RecoveryStatus};
 use crate::observed::{
-    Admission, BackupEnd, ClusterId, Identity, LogReport, MemberId, Ordinal, View, has_former_data,
-    hash, is_due, is_open, quorum,
+    BackupEnd, ClusterId, Identity, LogReport, MemberId, Membership, Ordinal, View,
+    has_former_data, hash, is_recovery_due, may_be_following, quorum,
 };
 use crate::step::{Next, RecoverStep, Step, Survivor};
 use guard::{Guard, gone_for, ordinal_of};
 
 /// What the operator can do about a cluster without a leader.
-pub(crate) enum Outlook {
+pub(crate) enum Assessment {
     /// Nothing: the cluster is not lost, or nobody can continue.
     None,
     /// Something must be settled first. Says what.
@@ -40,8 +40,8 @@ pub(crate) enum Outlook {
 }
 
 /// A lost cluster, as the survivor that is to continue knows it.
-struct Lost<'a> {
-    heir: Survivor,
+struct LostCluster<'a> {
+    chosen: Survivor,
     report: &'a LogReport,
     /// The other survivors that support a recovery, with their last entries.
     others: Vec<(Survivor, (u64, u64))>,
@@ -50,41 +50,41 @@ struct Lost<'a> {
     backup: Option<&'a BackupEnd>,
 }
 
-impl<'a> Lost<'a> {
-    /// Collects the facts. `heir` is the survivor that was chosen before. `None` if it, or every
+impl<'a> LostCluster<'a> {
+    /// Collects the facts. `chosen` is the survivor that was chosen before. `None` if it, or every
     /// survivor, is silent.
-    fn of(view: &View<'a>, heir: Option<MemberId>) -> Option<Lost<'a>> {
+    fn of(view: &View<'a>, chosen: Option<MemberId>) -> Option<LostCluster<'a>> {
         let Identity::Known(cluster_id) = view.identity else { return None };
-        let reports = view.seen.recover.reports.iter();
+        let reports = view.observed.recover.reports.iter();
         let mut survivors: Vec<(Survivor, &LogReport)> = reports
-            .filter_map(|(ordinal, report)| match view.pod(*ordinal)?.admission {
-                Admission::Member { cluster_id: found, member_id } if found == cluster_id => {
+            .filter_map(|(ordinal, report)| match view.pod(*ordinal)?.membership {
+                Membership::Member { cluster_id: found, member_id } if found == cluster_id => {
                     Some((Survivor { ordinal: *ordinal, cluster_id, member_id }, report))
                 }
-                Admission::Member { .. } | Admission::Silent | Admission::Awaiting(_) => None,
+                Membership::Member { .. } | Membership::Silent | Membership::Awaiting(_) => None,
             })
             .collect();
         survivors.sort_by_key(|(survivor, report)| (Reverse(report.last), survivor.ordinal));
-        let is_heir = |(survivor, _): &(Survivor, &LogReport)| {
-            heir.is_none_or(|heir| survivor.member_id == heir)
+        let is_chosen = |(survivor, _): &(Survivor, &LogReport)| {
+            chosen.is_none_or(|chosen| survivor.member_id == chosen)
         };
-        let (heir, report) = survivors.remove(survivors.iter().position(is_heir)?);
-        let ids = survivors.iter().map(|(other, _)| other.member_id).chain([heir.member_id]);
+        let (chosen, report) = survivors.remove(survivors.iter().position(is_chosen)?);
+        let ids = survivors.iter().map(|(other, _)| other.member_id).chain([chosen.member_id]);
         let guard = Guard::of(view, report.voters.clone(), &ids.collect::<Vec<MemberId>>());
-        let backup = view.seen.recover.backups.get(&heir.ordinal);
+        let backup = view.observed.recover.backups.get(&chosen.ordinal);
         let others = survivors.iter().map(|(other, report)| (*other, report.last)).collect();
-        Some(Lost { heir, report, others, guard, backup })
+        Some(LostCluster { chosen, report, others, guard, backup })
     }
 
-    /// Tells whether the survivors are a majority, so that they only need to reach each other.
+    /// Returns whether the survivors are a majority, so that they only need to reach each other.
     fn is_majority(&self) -> bool {
         let voters = &self.report.voters;
         let others = self.others.iter().map(|(other, _)| other.member_id);
-        let alive = others.chain([self.heir.member_id]).filter(|id| voters.contains(id)).count();
+        let alive = others.chain([self.chosen.member_id]).filter(|id| voters.contains(id)).count();
         quorum(voters.len()) <= alive
     }
 
-    /// Tells whether another survivor has newer entries than the chosen one.
+    /// Returns whether another survivor has newer entries than the chosen one.
     fn is_outdated(&self) -> bool {
         self.others.iter().any(|(_, last)| self.report.last < *last)
     }
@@ -97,7 +97,7 @@ impl<'a> Lost<'a> {
 
     /// Returns the ID of the proposal.
     fn id(&self) -> String {
-        let Survivor { cluster_id, member_id, .. } = self.heir;
+        let Survivor { cluster_id, member_id, .. } = self.chosen;
         let (last, others, gone) = (self.report.last, &self.others, &self.guard.gone);
         let backup = self.newer_backup().map(|(revision, _)| format!(" {revision}"));
         let backup = backup.unwrap_or_default();
@@ -105,9 +105,9 @@ impl<'a> Lost<'a> {
     }
 
     fn text(&self, view: &View<'_>, id: &str) -> String {
-        let (name, own) = (view.pod_name(self.heir.ordinal), self.report.revision);
+        let (name, own) = (view.pod_name(self.chosen.ordinal), self.report.revision);
         let text = if let Some((revision, until)) = self.newer_backup() {
-            let text = restore::text(view, self.heir.ordinal, revision, until);
+            let text = restore::text(view, self.chosen.ordinal, revision, until);
             format!("{text} Its own data ends at revision {own}.")
         } else {
             let last_led = self.report.leader_heard_at.or_else(|| last_seen(view));
@@ -129,7 +129,7 @@ impl<'a> Lost<'a> {
 
     /// Says which members must return or be declared lost.
     fn uncertainty(&self, view: &View<'_>) -> String {
-        let name = view.pod_name(self.heir.ordinal);
+        let name = view.pod_name(self.chosen.ordinal);
         self.guard.uncertainty(view, &format!("{name} could continue alone"))
     }
 }
@@ -146,65 +146,67 @@ fn backup_revision(recovery: &RecoveryStatus) -> Option<i64> {
 
 /// Returns when the operator last saw a leader.
 fn last_seen(view: &View<'_>) -> Option<Timestamp> {
-    let members = view.seen.cluster.status.members.iter();
+    let members = view.observed.cluster.status.members.iter();
     members.filter_map(|member| member.last_seen.as_ref().map(|time| time.0)).max()
 }
 
 // === Decisions ===
 
 /// Returns what can be done about a lost majority.
-pub(crate) fn outlook(view: &View<'_>) -> Outlook {
-    let status = &view.seen.cluster.status;
+pub(crate) fn assess(view: &View<'_>) -> Assessment {
+    let status = &view.observed.cluster.status;
     if view.leader_report().is_some()
         || view.spec.replicas == 0
         || status.recovery.is_some()
-        || !is_due(view.spec, status, view.seen.now)
+        || !is_recovery_due(view.spec, status, view.observed.now)
     {
-        return Outlook::None;
+        return Assessment::None;
     }
-    let Some(lost) = Lost::of(view, None) else { return restore::outlook(view) };
-    let is_led = view.seen.recover.reports.values().any(|report| report.has_leader);
+    let Some(lost) = LostCluster::of(view, None) else { return restore::assess(view) };
+    let is_led = view.observed.recover.reports.values().any(|report| report.has_leader);
     if is_led || lost.is_majority() {
-        return Outlook::None;
+        return Assessment::None;
     }
-    if is_open(view.spec, status) {
-        return Outlook::Uncertain(
+    if may_be_following(view.spec, status) {
+        return Assessment::Uncertain(
             "it copies another cluster: delete it with its volumes, and create it again".to_owned(),
         );
     }
     if lost.guard.could_return() {
-        return Outlook::Uncertain(lost.uncertainty(view));
+        return Assessment::Uncertain(lost.uncertainty(view));
     }
     if view.spec.backup.is_some() && lost.backup.is_none() {
         // The next observation asks about the backups.
-        return Outlook::None;
+        return Assessment::None;
     }
     let id = lost.id();
     let text = lost.text(view, &id);
     let recovery = RecoveryStatus {
         id: id.clone(),
-        member: view.pod_name(lost.heir.ordinal),
-        member_id: lost.heir.member_id.to_string(),
+        member: view.pod_name(lost.chosen.ordinal),
+        member_id: lost.chosen.member_id.to_string(),
         backup_revision: lost.newer_backup().map(|(revision, _)| revision.to_string()),
         ..RecoveryStatus::default()
     };
-    Outlook::Proposal(ProposalStatus { id, text }, Box::new(recovery))
+    Assessment::Proposal(ProposalStatus { id, text }, Box::new(recovery))
 }
 
 /// Continues an approved recovery.
 pub(crate) fn step(view: &View<'_>) -> Next {
-    let Some(recovery) = &view.seen.cluster.status.recovery else {
-        return match outlook(view) {
-            Outlook::Proposal(proposal, _) if view.spec.approve.as_ref() == Some(&proposal.id) => {
+    let Some(recovery) = &view.observed.cluster.status.recovery else {
+        return match assess(view) {
+            Assessment::Proposal(proposal, _)
+                if view.spec.approve.as_ref() == Some(&proposal.id) =>
+            {
                 Next::WaitFor("waiting until the approval is in the status".to_owned())
             }
-            Outlook::Proposal(..) | Outlook::Uncertain(_) | Outlook::None => Next::Nothing,
+            Assessment::Proposal(..) | Assessment::Uncertain(_) | Assessment::None => Next::Nothing,
         };
     };
     if recovery.empty_volume.is_some() {
         return restore::step(view, recovery);
     }
-    let Some(lost) = Lost::of(view, MemberId::parse(&recovery.member_id)) else {
+    let Some(lost) = LostCluster::of(view, MemberId::parse(&recovery.member_id)) else {
         return Next::WaitFor(format!("waiting for {} to continue alone", recovery.member));
     };
     if is_void(view, recovery, Some(&lost)) {
@@ -220,7 +222,7 @@ pub(crate) fn step(view: &View<'_>) -> Next {
         return Next::WaitFor("waiting until the start is in the status".to_owned());
     }
     Next::Step(Step::Recover(RecoverStep::Begin {
-        survivor: lost.heir,
+        survivor: lost.chosen,
         approval: recovery.id.clone(),
         last: lost.report.last,
         gone: lost.guard.to_recheck(),
@@ -233,7 +235,7 @@ pub(crate) fn continued(view: &View<'_>, recovery: &RecoveryStatus) -> Option<Re
     if recovery.empty_volume.is_some() {
         return restore::continued(view, recovery);
     }
-    let lost = Lost::of(view, MemberId::parse(&recovery.member_id));
+    let lost = LostCluster::of(view, MemberId::parse(&recovery.member_id));
     if is_void(view, recovery, lost.as_ref()) {
         return None;
     }
@@ -242,10 +244,10 @@ pub(crate) fn continued(view: &View<'_>, recovery: &RecoveryStatus) -> Option<Re
     Some(RecoveryStatus { started, ..recovery.clone() })
 }
 
-/// Tells whether an approved recovery must not continue: the old cluster has a leader again, the
+/// Returns whether an approved recovery must not continue: the old cluster has a leader again, the
 /// chosen survivor is gone or has failed to restore the backups, or another one that has newer
 /// entries returned in time.
-fn is_void(view: &View<'_>, recovery: &RecoveryStatus, lost: Option<&Lost<'_>>) -> bool {
+fn is_void(view: &View<'_>, recovery: &RecoveryStatus, lost: Option<&LostCluster<'_>>) -> bool {
     let is_gone = || {
         let id = MemberId::parse(&recovery.member_id)?;
         gone_for(view, ordinal_of(view, id)?, id)
@@ -254,7 +256,7 @@ fn is_void(view: &View<'_>, recovery: &RecoveryStatus, lost: Option<&Lost<'_>>) 
     view.leader_report().is_some()
         || (recovery.backup_revision.is_some() && has_failed)
         || (lost.is_none() && is_gone().is_some())
-        || (!recovery.started && lost.is_some_and(Lost::is_outdated))
+        || (!recovery.started && lost.is_some_and(LostCluster::is_outdated))
 }
 
 // === The new cluster ===
@@ -262,17 +264,18 @@ fn is_void(view: &View<'_>, recovery: &RecoveryStatus, lost: Option<&Lost<'_>>) 
 /// Returns the ID of the new cluster until it is in the status. Nothing else is done before.
 pub(crate) fn new_id(view: &View<'_>) -> Option<ClusterId> {
     let Identity::Known(id) = view.identity else { return None };
-    let latched = view.seen.cluster.status.cluster_id.as_ref()?;
+    let latched = view.observed.cluster.status.cluster_id.as_ref()?;
     (*latched != id.to_string()).then_some(id)
 }
 
-/// Tells whether data of a lost cluster must stay for now: places are emptied one after the other.
-pub(super) fn keeps_data(view: &View<'_>, ordinal: Ordinal) -> bool {
-    let is_filled = |place: Ordinal| {
-        let is_vacant = view.member(place).is_none() && view.problem(place).is_none();
-        let is_old = has_former_data(view, place)
-            && view.volume(place).is_some_and(|volume| !volume.is_deleting);
-        place != ordinal && is_vacant && !is_old
+/// Returns whether to keep this volume for now. Volumes of the lost cluster are deleted one at a
+/// time.
+pub(super) fn keeps_volume(view: &View<'_>, ordinal: Ordinal) -> bool {
+    let is_filled = |other: Ordinal| {
+        let is_vacant = view.member(other).is_none() && view.problem(other).is_none();
+        let is_old = has_former_data(view, other)
+            && view.volume(other).is_some_and(|volume| !volume.is_deleting);
+        other != ordinal && is_vacant && !is_old
     };
     has_former_data(view, ordinal)
         && view.volume(ordinal).is_some_and(|volume| !volume.is_deleting)

@@ -42,7 +42,7 @@ pub(super) fn refusal(view: &View<'_>) -> Option<Refusal> {
         return Some(Refusal::Mismatch(mismatch(ids)));
     }
     let replicas = view.spec.replicas;
-    if 9 < replicas || (replicas != 0 && replicas.is_multiple_of(2)) {
+    if replicas > 9 || (replicas != 0 && replicas.is_multiple_of(2)) {
         return Some(Refusal::Contradiction(format!(
             "replicas is {replicas}: set it to 1, 3, 5, 7 or 9, or to 0 to hibernate"
         )));
@@ -84,7 +84,7 @@ pub(super) fn refusal(view: &View<'_>) -> Option<Refusal> {
 /// Refuses to switch TLS between members on or off while they have data: the stored addresses of
 /// the members contain the scheme, and members with and without TLS cannot connect to each other.
 fn tls_over_volumes(view: &View<'_>) -> Option<Refusal> {
-    let is_plain = view.seen.is_plain.filter(|_| !view.is_preceded)?;
+    let is_plain = view.observed.is_plain.filter(|_| !view.is_preceded)?;
     let is_disabled = view.spec.tls.peer.disabled.is_some();
     let (found, asked, change) = match (is_plain, is_disabled) {
         (true, false) => ("without", "enables it", "with"),

@@ -6,7 +6,7 @@
 
 use k8s_openapi::jiff::Timestamp;
 
-use crate::observed::{Location, Ordinal, View, VolumeSeen};
+use crate::observed::{Location, ObservedVolume, Ordinal, View};
 use crate::step::{Next, Step, StorageStep};
 
 /// Returns the StorageClass that the specification names. Empty if it names none.
@@ -17,31 +17,36 @@ pub(crate) fn wanted_class<'a>(view: &View<'a>) -> &'a str {
 /// Returns when the specification named another StorageClass, if members may still have to move.
 /// Volumes of another class that the cluster already had before stay as they are.
 pub(crate) fn since(view: &View<'_>) -> Option<Timestamp> {
-    let known = &view.seen.cluster.status.volumes;
+    let known = &view.observed.cluster.status.volumes;
     let since = match &known.storage_class_name {
-        Some(class) if class != wanted_class(view) => Some(view.seen.now),
+        Some(class) if class != wanted_class(view) => Some(view.observed.now),
         Some(_) => known.moving_since.as_ref().map(|since| since.0),
         None => None,
     }?;
-    let is_pending = |(ordinal, volume): (&Ordinal, &VolumeSeen)| {
+    let is_pending = |(ordinal, volume): (&Ordinal, &ObservedVolume)| {
         is_misplaced(view, *ordinal, volume, since) || is_stuck(view, *ordinal, volume, since)
     };
     // Volumes of a hibernated cluster can only be replaced when it runs again.
-    (view.spec.replicas == 0 || view.seen.volumes.iter().any(is_pending)).then_some(since)
+    (view.spec.replicas == 0 || view.observed.volumes.iter().any(is_pending)).then_some(since)
 }
 
-/// Tells whether members are being moved.
+/// Returns whether members are being moved.
 pub(crate) fn is_pending(view: &View<'_>) -> bool {
     view.spec.replicas != 1 && since(view).is_some()
 }
 
-/// Tells whether a member must leave its volume.
+/// Returns whether a member must leave its volume.
 pub(super) fn is_due(view: &View<'_>, ordinal: Ordinal) -> bool {
     let (Some(since), Some(volume)) = (since(view), view.volume(ordinal)) else { return false };
     view.spec.replicas != 1 && is_misplaced(view, ordinal, volume, since)
 }
 
-fn is_misplaced(view: &View<'_>, ordinal: Ordinal, volume: &VolumeSeen, since: Timestamp) -> bool {
+fn is_misplaced(
+    view: &View<'_>,
+    ordinal: Ordinal,
+    volume: &ObservedVolume,
+    since: Timestamp,
+) -> bool {
     let class = wanted_class(view);
     ordinal.0 < view.spec.replicas
         && volume.location == Location::Present
@@ -50,8 +55,8 @@ fn is_misplaced(view: &View<'_>, ordinal: Ordinal, volume: &VolumeSeen, since: T
         && volume.storage.class.as_deref() != Some(class)
 }
 
-/// Tells whether a claim waits for a volume of a StorageClass that is no longer wanted.
-fn is_stuck(view: &View<'_>, ordinal: Ordinal, volume: &VolumeSeen, since: Timestamp) -> bool {
+/// Returns whether a claim waits for a volume of a StorageClass that is no longer wanted.
+fn is_stuck(view: &View<'_>, ordinal: Ordinal, volume: &ObservedVolume, since: Timestamp) -> bool {
     ordinal.0 < view.spec.replicas
         && volume.location == Location::Unbound
         && !volume.is_deleting
@@ -63,7 +68,8 @@ fn is_stuck(view: &View<'_>, ordinal: Ordinal, volume: &VolumeSeen, since: Times
 pub(super) fn next_member(view: &View<'_>) -> Next {
     // New claims have the new class only once Kubernetes has processed the StatefulSet.
     let (Some(since), Some(_)) = (since(view), view.revision()) else { return Next::Nothing };
-    let stuck = view.seen.volumes.iter().find(|(at, volume)| is_stuck(view, **at, volume, since));
+    let stuck =
+        view.observed.volumes.iter().find(|(at, volume)| is_stuck(view, **at, volume, since));
     if let Some((ordinal, volume)) = stuck {
         return Next::Step(Step::DeleteVolume(*ordinal, volume.uid.clone()));
     }
@@ -89,16 +95,17 @@ pub(super) fn next_member(view: &View<'_>) -> Next {
     Next::Step(Step::Storage(StorageStep::Leave { ordinal, id, class }))
 }
 
-/// Tells whether every other requested place has a voter that serves, is ready and has caught up.
+/// Returns whether every other requested ordinal has a voter that serves, is ready and has caught
+/// up.
 fn are_others_healthy(view: &View<'_>, ordinal: Ordinal) -> bool {
-    let is_healthy = |place: Ordinal| {
-        let pod = view.pod(place);
-        view.member(place)
+    let is_healthy = |other: Ordinal| {
+        let pod = view.pod(other);
+        view.member(other)
             .is_some_and(|(_, member)| !member.is_learner && view.is_caught_up(member))
             && pod.is_some_and(|pod| pod.ready_since.is_some() && !pod.is_deleting)
-            && view.loss(place).is_none()
+            && view.loss(other).is_none()
     };
     view.learners().next().is_none()
         && view.outdated().next().is_none()
-        && view.wanted().all(|place| place == ordinal || is_healthy(place))
+        && view.wanted().all(|other| other == ordinal || is_healthy(other))
 }

@@ -1,7 +1,7 @@
-//! Replaces members whose data is lost: removes the member, and clears its place for the next one.
+//! Replaces members whose data is lost: removes the member, and frees its ordinal for the next one.
 
 use super::recover;
-use crate::observed::{Admission, Location, Loss, Ordinal, PodSeen, View, VolumeSeen};
+use crate::observed::{Location, Loss, Membership, ObservedPod, ObservedVolume, Ordinal, View};
 use crate::step::{Next, Step};
 
 /// Removes a member whose data is lost, if the others form a quorum without it.
@@ -11,7 +11,7 @@ pub(super) fn lost_member(view: &View<'_>) -> Next {
         let Some(loss) = view.loss(ordinal) else { continue };
         let name = view.pod_name(ordinal);
         if !member.has_started && loss == Loss::Gone {
-            // The member never had data. The next pod at this place takes over its ID.
+            // The member never had data. The next pod with this ordinal takes over its ID.
             continue;
         }
         if !view.spec.repair.enabled {
@@ -61,21 +61,22 @@ pub(super) fn lost_member(view: &View<'_>) -> Next {
     wait
 }
 
-/// Tells whether all other requested places have a voter. A member that still serves is a copy of
-/// the data, and is given up only when its replacement can start at once.
+/// Returns whether all other requested ordinals have a voter. A member that still serves is a copy
+/// of the data, and is given up only when its replacement can start at once.
 fn do_others_vote(view: &View<'_>, ordinal: Ordinal) -> bool {
-    let votes = |place| view.member(place).is_some_and(|(_, member)| !member.is_learner);
-    view.wanted().all(|place| place == ordinal || votes(place))
+    let votes = |other| view.member(other).is_some_and(|(_, member)| !member.is_learner);
+    view.wanted().all(|other| other == ordinal || votes(other))
 }
 
 /// Deletes unbound volume claims if the cluster was never created and has no StatefulSet. They may
 /// ask for a volume that cannot be provisioned; the next StatefulSet creates new ones.
 pub(super) fn unbound_volume(view: &View<'_>) -> Next {
-    if view.seen.stateful_set.is_some() {
+    if view.observed.stateful_set.is_some() {
         return Next::Nothing;
     }
-    let is_unbound = |(_, volume): &(&Ordinal, &VolumeSeen)| volume.location == Location::Unbound;
-    match view.seen.volumes.iter().find(is_unbound) {
+    let is_unbound =
+        |(_, volume): &(&Ordinal, &ObservedVolume)| volume.location == Location::Unbound;
+    match view.observed.volumes.iter().find(is_unbound) {
         Some((ordinal, volume)) if volume.is_deleting => {
             let name = view.pod_name(*ordinal);
             Next::WaitFor(format!("waiting until the volume of {name} is deleted"))
@@ -88,28 +89,28 @@ pub(super) fn unbound_volume(view: &View<'_>) -> Next {
 /// If the cluster was never created, deletes a pod that waits on an empty volume while that volume
 /// is being deleted: Kubernetes keeps the volume as long as the pod uses it.
 pub(super) fn pod_without_volume(view: &View<'_>) -> Next {
-    let loses_its_volume = |(ordinal, pod): &(&Ordinal, &PodSeen)| {
+    let loses_its_volume = |(ordinal, pod): &(&Ordinal, &ObservedPod)| {
         let is_going = view.volume(**ordinal).is_some_and(|volume| volume.is_deleting);
-        is_going && pod.admission.is_awaiting() && !pod.is_deleting
+        is_going && pod.membership.is_awaiting() && !pod.is_deleting
     };
-    match view.seen.pods.iter().find(loses_its_volume) {
+    match view.observed.pods.iter().find(loses_its_volume) {
         Some((ordinal, pod)) => Next::Step(Step::DeletePod(*ordinal, pod.uid.clone())),
         None => Next::Nothing,
     }
 }
 
-/// Clears requested places that have no member but still hold the volume of a removed one.
+/// Frees requested ordinals that have no member but still hold the volume of a removed one.
 pub(super) fn leftover_volume(view: &View<'_>) -> Next {
     let Some(leader_report) = view.leader_report() else { return Next::Nothing };
     let mut wait = Next::Nothing;
     for ordinal in view.wanted() {
-        if view.member(ordinal).is_some() || recover::keeps_data(view, ordinal) {
+        if view.member(ordinal).is_some() || recover::keeps_volume(view, ordinal) {
             continue;
         }
         let pod = view.pod(ordinal);
-        let held = pod.and_then(|pod| match &pod.admission {
-            Admission::Member { member_id, .. } => Some(*member_id),
-            Admission::Silent | Admission::Awaiting(_) => None,
+        let held = pod.and_then(|pod| match &pod.membership {
+            Membership::Member { member_id, .. } => Some(*member_id),
+            Membership::Silent | Membership::Awaiting(_) => None,
         });
         let Some(volume) = view.volume(ordinal) else {
             // The StatefulSet creates a volume claim only together with a pod.

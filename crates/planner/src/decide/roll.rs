@@ -2,7 +2,7 @@
 
 use super::{auth, canary};
 use crate::crd::{OperationType, UpdateStrategy};
-use crate::observed::{MemberId, MemberSeen, Ordinal, PodSeen, View};
+use crate::observed::{MemberId, ObservedMember, ObservedPod, Ordinal, View};
 use crate::step::{Next, Step};
 
 /// Restarts an outdated pod whose process does not run.
@@ -23,11 +23,11 @@ pub(super) fn broken_pod(view: &View<'_>) -> Next {
 /// operator's token. There is no member list, so all voters must be ready: their probes fail
 /// without a quorum.
 pub(super) fn refused_pod(view: &View<'_>) -> Next {
-    let is_lacking = view.seen.auth.token.is_some() && auth::is_denied(view);
+    let is_lacking = view.observed.auth.token.is_some() && auth::is_denied(view);
     if !is_lacking || view.leader_report().is_some() {
         return Next::Nothing;
     }
-    let leader = view.seen.cluster.status.leader.as_ref().map(|leader| &leader.name);
+    let leader = view.observed.cluster.status.leader.as_ref().map(|leader| &leader.name);
     let leads = |ordinal: Ordinal| Some(&view.pod_name(ordinal)) == leader;
     let next = view.outdated().max_by_key(|(ordinal, _)| (!leads(*ordinal), *ordinal));
     let Some((ordinal, pod)) = next else { return Next::Nothing };
@@ -35,8 +35,8 @@ pub(super) fn refused_pod(view: &View<'_>) -> Next {
         return supervised(view, ordinal);
     }
     // Pods that are learners or no members are never ready.
-    let stable = view.seen.pods.values().filter(|pod| !pod.is_deleting && is_stable(view, pod));
-    let known = view.seen.cluster.status.quorum.as_ref().map(|quorum| quorum.voters);
+    let stable = view.observed.pods.values().filter(|pod| !pod.is_deleting && is_stable(view, pod));
+    let known = view.observed.cluster.status.quorum.as_ref().map(|quorum| quorum.voters);
     let voters = known.unwrap_or(view.spec.replicas);
     if stable.count() < usize::try_from(voters).unwrap_or(usize::MAX) {
         return Next::WaitFor(format!(
@@ -48,7 +48,7 @@ pub(super) fn refused_pod(view: &View<'_>) -> Next {
 
 /// Restarts the next outdated pod.
 pub(super) fn next_pod(view: &View<'_>) -> Next {
-    if view.seen.stateful_set.is_some() && view.revision().is_none() {
+    if view.observed.stateful_set.is_some() && view.revision().is_none() {
         return Next::WaitFor(
             "waiting for Kubernetes to process the changed StatefulSet".to_owned(),
         );
@@ -97,12 +97,12 @@ pub(super) fn next_pod(view: &View<'_>) -> Next {
 
 /// Waits until the pod that an update restarted last serves again.
 fn last_restart(view: &View<'_>) -> Next {
-    let operation = view.seen.cluster.status.operation.as_ref();
+    let operation = view.observed.cluster.status.operation.as_ref();
     if operation.is_none_or(|operation| operation.r#type != OperationType::Update) {
         return Next::Nothing;
     }
-    let is_back = |(ordinal, _, member): &(Ordinal, MemberId, &MemberSeen)| {
-        let is_ready = |pod: &PodSeen| pod.ready_since.is_some() && !pod.is_deleting;
+    let is_back = |(ordinal, _, member): &(Ordinal, MemberId, &ObservedMember)| {
+        let is_ready = |pod: &ObservedPod| pod.ready_since.is_some() && !pod.is_deleting;
         member.health.is_serving() && view.pod(*ordinal).is_some_and(is_ready)
     };
     match view.members().find(|member| !is_back(member)) {
@@ -117,8 +117,8 @@ fn last_restart(view: &View<'_>) -> Next {
     }
 }
 
-/// Tells whether a pod has been ready for `update.stabilizationSeconds`.
-fn is_stable(view: &View<'_>, pod: &PodSeen) -> bool {
+/// Returns whether a pod has been ready for `update.stabilizationSeconds`.
+fn is_stable(view: &View<'_>, pod: &ObservedPod) -> bool {
     pod.ready_since
         .is_some_and(|since| view.has_passed(since, view.spec.update.stabilization_seconds))
 }
@@ -137,13 +137,13 @@ fn is_supervised(view: &View<'_>) -> bool {
     }
 }
 
-/// Tells whether a pod can go without loss: it is not ready, and its member does not serve.
-fn is_useless(view: &View<'_>, ordinal: Ordinal, pod: &PodSeen) -> bool {
+/// Returns whether a pod can go without loss: it is not ready, and its member does not serve.
+fn is_useless(view: &View<'_>, ordinal: Ordinal, pod: &ObservedPod) -> bool {
     let serves = view.member(ordinal).is_some_and(|(_, member)| member.health.is_serving());
     !pod.is_deleting && pod.ready_since.is_none() && !serves && keeps_volume(view, ordinal)
 }
 
-/// Tells whether the volume remains when the pod is deleted.
+/// Returns whether the volume remains when the pod is deleted.
 fn keeps_volume(view: &View<'_>, ordinal: Ordinal) -> bool {
     view.member(ordinal).is_none() || view.volume(ordinal).is_none_or(|volume| !volume.is_deleting)
 }
@@ -154,10 +154,11 @@ fn unsettled(view: &View<'_>) -> Option<String> {
     if view.learners().next().is_some() && !auth::is_denied(view) {
         return Some("waiting for the learner to become a voter".to_owned());
     }
-    let replicas = view.seen.stateful_set.as_ref().map_or(0, |set| set.replicas);
+    let replicas = view.observed.stateful_set.as_ref().map_or(0, |set| set.replicas);
     for ordinal in (0..replicas.min(view.spec.replicas)).map(Ordinal) {
         let name = view.pod_name(ordinal);
-        // A place without a member may have no node for its pod. That is not caused by the update.
+        // An ordinal without a member may have no node for its pod. That is not caused by the
+        // update.
         let runs = view.pod(ordinal).is_some_and(|pod| pod.state.is_running());
         let member = view.member(ordinal);
         // Only voters become ready, and without rights the operator cannot make it one.

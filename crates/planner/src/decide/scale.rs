@@ -24,7 +24,7 @@ pub(super) fn learner(view: &View<'_>) -> Next {
             && view.silent_since(ordinal, id).is_some_and(|since| {
                 view.has_passed(since, view.spec.repair.replace_after_seconds)
             });
-        if is_silent && vacant(view).any(|place| view.awaits_admission(place)) {
+        if is_silent && vacant(view).any(|at| view.can_join(at)) {
             return Next::Step(Step::RemoveMember(ordinal, id));
         }
         let name = view.pod_name(ordinal);
@@ -36,21 +36,21 @@ pub(super) fn learner(view: &View<'_>) -> Next {
     wait
 }
 
-/// Returns the requested places that have no member.
+/// Returns the requested ordinals that have no member.
 fn vacant(view: &View<'_>) -> impl Iterator<Item = Ordinal> {
     view.wanted().filter(|ordinal| view.member(*ordinal).is_none())
 }
 
-/// Adds the first requested place without a member whose pod waits with an empty volume. A pod that
-/// cannot run does not block the others.
+/// Adds the first requested ordinal without a member whose pod waits with an empty volume. A pod
+/// that cannot run does not block the others.
 pub(super) fn next_member(view: &View<'_>) -> Next {
     let Some(leader_report) = view.leader_report() else { return Next::Nothing };
     if view.learners().next().is_some() {
         return Next::Nothing;
     }
     let Some(first) = vacant(view).next() else { return Next::Nothing };
-    let ready = vacant(view).find(|ordinal| view.awaits_admission(*ordinal));
-    let Some((ordinal, volume)) = ready.and_then(|place| Some((place, view.volume(place)?))) else {
+    let ready = vacant(view).find(|ordinal| view.can_join(*ordinal));
+    let Some((ordinal, volume)) = ready.and_then(|at| Some((at, view.volume(at)?))) else {
         return Next::WaitFor(view.awaited(first));
     };
     if volume.mark.cluster_id.is_none() {
@@ -91,10 +91,11 @@ pub(super) fn surplus_member(view: &View<'_>) -> Next {
     Next::Step(Step::RemoveMember(ordinal, id))
 }
 
-/// Deletes the volumes of places that are no longer wanted, if `storage.retention.whenScaled` says
-/// so.
+/// Deletes the volumes of ordinals that are no longer wanted, if `storage.retention.whenScaled`
+/// says so.
 pub(super) fn surplus_volume(view: &View<'_>) -> Next {
-    let (Some(leader_report), Some(set)) = (view.leader_report(), &view.seen.stateful_set) else {
+    let (Some(leader_report), Some(set)) = (view.leader_report(), &view.observed.stateful_set)
+    else {
         return Next::Nothing;
     };
     let is_wished = match view.spec.storage.retention.when_scaled {
@@ -102,7 +103,7 @@ pub(super) fn surplus_volume(view: &View<'_>) -> Next {
         Retention::Delete => view.spec.replicas != 0,
     };
     let pods = set.replicas.max(view.pods_wanted());
-    for (ordinal, volume) in view.seen.volumes.iter().rev() {
+    for (ordinal, volume) in view.observed.volumes.iter().rev() {
         let is_beyond = pods <= ordinal.0 && view.pod(*ordinal).is_none();
         let is_needed =
             volume.mark.member_id.is_some_and(|id| leader_report.members.contains_key(&id));

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::observed::{PodSeen, PodState, View};
+use crate::observed::{ObservedPod, PodState, View};
 
 /// Major, minor and patch version.
 pub(crate) type Version = [u32; 3];
@@ -30,21 +30,21 @@ pub(crate) fn running(view: &View<'_>) -> BTreeSet<Version> {
 
 /// Returns the oldest version that can read the data.
 pub(crate) fn floor(view: &View<'_>) -> Option<Version> {
-    let known = view.seen.cluster.status.versions.floor.as_deref().and_then(parse);
+    let known = view.observed.cluster.status.versions.floor.as_deref().and_then(parse);
     let started = parse(&view.spec.version).filter(|_| has_started(view));
     let highest = running(view).last().copied().max(started);
     let oldest = highest.map(|[major, minor, _]| [major, minor.saturating_sub(1), 0]);
     known.max(oldest)
 }
 
-/// Tells whether a process of the requested version has run, and may have written data, although it
-/// does not answer.
+/// Returns whether a process of the requested version has run, and may have written data, although
+/// it does not answer.
 fn has_started(view: &View<'_>) -> bool {
-    let ran = |pod: &PodSeen| match &pod.state {
+    let ran = |pod: &ObservedPod| match &pod.state {
         PodState::Running => true,
         PodState::Waiting(why) => matches!(why.as_str(), "CrashLoopBackOff" | "Error"),
     };
-    let pods = view.seen.pods.values();
+    let pods = view.observed.pods.values();
     let mut changed = pods.filter(|pod| view.revision() == Some(&pod.revision));
     changed.any(ran)
 }

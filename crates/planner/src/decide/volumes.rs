@@ -8,7 +8,7 @@
 
 use super::autogrow;
 use crate::crd::{in_bytes, ours, quantity_of};
-use crate::observed::{Location, Ordinal, RefusedSize, Resize, View, VolumeSeen};
+use crate::observed::{Location, ObservedVolume, Ordinal, RefusedSize, Resize, View};
 use crate::step::{Next, Step, StorageStep};
 
 /// Bytes above the capacity to which a request is lowered. Kubernetes accepts no less than that.
@@ -25,8 +25,8 @@ pub(crate) enum Progress {
 
 /// Returns the step that brings the StatefulSet in line with the specification.
 pub(super) fn apply_stateful_set(view: &View<'_>, replicas: u32) -> Step {
-    let set = view.seen.stateful_set.as_ref();
-    let differs = |claims: &String| *claims != view.seen.wanted_claims;
+    let set = view.observed.stateful_set.as_ref();
+    let differs = |claims: &String| *claims != view.observed.wanted_claims;
     match set.filter(|set| set.claims.as_ref().is_some_and(differs)) {
         Some(set) => {
             let uid = set.uid.clone();
@@ -45,7 +45,7 @@ pub(super) fn growth(view: &View<'_>) -> Next {
     }
 }
 
-/// Tells whether a volume is growing, or is about to.
+/// Returns whether a volume is growing, or is about to.
 pub(crate) fn is_growing(view: &View<'_>) -> bool {
     match progress(view) {
         Some(Progress::Step(_) | Progress::Growing(_)) => true,
@@ -59,18 +59,18 @@ pub(crate) fn is_growing(view: &View<'_>) -> bool {
 pub(crate) fn progress(view: &View<'_>) -> Option<Progress> {
     // Volumes that were adopted by an operator that could not grow them stay as they are until the
     // specification changes.
-    let is_asked = view.seen.stateful_set.as_ref().is_some_and(|set| set.follows_size)
+    let is_asked = view.observed.stateful_set.as_ref().is_some_and(|set| set.follows_size)
         || view.spec.storage.max_size.is_some();
     let size = autogrow::wanted_size(view).filter(|_| is_asked && !view.is_preceded)?;
-    let known = view.seen.cluster.status.leader.as_ref().map(|leader| &leader.name);
+    let known = view.observed.cluster.status.leader.as_ref().map(|leader| &leader.name);
     let leader = view.leader_report().map(|leader_report| leader_report.leader);
     let leads = |ordinal: Ordinal| match leader {
         Some(leader) => view.member(ordinal).is_some_and(|(id, _)| id == leader),
         None => known == Some(&view.pod_name(ordinal)),
     };
-    let mut places: Vec<Ordinal> = view.wanted().rev().collect();
-    places.sort_by_key(|ordinal| leads(*ordinal));
-    let volumes = places.into_iter().filter_map(|ordinal| Some((ordinal, view.volume(ordinal)?)));
+    let mut ordinals: Vec<Ordinal> = view.wanted().rev().collect();
+    ordinals.sort_by_key(|ordinal| leads(*ordinal));
+    let volumes = ordinals.into_iter().filter_map(|ordinal| Some((ordinal, view.volume(ordinal)?)));
     let mut usable =
         volumes.filter(|(_, volume)| volume.location == Location::Present && !volume.is_deleting);
     usable.find_map(|(ordinal, volume)| progress_of(view, ordinal, volume, size))
@@ -79,11 +79,11 @@ pub(crate) fn progress(view: &View<'_>) -> Option<Progress> {
 fn progress_of(
     view: &View<'_>,
     ordinal: Ordinal,
-    volume: &VolumeSeen,
+    volume: &ObservedVolume,
     size: u64,
 ) -> Option<Progress> {
     let name = view.pod_name(ordinal);
-    let VolumeSeen { uid, storage, .. } = volume;
+    let ObservedVolume { uid, storage, .. } = volume;
     let capacity = in_bytes(volume.size.as_ref()?)?;
     let requested = storage.requested?;
     let (from, to) = (quantity_of(capacity), quantity_of(requested.max(size)));
@@ -101,7 +101,7 @@ fn progress_of(
     if size <= requested {
         return Some(Progress::Growing(match &storage.resize {
             Resize::Quiet => {
-                let why = view.seen.problems.get(&ordinal).map(|why| format!(": {why}"));
+                let why = view.observed.problems.get(&ordinal).map(|why| format!(": {why}"));
                 let why = why.unwrap_or_default();
                 format!("waiting for the volume of {name} to grow from {from} to {to}{why}")
             }

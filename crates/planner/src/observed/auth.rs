@@ -5,11 +5,11 @@ use std::hash::Hash;
 
 use super::id::{Ordinal, Uid};
 
-/// What is known of authentication.
+/// Observed state of authentication.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct AuthSeen {
+pub struct ObservedAuth {
     /// The Secret with the operator's token, if it exists.
-    pub token: Option<TokenSeen>,
+    pub token: Option<ObservedToken>,
     /// The password for the user `root` in the Secret that the specification names. `None` if it
     /// names none.
     pub password: Option<Password>,
@@ -21,18 +21,18 @@ pub struct AuthSeen {
 
 /// The Secret with the operator's token.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct TokenSeen {
+pub struct ObservedToken {
     /// UID of the Secret. The token never changes within one Secret.
     pub uid: Uid,
     /// Whether the Secret is deleted with the cluster.
     pub is_owned: bool,
     /// The password that the operator last gave to the user `root`, if it did.
-    pub applied: Option<Applied>,
+    pub applied: Option<AppliedPassword>,
 }
 
 /// What the operator recorded about the password of the user `root`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Applied {
+pub enum AppliedPassword {
     /// The user has no password, and cannot get one.
     NoPassword,
     /// Keyed hash of the password.

@@ -11,7 +11,7 @@ pub struct BackupReport {
     pub state: BackupState,
     /// Why the last attempt failed.
     pub explanation: String,
-    /// URL of the place.
+    /// URL of the backup repository.
     pub url: String,
     /// The first moment that can be restored.
     pub since: Option<Timestamp>,
@@ -34,25 +34,25 @@ pub enum BackupState {
     Current,
     /// The last attempt failed.
     Failing,
-    /// The place refuses the credentials, or lacks a permission.
+    /// The object store refuses the credentials, or lacks a permission.
     Denied,
 }
 
-/// The CronJob that restores backups on trial.
+/// The CronJob that rehearses restores.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct RehearsalSeen {
+pub struct ObservedRehearsal {
     /// Whether the operator may create it.
     pub is_possible: bool,
-    /// Whether a trial runs now.
+    /// Whether a rehearsal runs now.
     pub is_active: bool,
-    /// When the last trial began.
+    /// When the last rehearsal began.
     pub began: Option<Timestamp>,
-    /// When the last successful trial ended.
+    /// When the last successful rehearsal ended.
     pub succeeded: Option<Timestamp>,
 }
 
-impl RehearsalSeen {
-    /// Returns when the last trial began, if it failed.
+impl ObservedRehearsal {
+    /// Returns when the last rehearsal began, if it failed.
     pub(crate) fn failed(&self) -> Option<Timestamp> {
         self.began.filter(|began| !self.is_active && self.succeeded.is_none_or(|end| end < *began))
     }
@@ -60,7 +60,7 @@ impl RehearsalSeen {
 
 /// Returns a time that a member reports; `None` for 0, which means that there is none.
 #[must_use]
-pub fn moment(milliseconds: u64) -> Option<Timestamp> {
+pub fn reported_time(milliseconds: u64) -> Option<Timestamp> {
     let since = i64::try_from(milliseconds).ok().filter(|since| *since != 0)?;
     Timestamp::from_millisecond(since).ok()
 }

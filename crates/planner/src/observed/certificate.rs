@@ -19,11 +19,11 @@ pub enum Audience {
 }
 
 /// Existing certificates. Only audiences whose certificates the operator manages have an entry.
-pub type CertificatesSeen = BTreeMap<Audience, AudienceSeen>;
+pub type ObservedCertificates = BTreeMap<Audience, ObservedPki>;
 
 /// The observed certificates of one audience.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct AudienceSeen {
+pub struct ObservedPki {
     /// Authorities in the bundle, from oldest to newest. The newest one signs.
     pub authorities: Vec<Validity>,
     /// When the bundle last changed. `None` if it does not exist.
@@ -32,18 +32,18 @@ pub struct AudienceSeen {
     /// exist.
     pub is_owned: bool,
     /// The certificate, if it exists.
-    pub leaf: Option<LeafSeen>,
+    pub leaf: Option<ObservedLeaf>,
 }
 
-impl Default for AudienceSeen {
-    fn default() -> AudienceSeen {
-        AudienceSeen { authorities: Vec::new(), bundle_since: None, is_owned: true, leaf: None }
+impl Default for ObservedPki {
+    fn default() -> ObservedPki {
+        ObservedPki { authorities: Vec::new(), bundle_since: None, is_owned: true, leaf: None }
     }
 }
 
 /// An observed certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct LeafSeen {
+pub struct ObservedLeaf {
     /// Validity of the certificate.
     pub validity: Validity,
     /// Whether the newest authority signed it.
@@ -64,15 +64,19 @@ pub struct Validity {
 }
 
 /// Returns the earliest expiry of all certificates.
-pub(crate) fn first_to_expire(seen: &CertificatesSeen) -> Option<Timestamp> {
-    let lives = seen.values().flat_map(|seen| {
-        seen.authorities.last().into_iter().chain(seen.leaf.as_ref().map(|leaf| &leaf.validity))
+pub(crate) fn first_to_expire(observed: &ObservedCertificates) -> Option<Timestamp> {
+    let lives = observed.values().flat_map(|observed| {
+        observed
+            .authorities
+            .last()
+            .into_iter()
+            .chain(observed.leaf.as_ref().map(|leaf| &leaf.validity))
     });
     lives.map(|life| life.not_after).min()
 }
 
 impl Validity {
-    /// Tells whether the certificate is due for renewal.
+    /// Returns whether the certificate is due for renewal.
     pub(crate) fn is_due(self, now: Timestamp) -> bool {
         let life = self.not_after.duration_since(self.not_before);
         self.not_after.duration_since(now) <= life / RENEWAL_PART
@@ -90,7 +94,7 @@ impl fmt::Display for Audience {
 
 /// A certificate that the operator does not issue itself.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Issued {
+pub enum ExternalCertificate {
     /// The Secret does not exist yet.
     Absent,
     /// The Secret cannot be used. Holds its name and the reason.
@@ -99,13 +103,13 @@ pub enum Issued {
     Valid(Validity),
 }
 
-impl Issued {
+impl ExternalCertificate {
     /// Returns the validity of the certificate. `None` if it cannot be used.
     #[must_use]
     pub fn validity(&self) -> Option<Validity> {
         match self {
-            Issued::Valid(validity) => Some(*validity),
-            Issued::Absent | Issued::Flawed(..) => None,
+            ExternalCertificate::Valid(validity) => Some(*validity),
+            ExternalCertificate::Absent | ExternalCertificate::Flawed(..) => None,
         }
     }
 }

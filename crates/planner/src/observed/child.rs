@@ -7,7 +7,7 @@ use super::id::Uid;
 
 /// An observed child.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct ChildSeen {
+pub struct ObservedChild {
     /// UID of the object.
     pub uid: Uid,
     /// Digest of the specification that the object was built from.
@@ -16,7 +16,7 @@ pub struct ChildSeen {
 
 /// An observed PodDisruptionBudget.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct BudgetSeen {
+pub struct ObservedBudget {
     /// UID of the object.
     pub uid: Uid,
     /// Minimum number of available pods. `None` if someone else changed the budget.
@@ -25,7 +25,7 @@ pub struct BudgetSeen {
 
 /// An observed StatefulSet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct StatefulSetSeen {
+pub struct ObservedStatefulSet {
     /// UID of the object.
     pub uid: Uid,
     /// Digest of the specification that it was built from, without the number of pods.
@@ -55,7 +55,7 @@ pub enum Child {
     ClientCertificate,
     /// The cert-manager Certificate for connections between members.
     PeerCertificate,
-    /// The CronJob that restores backups on trial.
+    /// The CronJob that rehearses restores.
     Rehearsal,
     /// The Job that puts keys back to an earlier moment.
     Revert,

@@ -19,10 +19,10 @@ pub struct FollowReport {
     pub lag: Option<Duration>,
 }
 
-/// Tells whether members must be asked how far they have followed: the cluster follows another one,
-/// or may do so, and has not been promoted.
+/// Returns whether members must be asked how far they have followed: the cluster follows another
+/// one, or may do so, and has not been promoted.
 #[must_use]
-pub fn is_open(spec: &RaftClusterSpec, status: &RaftClusterStatus) -> bool {
+pub fn may_be_following(spec: &RaftClusterSpec, status: &RaftClusterStatus) -> bool {
     let state = status.follow.as_ref().map(|follow| follow.state);
     (spec.follow.is_some() || state.is_some()) && state != Some(FollowState::Promoted)
 }

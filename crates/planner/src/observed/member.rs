@@ -14,12 +14,12 @@ pub struct LeaderReport {
     /// Term of the leader.
     pub term: u64,
     /// All members of the cluster.
-    pub members: BTreeMap<MemberId, MemberSeen>,
+    pub members: BTreeMap<MemberId, ObservedMember>,
 }
 
 /// An entry of the member list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MemberSeen {
+pub struct ObservedMember {
     /// Ordinal in the member's peer address. `None` if the address does not belong to a pod of this
     /// cluster.
     pub ordinal: Option<Ordinal>,
@@ -46,20 +46,20 @@ pub enum Health {
 }
 
 impl LeaderReport {
-    /// Returns the places of the voters: first those that know the operator's token, and among them
-    /// the leader first.
+    /// Returns the ordinals of the voters: first those that know the operator's token, and among
+    /// them the leader first.
     #[must_use]
     pub fn voters_from_leader(&self, distrusting: &BTreeSet<Ordinal>) -> Vec<Ordinal> {
         let voters = self.members.iter().filter(|(_, member)| !member.is_learner);
-        let mut places: Vec<(MemberId, Ordinal)> =
+        let mut ordinals: Vec<(MemberId, Ordinal)> =
             voters.filter_map(|(id, member)| Some((*id, member.ordinal?))).collect();
-        places.sort_by_key(|(id, ordinal)| (distrusting.contains(ordinal), *id != self.leader));
-        places.into_iter().map(|(_, ordinal)| ordinal).collect()
+        ordinals.sort_by_key(|(id, ordinal)| (distrusting.contains(ordinal), *id != self.leader));
+        ordinals.into_iter().map(|(_, ordinal)| ordinal).collect()
     }
 }
 
 impl Health {
-    /// Tells whether the member answers and follows the leader.
+    /// Returns whether the member answers and follows the leader.
     #[must_use]
     pub fn is_serving(&self) -> bool {
         match self {

@@ -8,7 +8,7 @@ use super::id::{ClusterId, MemberId, Uid};
 
 /// An observed pod.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct PodSeen {
+pub struct ObservedPod {
     /// UID of the pod.
     pub uid: Uid,
     /// Whether the pod is being deleted.
@@ -29,7 +29,7 @@ pub struct PodSeen {
     /// Node of the pod, if it has one.
     pub node: Option<String>,
     /// The process's report about itself.
-    pub admission: Admission,
+    pub membership: Membership,
     /// Whether the process is restoring the backup with which the cluster begins.
     pub is_restoring: bool,
 }
@@ -55,9 +55,9 @@ pub enum PodState {
     Waiting(String),
 }
 
-/// A process's report about itself.
+/// Whether a process belongs to a cluster, as it reports itself.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Admission {
+pub enum Membership {
     /// It does not answer.
     Silent,
     /// Its volume is empty, and it waits to be added to a cluster. Holds its explanation.
@@ -71,28 +71,28 @@ pub enum Admission {
     },
 }
 
-impl Admission {
+impl Membership {
     /// Returns the cluster that the process has data of.
     #[must_use]
     pub fn cluster_id(&self) -> Option<ClusterId> {
         match self {
-            Admission::Silent | Admission::Awaiting(_) => None,
-            Admission::Member { cluster_id, .. } => Some(*cluster_id),
+            Membership::Silent | Membership::Awaiting(_) => None,
+            Membership::Member { cluster_id, .. } => Some(*cluster_id),
         }
     }
 
-    /// Tells whether the process reports an empty volume.
+    /// Returns whether the process reports an empty volume.
     #[must_use]
     pub fn is_awaiting(&self) -> bool {
         match self {
-            Admission::Awaiting(_) => true,
-            Admission::Silent | Admission::Member { .. } => false,
+            Membership::Awaiting(_) => true,
+            Membership::Silent | Membership::Member { .. } => false,
         }
     }
 }
 
 impl PodState {
-    /// Tells whether the process runs.
+    /// Returns whether the process runs.
     #[must_use]
     pub fn is_running(&self) -> bool {
         match self {

@@ -7,14 +7,14 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use super::id::{MemberId, Ordinal};
 use crate::crd::{RaftClusterSpec, RaftClusterStatus};
 
-/// What is known of a cluster without a leader.
+/// Observed state of a cluster without a leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RecoverSeen {
+pub struct ObservedRecovery {
     /// Reports of members that have data and support a recovery.
     pub reports: BTreeMap<Ordinal, LogReport>,
     /// Nodes on which members last answered. A node without an entry is unknown.
     pub nodes: BTreeMap<String, NodeState>,
-    /// Places whose volume can only be reached from nodes that are out of service.
+    /// Ordinals whose volume can only be reached from nodes that are out of service.
     pub out_of_service: BTreeSet<Ordinal>,
     /// What each pod that answers reports about the backups. Only with `spec.backup`.
     pub backups: BTreeMap<Ordinal, BackupEnd>,
@@ -73,9 +73,9 @@ pub enum NodeState {
     Absent,
 }
 
-/// Tells whether the cluster has had no leader for `repair.replaceAfterSeconds`.
+/// Returns whether the cluster has had no leader for `repair.replaceAfterSeconds`.
 #[must_use]
-pub fn is_due(spec: &RaftClusterSpec, status: &RaftClusterStatus, now: Timestamp) -> bool {
+pub fn is_recovery_due(spec: &RaftClusterSpec, status: &RaftClusterStatus, now: Timestamp) -> bool {
     let members = status.members.iter().filter(|member| member.member_id.is_some());
     let silent: Option<Vec<Timestamp>> =
         members.map(|member| member.last_seen.as_ref().map(|time| time.0)).collect();

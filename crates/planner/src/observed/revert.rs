@@ -5,16 +5,16 @@ use std::hash::Hash;
 
 /// The Job that puts keys back.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct RevertSeen {
+pub struct ObservedRevert {
     /// Hash of `spec.revert`. Empty without it.
     pub request: String,
     /// Outcome of the Job for this request. `None` while it runs.
-    pub outcome: Option<Outcome>,
+    pub outcome: Option<RevertOutcome>,
 }
 
 /// Outcome of a Job.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Outcome {
+pub enum RevertOutcome {
     /// It has counted the differences.
     Counted(Counts),
     /// It has written them.
@@ -23,7 +23,7 @@ pub enum Outcome {
     Failed(String),
 }
 
-/// Numbers of keys.
+/// Numbers of keys. Its `Debug` output is part of the ID that the user approves.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Counts {
     /// Keys that get their earlier value.
@@ -40,10 +40,10 @@ impl fmt::Display for Counts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Counts { put, deleted, leased, changed } = self;
         write!(f, "{put} keys get their earlier value, {deleted} are deleted")?;
-        if 0 < *leased {
+        if *leased > 0 {
             write!(f, ", {leased} with a lease stay")?;
         }
-        if 0 < *changed {
+        if *changed > 0 {
             write!(f, ", {changed} changed meanwhile and stay")?;
         }
         Ok(())

@@ -6,9 +6,9 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 use super::Observed;
 use super::id::{ClusterId, MemberId, Ordinal};
-use super::member::{LeaderReport, MemberSeen};
-use super::pod::{Admission, PodSeen};
-use super::volume::{Location, Resize, VolumeSeen};
+use super::member::{LeaderReport, ObservedMember};
+use super::pod::{Membership, ObservedPod};
+use super::volume::{Location, ObservedVolume, Resize};
 use crate::crd::{MemberStatus, RaftClusterSpec, RaftClusterStatus};
 
 /// Seconds that a node may take to grow a file system that is in use.
@@ -17,13 +17,13 @@ const NODE_PATIENCE_SECONDS: u32 = 120;
 /// The observed state together with the specification.
 pub(crate) struct View<'a> {
     pub(crate) spec: &'a RaftClusterSpec,
-    pub(crate) seen: &'a Observed,
+    pub(crate) observed: &'a Observed,
     pub(crate) identity: Identity,
     /// Whether Kubernetes still deletes an earlier `RaftCluster` of the same name. Its members and
     /// volumes do not count.
     pub(crate) is_preceded: bool,
     leader_report: Option<&'a LeaderReport>,
-    members: BTreeMap<Ordinal, (MemberId, &'a MemberSeen)>,
+    members: BTreeMap<Ordinal, (MemberId, &'a ObservedMember)>,
 }
 
 /// Identity of the cluster, from all sources that know its ID.
@@ -52,75 +52,74 @@ pub(crate) fn quorum(voters: usize) -> usize {
 }
 
 impl<'a> View<'a> {
-    pub(crate) fn new(spec: &'a RaftClusterSpec, seen: &'a Observed) -> View<'a> {
-        let is_preceded = is_preceded(seen);
-        let leader_report = seen
-            .leader_report
-            .as_ref()
-            .filter(|report| !is_preceded && !is_former(&seen.cluster.status, report.cluster_id));
+    pub(crate) fn new(spec: &'a RaftClusterSpec, observed: &'a Observed) -> View<'a> {
+        let is_preceded = is_preceded(observed);
+        let leader_report = observed.leader_report.as_ref().filter(|report| {
+            !is_preceded && !is_former(&observed.cluster.status, report.cluster_id)
+        });
         let reported = leader_report.iter().flat_map(|leader_report| &leader_report.members);
         let mut members = BTreeMap::new();
         for (id, member) in reported {
             if let Some(ordinal) = member.ordinal {
-                // If two members have the same place, the voter counts.
-                let is_better = |taken: &(MemberId, &MemberSeen)| taken.1.is_learner;
+                // If two members have the same ordinal, the voter counts.
+                let is_better = |taken: &(MemberId, &ObservedMember)| taken.1.is_learner;
                 if members.get(&ordinal).is_none_or(is_better) {
                     members.insert(ordinal, (*id, member));
                 }
             }
         }
-        let identity = if is_preceded { Identity::NotFormed } else { identity(seen) };
-        View { spec, seen, identity, is_preceded, leader_report, members }
+        let identity = if is_preceded { Identity::NotFormed } else { identity(observed) };
+        View { spec, observed, identity, is_preceded, leader_report, members }
     }
 
     pub(crate) fn leader_report(&self) -> Option<&'a LeaderReport> {
         self.leader_report
     }
 
-    /// Returns the member at each place.
+    /// Returns the member at each ordinal.
     pub(crate) fn members(
         &self,
-    ) -> impl DoubleEndedIterator<Item = (Ordinal, MemberId, &'a MemberSeen)> {
+    ) -> impl DoubleEndedIterator<Item = (Ordinal, MemberId, &'a ObservedMember)> {
         self.members.iter().map(|(ordinal, (id, member))| (*ordinal, *id, *member))
     }
 
-    /// Returns the member at one place.
-    pub(crate) fn member(&self, ordinal: Ordinal) -> Option<(MemberId, &'a MemberSeen)> {
+    /// Returns the member at one ordinal.
+    pub(crate) fn member(&self, ordinal: Ordinal) -> Option<(MemberId, &'a ObservedMember)> {
         self.members.get(&ordinal).copied()
     }
 
-    pub(crate) fn pod(&self, ordinal: Ordinal) -> Option<&'a PodSeen> {
-        self.seen.pods.get(&ordinal)
+    pub(crate) fn pod(&self, ordinal: Ordinal) -> Option<&'a ObservedPod> {
+        self.observed.pods.get(&ordinal)
     }
 
-    pub(crate) fn volume(&self, ordinal: Ordinal) -> Option<&'a VolumeSeen> {
-        self.seen.volumes.get(&ordinal)
+    pub(crate) fn volume(&self, ordinal: Ordinal) -> Option<&'a ObservedVolume> {
+        self.observed.volumes.get(&ordinal)
     }
 
     pub(crate) fn pod_name(&self, ordinal: Ordinal) -> String {
-        ordinal.pod_name(&self.seen.cluster.name)
+        ordinal.pod_name(&self.observed.cluster.name)
     }
 
-    /// Returns the places that the specification asks for.
+    /// Returns the ordinals that the specification asks for.
     pub(crate) fn wanted(&self) -> impl DoubleEndedIterator<Item = Ordinal> + use<> {
         (0..self.spec.replicas).map(Ordinal)
     }
 
-    /// Returns all voters, including those without a place in this cluster.
-    pub(crate) fn voters(&self) -> impl Iterator<Item = (MemberId, &'a MemberSeen)> {
+    /// Returns all voters, including those without an ordinal in this cluster.
+    pub(crate) fn voters(&self) -> impl Iterator<Item = (MemberId, &'a ObservedMember)> {
         let members =
             self.leader_report.into_iter().flat_map(|leader_report| &leader_report.members);
         members.filter(|(_, member)| !member.is_learner).map(|(id, member)| (*id, member))
     }
 
-    pub(crate) fn learners(&self) -> impl Iterator<Item = (MemberId, &'a MemberSeen)> {
+    pub(crate) fn learners(&self) -> impl Iterator<Item = (MemberId, &'a ObservedMember)> {
         let members =
             self.leader_report.into_iter().flat_map(|leader_report| &leader_report.members);
         members.filter(|(_, member)| member.is_learner).map(|(id, member)| (*id, member))
     }
 
-    /// Tells whether a member is at most `maxLearnerLagEntries` behind.
-    pub(crate) fn is_caught_up(&self, member: &MemberSeen) -> bool {
+    /// Returns whether a member is at most `maxLearnerLagEntries` behind.
+    pub(crate) fn is_caught_up(&self, member: &ObservedMember) -> bool {
         let lag_max = u64::from(self.spec.update.max_learner_lag_entries);
         member.health.lag_entries().is_some_and(|lag| lag <= lag_max)
     }
@@ -131,13 +130,14 @@ impl<'a> View<'a> {
         others.filter(|(_, member)| self.is_caught_up(member)).count()
     }
 
-    /// Tells whether the other voters still form a quorum after `victim` has been removed for good.
+    /// Returns whether the other voters still form a quorum after `victim` has been removed for
+    /// good.
     pub(crate) fn can_spare_member(&self, victim: MemberId) -> bool {
         let others = self.voters().filter(|(id, _)| *id != victim).count();
-        0 < others && quorum(others) <= self.fit_voters_without(victim)
+        others > 0 && quorum(others) <= self.fit_voters_without(victim)
     }
 
-    /// Tells whether the other voters form a quorum while `victim` restarts. A single member may
+    /// Returns whether the other voters form a quorum while `victim` restarts. A single member may
     /// always restart, because waiting would not help.
     pub(crate) fn can_restart(&self, victim: MemberId) -> bool {
         let voters = self.voters().count();
@@ -158,7 +158,7 @@ impl<'a> View<'a> {
 
     /// Returns the previous status of a pod.
     pub(crate) fn before(&self, ordinal: Ordinal) -> Option<&'a MemberStatus> {
-        self.seen.cluster.status.members.iter().find(|member| member.ordinal == ordinal.0)
+        self.observed.cluster.status.members.iter().find(|member| member.ordinal == ordinal.0)
     }
 
     /// Returns when a member stopped answering. `None` if that is not known yet.
@@ -168,11 +168,11 @@ impl<'a> View<'a> {
         if is_same { before.last_seen.as_ref().map(|time| time.0) } else { None }
     }
 
-    /// Tells whether the pod at a place can be added to the cluster: it waits on an empty volume
-    /// that is not being deleted.
-    pub(crate) fn awaits_admission(&self, ordinal: Ordinal) -> bool {
+    /// Returns whether the pod at an ordinal can be added to the cluster: it waits on an empty
+    /// volume that is not being deleted.
+    pub(crate) fn can_join(&self, ordinal: Ordinal) -> bool {
         let pod = self.pod(ordinal);
-        pod.is_some_and(|pod| pod.admission.is_awaiting() && !pod.is_deleting)
+        pod.is_some_and(|pod| pod.membership.is_awaiting() && !pod.is_deleting)
             && self.volume(ordinal).is_some_and(|volume| !volume.is_deleting)
             && !has_former_data(self, ordinal)
     }
@@ -191,23 +191,23 @@ impl<'a> View<'a> {
     pub(crate) fn problem(&self, ordinal: Ordinal) -> Option<&'a str> {
         let pod = self.pod(ordinal);
         let problem = pod.and_then(|pod| pod.tls_error.as_ref());
-        let problem = problem.or_else(|| self.seen.problems.get(&ordinal));
+        let problem = problem.or_else(|| self.observed.problems.get(&ordinal));
         problem.or_else(|| pod.and_then(|pod| pod.problem.as_ref())).map(String::as_str)
     }
 
     /// Returns why a pod is not a serving member, from Kubernetes or from the pod itself.
     pub(crate) fn why_not_serving(&self, ordinal: Ordinal) -> Option<&'a str> {
-        self.problem(ordinal).or_else(|| match &self.pod(ordinal)?.admission {
+        self.problem(ordinal).or_else(|| match &self.pod(ordinal)?.membership {
             // The pod cannot reach the others, or they do not accept its certificate.
-            Admission::Awaiting(why) => Some(why.as_str()),
-            Admission::Silent | Admission::Member { .. } => None,
+            Membership::Awaiting(why) => Some(why.as_str()),
+            Membership::Silent | Membership::Member { .. } => None,
         })
     }
 
-    /// Tells whether and how the data of the member at a place is lost.
+    /// Returns whether and how the data of the member at an ordinal is lost.
     pub(crate) fn loss(&self, ordinal: Ordinal) -> Option<Loss> {
         let (_, member) = self.member(ordinal)?;
-        let is_empty = self.pod(ordinal).is_some_and(|pod| pod.admission.is_awaiting());
+        let is_empty = self.pod(ordinal).is_some_and(|pod| pod.membership.is_awaiting());
         if is_empty && member.has_started && !member.health.is_serving() {
             return Some(Loss::Gone);
         }
@@ -222,43 +222,43 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Tells whether `seconds` have passed since a moment.
+    /// Returns whether `seconds` have passed since a moment.
     pub(crate) fn has_passed(&self, since: Timestamp, seconds: u32) -> bool {
-        SignedDuration::from_secs(i64::from(seconds)) <= self.seen.now.duration_since(since)
+        SignedDuration::from_secs(i64::from(seconds)) <= self.observed.now.duration_since(since)
     }
 
     /// Returns the revision of up-to-date pods. `None` while the StatefulSet is not as wanted, or
     /// not yet processed by Kubernetes.
     pub(crate) fn revision(&self) -> Option<&'a str> {
-        let set = self.seen.stateful_set.as_ref()?;
-        if set.digest == self.seen.wanted_pods { set.revision.as_deref() } else { None }
+        let set = self.observed.stateful_set.as_ref()?;
+        if set.digest == self.observed.wanted_pods { set.revision.as_deref() } else { None }
     }
 
     /// Returns the outdated pods, which must be restarted.
-    pub(crate) fn outdated(&self) -> impl DoubleEndedIterator<Item = (Ordinal, &'a PodSeen)> {
+    pub(crate) fn outdated(&self) -> impl DoubleEndedIterator<Item = (Ordinal, &'a ObservedPod)> {
         let revision = self.revision();
-        let pods = self.seen.pods.iter().map(|(ordinal, pod)| (*ordinal, pod));
+        let pods = self.observed.pods.iter().map(|(ordinal, pod)| (*ordinal, pod));
         pods.filter(move |(ordinal, _)| {
             revision.is_some_and(|wanted| self.is_outdated(*ordinal, wanted))
         })
     }
 
-    /// Tells whether a pod must restart: it differs from the wanted revision, or its volume can
+    /// Returns whether a pod must restart: it differs from the wanted revision, or its volume can
     /// only grow then.
     pub(crate) fn is_outdated(&self, ordinal: Ordinal, wanted: &str) -> bool {
         self.pod(ordinal).is_some_and(|pod| pod.revision != wanted) || awaits_restart(self, ordinal)
     }
 
-    /// Returns the highest place whose volume is recorded as holding a member's data.
+    /// Returns the highest ordinal whose volume is recorded as holding a member's data.
     pub(crate) fn highest_marked(&self) -> Option<Ordinal> {
-        let mut marked = self.seen.volumes.iter().rev();
+        let mut marked = self.observed.volumes.iter().rev();
         marked.find(|(_, volume)| volume.mark.member_id.is_some()).map(|(ordinal, _)| *ordinal)
     }
 
-    /// Tells whether the current operation has passed its deadline.
+    /// Returns whether the current operation has passed its deadline.
     pub(crate) fn is_overdue(&self) -> bool {
-        let operation = self.seen.cluster.status.operation.as_ref();
-        operation.is_some_and(|operation| operation.deadline.0 < self.seen.now)
+        let operation = self.observed.cluster.status.operation.as_ref();
+        operation.is_some_and(|operation| operation.deadline.0 < self.observed.now)
     }
 
     /// Returns the wanted number of pods.
@@ -275,37 +275,38 @@ impl<'a> View<'a> {
         // The member list is unknown: pods that may be members stay or return, and nothing else
         // changes.
         let kept = up_to(self.highest_marked());
-        match self.seen.stateful_set.as_ref().map(|set| set.replicas) {
+        match self.observed.stateful_set.as_ref().map(|set| set.replicas) {
             None | Some(0) => asked.max(kept),
             Some(replicas) => replicas.max(kept),
         }
     }
 }
 
-/// Tells whether volumes of an earlier `RaftCluster` of the same name still exist, or members whose
-/// volume claims are gone already. Their cluster ID must not come into the status, because their
-/// data is about to be deleted.
-fn is_preceded(seen: &Observed) -> bool {
-    let is_going = |(ordinal, pod): (&Ordinal, &PodSeen)| {
-        pod.admission.cluster_id().is_some() && !seen.volumes.contains_key(ordinal)
+/// Returns whether volumes of an earlier `RaftCluster` of the same name still exist, or members
+/// whose volume claims are gone already. Their cluster ID must not come into the status, because
+/// their data is about to be deleted.
+fn is_preceded(observed: &Observed) -> bool {
+    let is_going = |(ordinal, pod): (&Ordinal, &ObservedPod)| {
+        pod.membership.cluster_id().is_some() && !observed.volumes.contains_key(ordinal)
     };
-    seen.cluster.status.cluster_id.is_none()
-        && (seen.volumes.values().any(|volume| volume.is_leftover)
-            || seen.pods.iter().any(is_going))
+    observed.cluster.status.cluster_id.is_none()
+        && (observed.volumes.values().any(|volume| volume.is_leftover)
+            || observed.pods.iter().any(is_going))
 }
 
 /// Collects the cluster ID from the status, the volumes, the pods and the leader.
-fn identity(seen: &Observed) -> Identity {
-    let status = seen.cluster.status.cluster_id.as_deref().and_then(ClusterId::parse);
-    let marks = seen.volumes.values().filter_map(|volume| volume.mark.cluster_id);
-    let pods = seen.pods.values().filter_map(|pod| match &pod.admission {
-        Admission::Member { cluster_id, .. } => Some(*cluster_id),
-        Admission::Silent | Admission::Awaiting(_) => None,
+fn identity(observed: &Observed) -> Identity {
+    let status = observed.cluster.status.cluster_id.as_deref().and_then(ClusterId::parse);
+    let marks = observed.volumes.values().filter_map(|volume| volume.mark.cluster_id);
+    let pods = observed.pods.values().filter_map(|pod| match &pod.membership {
+        Membership::Member { cluster_id, .. } => Some(*cluster_id),
+        Membership::Silent | Membership::Awaiting(_) => None,
     });
-    let leader_report = seen.leader_report.as_ref().map(|leader_report| leader_report.cluster_id);
+    let leader_report =
+        observed.leader_report.as_ref().map(|leader_report| leader_report.cluster_id);
     let mut ids: BTreeSet<ClusterId> = status.into_iter().chain(marks).chain(pods).collect();
     ids.extend(leader_report);
-    drop_former(seen, &mut ids);
+    drop_former(observed, &mut ids);
     match (ids.len(), ids.first()) {
         (0, _) | (_, None) => Identity::NotFormed,
         (1, Some(id)) => Identity::Known(*id),
@@ -314,8 +315,8 @@ fn identity(seen: &Observed) -> Identity {
 }
 
 /// Removes the IDs of lost clusters from those that were found.
-fn drop_former(seen: &Observed, ids: &mut BTreeSet<ClusterId>) {
-    let status = &seen.cluster.status;
+fn drop_former(observed: &Observed, ids: &mut BTreeSet<ClusterId>) {
+    let status = &observed.cluster.status;
     let lost = status.cluster_id.as_deref().and_then(ClusterId::parse);
     if let (Some(lost), Some(recovery)) = (lost, &status.recovery)
         && recovery.started
@@ -326,19 +327,19 @@ fn drop_former(seen: &Observed, ids: &mut BTreeSet<ClusterId>) {
     ids.retain(|id| !is_former(status, *id));
 }
 
-/// Tells whether an ID is that of a lost cluster.
+/// Returns whether an ID is that of a lost cluster.
 fn is_former(status: &RaftClusterStatus, id: ClusterId) -> bool {
     status.former_cluster_ids.contains(&id.to_string())
 }
 
-/// Tells whether the volume at a place holds data of a lost cluster.
+/// Returns whether the volume at an ordinal holds data of a lost cluster.
 pub(crate) fn has_former_data(view: &View<'_>, ordinal: Ordinal) -> bool {
     let marked = view.volume(ordinal).and_then(|volume| volume.mark.cluster_id);
-    marked.is_some_and(|id| is_former(&view.seen.cluster.status, id))
+    marked.is_some_and(|id| is_former(&view.observed.cluster.status, id))
 }
 
-/// Tells whether a pod must restart, because its node grows the file system only when it mounts the
-/// volume.
+/// Returns whether a pod must restart, because its node grows the file system only when it mounts
+/// the volume.
 fn awaits_restart(view: &View<'_>, ordinal: Ordinal) -> bool {
     let Some(volume) = view.volume(ordinal) else { return false };
     let Resize::AwaitsNode(since) = volume.storage.resize else { return false };

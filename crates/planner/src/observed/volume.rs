@@ -9,7 +9,7 @@ use crate::crd::in_bytes;
 
 /// An observed volume claim, with the volume that it is bound to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct VolumeSeen {
+pub struct ObservedVolume {
     /// UID of the claim.
     pub uid: Uid,
     /// Whether the claim is being deleted.
@@ -26,7 +26,7 @@ pub struct VolumeSeen {
     /// Size of the volume, if known.
     pub size: Option<String>,
     /// Requested size and StorageClass.
-    pub storage: StorageSeen,
+    pub storage: ObservedStorage,
 }
 
 /// The operator's record on a volume claim, which survives the loss of everything else.
@@ -58,7 +58,7 @@ pub enum Location {
 
 /// Size and StorageClass of a volume claim.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct StorageSeen {
+pub struct ObservedStorage {
     /// Requested size in bytes, if known.
     pub requested: Option<u64>,
     /// StorageClass of the claim.
@@ -98,8 +98,8 @@ pub struct RefusedSize {
     pub why: String,
 }
 
-impl VolumeSeen {
-    /// Tells whether the volume is smaller than its claim requests.
+impl ObservedVolume {
+    /// Returns whether the volume is smaller than its claim requests.
     #[must_use]
     pub fn is_growing(&self) -> bool {
         let capacity = self.size.as_deref().and_then(in_bytes);

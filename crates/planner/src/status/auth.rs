@@ -3,12 +3,12 @@
 use crate::crd::{AuthSpec, ConditionStatus, Reason};
 use crate::decide;
 use crate::decide::auth::denial;
-use crate::observed::{Applied, Password, RootUser, View};
+use crate::observed::{AppliedPassword, Password, RootUser, View};
 
 /// Returns status, reason and message of the condition `AuthEnabled`. `wait` is what the operator
 /// is doing or waiting for.
 pub(super) fn condition(view: &View<'_>, wait: &str) -> (ConditionStatus, Reason, String) {
-    let Some(report) = view.seen.auth.report else {
+    let Some(report) = view.observed.auth.report else {
         let text = "no member reports whether authentication is on";
         return (ConditionStatus::Unknown, Reason::NoLeader, text.to_owned());
     };
@@ -21,7 +21,7 @@ pub(super) fn condition(view: &View<'_>, wait: &str) -> (ConditionStatus, Reason
         return (state, Reason::Switching, text.to_owned());
     }
     if !report.is_enabled {
-        let (reason, text) = match &view.seen.auth.password {
+        let (reason, text) = match &view.observed.auth.password {
             _ if !auth.is_some_and(|auth| auth.enabled) => {
                 (Reason::Disabled, "clients need not authenticate")
             }
@@ -46,16 +46,16 @@ pub(super) fn condition(view: &View<'_>, wait: &str) -> (ConditionStatus, Reason
 /// on.
 fn useless_password(view: &View<'_>, auth: &AuthSpec) -> Option<String> {
     auth.root_password_secret_ref.as_ref()?;
-    match (view.seen.auth.password.as_ref()?, &view.seen.auth.token.as_ref()?.applied) {
+    match (view.observed.auth.password.as_ref()?, &view.observed.auth.token.as_ref()?.applied) {
         (Password::Missing(why), _) => {
             Some(format!("the user root keeps its password, if it has one: {why}"))
         }
-        (Password::Digest(_), Some(Applied::NoPassword)) => Some(
+        (Password::Digest(_), Some(AppliedPassword::NoPassword)) => Some(
             "the user root was added without a password, and cannot get one while authentication \
              is on: set spec.auth.enabled to false, wait until authentication is off, and set it \
              to true again"
                 .to_owned(),
         ),
-        (Password::Digest(_), Some(Applied::Digest(_)) | None) => None,
+        (Password::Digest(_), Some(AppliedPassword::Digest(_)) | None) => None,
     }
 }

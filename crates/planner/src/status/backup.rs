@@ -21,19 +21,19 @@ const RENEWAL_SECONDS: u32 = 3600;
 /// Returns the new `status.backup`. The times change only once in a while: the leader stores
 /// backups every few seconds.
 pub(super) fn status(view: &View<'_>) -> Option<BackupStatus> {
-    let before = view.seen.cluster.status.backup.as_ref();
+    let before = view.observed.cluster.status.backup.as_ref();
     if view.spec.backup.is_none() {
         // The operator looks for a CronJob only as long as this is in the status.
-        return before.filter(|_| view.seen.children.contains_key(&Child::Rehearsal)).cloned();
+        return before.filter(|_| view.observed.children.contains_key(&Child::Rehearsal)).cloned();
     }
-    let Some(report) = view.seen.backup.as_ref().filter(|report| report.until.is_some()) else {
+    let Some(report) = view.observed.backup.as_ref().filter(|report| report.until.is_some()) else {
         return before.cloned();
     };
     let status = BackupStatus {
         url: report.url.clone(),
         since: report.since.map(Time),
         until: report.until.map(Time),
-        rehearsed_at: view.seen.rehearsal.succeeded.map(Time),
+        rehearsed_at: view.observed.rehearsal.succeeded.map(Time),
         snapshot_revision: report.snapshot_revision.to_string(),
         snapshot_bytes: report.snapshot_bytes.to_string(),
     };
@@ -46,12 +46,12 @@ pub(super) fn status(view: &View<'_>) -> Option<BackupStatus> {
     Some(if is_old || is_news { status } else { before.clone() })
 }
 
-/// Tells whether the condition is shown.
+/// Returns whether the condition is shown.
 pub(super) fn is_shown(view: &View<'_>, kind: ConditionType) -> bool {
     kind != ConditionType::BackupReady || view.spec.backup.is_some()
 }
 
-/// Tells whether changes have not been stored for longer than a failed attempt or two take.
+/// Returns whether changes have not been stored for longer than a failed attempt or two take.
 fn is_late(view: &View<'_>, report: &BackupReport) -> bool {
     let loss_max = view.spec.backup.as_ref().map_or(0, |backup| backup.max_loss_seconds);
     let seconds = LATE_LOSSES.saturating_mul(loss_max).max(LATE_SECONDS_MIN);
@@ -64,7 +64,7 @@ pub(super) fn condition(
     status: &RaftClusterStatus,
 ) -> (ConditionStatus, Reason, String) {
     let no = |reason, text: String| (ConditionStatus::False, reason, text);
-    let Some(report) = &view.seen.backup else {
+    let Some(report) = &view.observed.backup else {
         let text = "no leader reports about backups".to_owned();
         return (ConditionStatus::Unknown, Reason::NoLeader, text);
     };
@@ -89,12 +89,12 @@ pub(super) fn condition(
             no(Reason::Late, until)
         }
         BackupState::Starting | BackupState::Current | BackupState::Failing
-            if let Some(failed) = view.seen.rehearsal.failed() =>
+            if let Some(failed) = view.observed.rehearsal.failed() =>
         {
-            let name = &view.seen.cluster.name;
+            let name = &view.observed.cluster.name;
             let text = format!(
-                "the trial of {} could not restore the backups: `kubectl logs` of the last pod of \
-                 the CronJob {name}-rehearsal says why",
+                "the rehearsal of {} could not restore the backups: `kubectl logs` of the last \
+                 pod of the CronJob {name}-rehearsal says why",
                 seconds(failed)
             );
             no(Reason::NotRestorable, text)

@@ -12,17 +12,19 @@ use crate::crd::{
 };
 use crate::decide::refuse::Refusal;
 use crate::decide::{self, Decision};
-use crate::observed::{Audience, Domain, Identity, Issued, Ordinal, View, first_to_expire, quorum};
+use crate::observed::{
+    Audience, Domain, ExternalCertificate, Identity, Ordinal, View, first_to_expire, quorum,
+};
 
 /// Remaining lifetime at which a certificate counts as expiring.
 const EXPIRY: SignedDuration = SignedDuration::from_hours(24);
 
 /// Maximum number of pods whose problems are named in one message.
-const TROUBLES_MAX: usize = 3;
+const PROBLEMS_MAX: usize = 3;
 
 /// Status, reason and message of one condition.
 #[derive(Clone)]
-struct Verdict(ConditionStatus, Reason, String);
+struct State(ConditionStatus, Reason, String);
 
 /// Computes all conditions. The transition time of a condition changes only with its status.
 pub(super) fn conditions(
@@ -30,40 +32,40 @@ pub(super) fn conditions(
     decision: &Decision,
     status: &RaftClusterStatus,
 ) -> Vec<Condition> {
-    let told = |(state, reason, text)| Verdict(state, reason, text);
-    let Verdict(state, reason, text) = available(view);
-    let available = told(recover::explain(view, (state, reason, text)));
+    let from_parts = |(state, reason, text)| State(state, reason, text);
+    let State(state, reason, text) = available(view);
+    let available = from_parts(recover::explain(view, (state, reason, text)));
     let approval = awaited_approval(view, status);
-    let verdict = |kind| match kind {
+    let state_of = |kind| match kind {
         ConditionType::Ready => ready(view, decision, status, &available),
         ConditionType::Available => available.clone(),
         ConditionType::Progressing => progressing(view, decision, status),
         ConditionType::Degraded => degraded(view, status),
         ConditionType::MembersUpdated => updated(view, decision),
         ConditionType::ScaleComplete => scaled(view),
-        ConditionType::StorageReady => told(volumes::condition(view)),
+        ConditionType::StorageReady => from_parts(volumes::condition(view)),
         ConditionType::TLSReady => tls(view),
         ConditionType::AuthEnabled => {
             let doing = status.operation.as_ref().map_or("", |operation| &operation.message);
-            told(auth::condition(view, doing))
+            from_parts(auth::condition(view, doing))
         }
-        ConditionType::Following => told(follow::following(view, status)),
-        ConditionType::Promoted => told(follow::promoted(view, decision, status)),
-        ConditionType::BackupReady => told(backup::condition(view, status)),
+        ConditionType::Following => from_parts(follow::following(view, status)),
+        ConditionType::Promoted => from_parts(follow::promoted(view, decision, status)),
+        ConditionType::BackupReady => from_parts(backup::condition(view, status)),
         ConditionType::ClusterIDConsistent => consistent(decision),
         ConditionType::Stalled => stalled(view, decision, status, &available),
         ConditionType::ApprovalNeeded => yes(Reason::WaitingForUser, approval.unwrap_or_default()),
     };
-    let before = &view.seen.cluster.status.conditions;
+    let before = &view.observed.cluster.status.conditions;
     let make = |kind: &ConditionType| {
-        let Verdict(state, reason, message) = verdict(*kind);
+        let State(state, reason, message) = state_of(*kind);
         let same = before.iter().find(|found| found.r#type == *kind && found.status == state);
         Condition {
             r#type: *kind,
             status: state,
-            observed_generation: view.seen.cluster.generation,
+            observed_generation: view.observed.cluster.generation,
             last_transition_time: same
-                .map_or(Time(view.seen.now), |found| found.last_transition_time.clone()),
+                .map_or(Time(view.observed.now), |found| found.last_transition_time.clone()),
             reason,
             message,
         }
@@ -86,20 +88,20 @@ fn awaited_approval<'a>(view: &View<'_>, status: &'a RaftClusterStatus) -> Optio
     recovery.or(revert.map(|revert| &*revert.text))
 }
 
-fn yes(reason: Reason, message: &str) -> Verdict {
-    Verdict(ConditionStatus::True, reason, message.to_owned())
+fn yes(reason: Reason, message: &str) -> State {
+    State(ConditionStatus::True, reason, message.to_owned())
 }
 
-fn no(reason: Reason, message: &str) -> Verdict {
-    Verdict(ConditionStatus::False, reason, message.to_owned())
+fn no(reason: Reason, message: &str) -> State {
+    State(ConditionStatus::False, reason, message.to_owned())
 }
 
 fn ready(
     view: &View<'_>,
     decision: &Decision,
     status: &RaftClusterStatus,
-    Verdict(is_available, why, text): &Verdict,
-) -> Verdict {
+    State(is_available, why, text): &State,
+) -> State {
     if let Some(refusal) = &decision.refusal {
         return no(refusal.reason(), refusal.message());
     }
@@ -117,16 +119,16 @@ fn ready(
         };
     }
     let resumes = operation.is_some_and(|operation| {
-        operation.r#type == OperationType::Resume && view.seen.now <= operation.deadline.0
+        operation.r#type == OperationType::Resume && view.observed.now <= operation.deadline.0
     });
     if *is_available != ConditionStatus::True {
         if resumes && *why != Reason::DataLost {
             let text = "waiting for the members to start on their volumes";
-            return no(Reason::Bootstrapping, &format!("{text}{}", troubles(view)));
+            return no(Reason::Bootstrapping, &format!("{text}{}", pod_problems(view)));
         }
         let doing = operation.filter(|_| *why == Reason::Bootstrapping);
         let text = doing.map_or(text, |operation| &operation.message);
-        return Verdict(ConditionStatus::False, *why, text.clone());
+        return State(ConditionStatus::False, *why, text.clone());
     }
     let Some(operation) = operation else {
         return if is_complete {
@@ -158,12 +160,12 @@ fn missing(view: &View<'_>, status: &RaftClusterStatus) -> String {
 }
 
 /// Lists the known problems of pods, to be appended to a message.
-fn troubles(view: &View<'_>) -> String {
+fn pod_problems(view: &View<'_>) -> String {
     let problems = view.wanted().filter_map(|ordinal| {
         let problem = view.problem(ordinal)?;
         Some(format!("; {}: {problem}", view.pod_name(ordinal)))
     });
-    problems.take(TROUBLES_MAX).collect()
+    problems.take(PROBLEMS_MAX).collect()
 }
 
 fn is_fit(phase: MemberPhase) -> bool {
@@ -178,7 +180,7 @@ fn is_fit(phase: MemberPhase) -> bool {
     }
 }
 
-fn available(view: &View<'_>) -> Verdict {
+fn available(view: &View<'_>) -> State {
     if view.leader_report().is_some() {
         return yes(Reason::QuorumHealthy, "a quorum follows the leader");
     }
@@ -189,17 +191,13 @@ fn available(view: &View<'_>) -> Verdict {
         return no(Reason::Bootstrapping, "waiting for the first member to bootstrap the cluster");
     }
     if decide::auth::is_denied(view) {
-        return Verdict(
-            ConditionStatus::Unknown,
-            Reason::OperatorDenied,
-            decide::auth::denial(view),
-        );
+        return State(ConditionStatus::Unknown, Reason::OperatorDenied, decide::auth::denial(view));
     }
-    let known = &view.seen.cluster.status.quorum;
+    let known = &view.observed.cluster.status.quorum;
     let voters = known.as_ref().map_or(view.spec.replicas, |quorum| quorum.voters);
     let voters = usize::try_from(voters).unwrap_or(usize::MAX).max(1);
-    let pods = || view.seen.pods.values();
-    let empty = pods().filter(|pod| pod.admission.is_awaiting()).count();
+    let pods = || view.observed.pods.values();
+    let empty = pods().filter(|pod| pod.membership.is_awaiting()).count();
     if voters < empty + quorum(voters) {
         let text = format!(
             "{empty} of {voters} members have empty volumes, and a quorum needs {} with data: \
@@ -214,7 +212,7 @@ fn available(view: &View<'_>) -> Verdict {
             "{runs} of {voters} members run, and a quorum needs {}: waiting for more members to \
              start{}",
             quorum(voters),
-            troubles(view)
+            pod_problems(view)
         );
         return no(Reason::QuorumLost, &text);
     }
@@ -222,21 +220,21 @@ fn available(view: &View<'_>) -> Verdict {
     if quorum(voters) <= serving {
         let text = "the members are ready, but none answers the operator: check whether a \
                     NetworkPolicy blocks it";
-        let text = format!("{text}{}", troubles(view));
-        return Verdict(ConditionStatus::Unknown, Reason::Unreachable, text);
+        let text = format!("{text}{}", pod_problems(view));
+        return State(ConditionStatus::Unknown, Reason::Unreachable, text);
     }
-    no(Reason::NoLeader, &format!("the members run, but have no leader{}", troubles(view)))
+    no(Reason::NoLeader, &format!("the members run, but have no leader{}", pod_problems(view)))
 }
 
-/// Tells whether the first member has been bootstrapped, but has not led yet. The empty volumes of
-/// the others are no loss then.
+/// Returns whether the first member has been bootstrapped, but has not led yet. The empty volumes
+/// of the others are no loss then.
 fn is_first_alone(view: &View<'_>) -> bool {
-    let mut founders = view.seen.volumes.iter().filter(|(_, volume)| volume.mark.is_founder);
-    view.seen.cluster.status.quorum.is_none()
-        && founders.any(|(ordinal, _)| !view.awaits_admission(*ordinal))
+    let mut founders = view.observed.volumes.iter().filter(|(_, volume)| volume.mark.is_founder);
+    view.observed.cluster.status.quorum.is_none()
+        && founders.any(|(ordinal, _)| !view.can_join(*ordinal))
 }
 
-fn progressing(view: &View<'_>, decision: &Decision, status: &RaftClusterStatus) -> Verdict {
+fn progressing(view: &View<'_>, decision: &Decision, status: &RaftClusterStatus) -> State {
     if let Some(refusal) = &decision.refusal {
         return no(refusal.reason(), refusal.message());
     }
@@ -246,7 +244,7 @@ fn progressing(view: &View<'_>, decision: &Decision, status: &RaftClusterStatus)
     let Some(operation) = &status.operation else {
         return no(Reason::Reconciled, "the cluster matches its specification");
     };
-    if operation.deadline.0 < view.seen.now {
+    if operation.deadline.0 < view.observed.now {
         return no(Reason::DeadlineExceeded, &operation.message);
     }
     let reason = match operation.r#type {
@@ -260,13 +258,9 @@ fn progressing(view: &View<'_>, decision: &Decision, status: &RaftClusterStatus)
     yes(reason, &operation.message)
 }
 
-fn degraded(view: &View<'_>, status: &RaftClusterStatus) -> Verdict {
+fn degraded(view: &View<'_>, status: &RaftClusterStatus) -> State {
     if view.leader_report().is_none() && decide::auth::is_denied(view) {
-        return Verdict(
-            ConditionStatus::Unknown,
-            Reason::OperatorDenied,
-            decide::auth::denial(view),
-        );
+        return State(ConditionStatus::Unknown, Reason::OperatorDenied, decide::auth::denial(view));
     }
     if view.leader_report().is_none() {
         return no(Reason::NoLeader, "clients are not served: there is no leader");
@@ -275,7 +269,7 @@ fn degraded(view: &View<'_>, status: &RaftClusterStatus) -> Verdict {
         return yes(Reason::MemberDown, &missing(view, status));
     }
     let overdue =
-        status.operation.as_ref().is_some_and(|operation| operation.deadline.0 < view.seen.now);
+        status.operation.as_ref().is_some_and(|operation| operation.deadline.0 < view.observed.now);
     let learner = status.members.iter().find(|member| member.role == MemberRole::Learner);
     if let Some(learner) = learner.filter(|_| overdue) {
         let why = view.why_not_serving(Ordinal(learner.ordinal));
@@ -305,7 +299,7 @@ fn spread(view: &View<'_>) -> Option<String> {
     }
     let key = &scheduling.topology_key;
     let mut taken = BTreeMap::new();
-    for (ordinal, pod) in &view.seen.pods {
+    for (ordinal, pod) in &view.observed.pods {
         let name = view.pod_name(*ordinal);
         match &pod.domain {
             Domain::Unknown => {}
@@ -331,7 +325,7 @@ fn spread(view: &View<'_>) -> Option<String> {
     None
 }
 
-fn updated(view: &View<'_>, decision: &Decision) -> Verdict {
+fn updated(view: &View<'_>, decision: &Decision) -> State {
     if let Some(Refusal::Version(reason, text)) = &decision.refusal {
         return no(*reason, text);
     }
@@ -340,8 +334,8 @@ fn updated(view: &View<'_>, decision: &Decision) -> Verdict {
     if outdated.is_empty() && (view.revision().is_some() || view.spec.replicas == 0) {
         return yes(Reason::AllUpdated, "all pods match the specification");
     }
-    let set = view.seen.stateful_set.as_ref();
-    let is_applied = set.is_some_and(|set| set.digest == view.seen.wanted_pods);
+    let set = view.observed.stateful_set.as_ref();
+    let is_applied = set.is_some_and(|set| set.digest == view.observed.wanted_pods);
     let text = match (outdated.is_empty(), is_applied) {
         (true, true) => "waiting for Kubernetes to process the changed StatefulSet".to_owned(),
         (true, false) => "waiting for the operator to apply the StatefulSet".to_owned(),
@@ -358,14 +352,14 @@ fn updated(view: &View<'_>, decision: &Decision) -> Verdict {
     }
 }
 
-fn scaled(view: &View<'_>) -> Verdict {
+fn scaled(view: &View<'_>) -> State {
     let asked = usize::try_from(view.spec.replicas).unwrap_or(usize::MAX);
     if asked == 0 {
         return yes(Reason::Hibernated, "spec.replicas is 0: the cluster hibernates");
     }
     if view.leader_report().is_none() {
         let text = "no leader reports the voters".to_owned();
-        return Verdict(ConditionStatus::Unknown, Reason::NoLeader, text);
+        return State(ConditionStatus::Unknown, Reason::NoLeader, text);
     }
     let voters = view.voters().count();
     let text = format!("{voters} of {asked} voters");
@@ -379,35 +373,37 @@ fn scaled(view: &View<'_>) -> Verdict {
     }
 }
 
-fn tls(view: &View<'_>) -> Verdict {
+fn tls(view: &View<'_>) -> State {
     let is_off = |source: &TlsSource| source.disabled.is_some();
     if is_off(&view.spec.tls.client) && is_off(&view.spec.tls.peer) {
         return yes(Reason::Off, "TLS is disabled in the specification");
     }
-    let certificates = &view.seen.certificates;
-    if certificates.values().any(|seen| seen.leaf.is_none()) {
+    let certificates = &view.observed.certificates;
+    if certificates.values().any(|observed| observed.leaf.is_none()) {
         return no(Reason::Missing, "waiting for the operator to issue certificates");
     }
     let mut ends = Vec::new();
-    for (audience, issued) in &view.seen.issued {
+    for (audience, issued) in &view.observed.issued {
         match issued {
-            Issued::Absent => return no(Reason::Missing, &missing_issue(view, *audience)),
-            Issued::Flawed(secret, flaw) => {
+            ExternalCertificate::Absent => {
+                return no(Reason::Missing, &missing_issue(view, *audience));
+            }
+            ExternalCertificate::Flawed(secret, flaw) => {
                 return no(Reason::Invalid, &format!("Secret {secret} cannot be used: {flaw}"));
             }
-            Issued::Valid(validity) => ends.push(validity.not_after),
+            ExternalCertificate::Valid(validity) => ends.push(validity.not_after),
         }
     }
-    let mut pods = view.seen.pods.iter();
+    let mut pods = view.observed.pods.iter();
     let failure = pods.find_map(|(ordinal, pod)| Some((ordinal, pod.tls_error.as_ref()?)));
     if let Some((ordinal, error)) = failure {
         return no(Reason::Invalid, &format!("{}: {error}", view.pod_name(*ordinal)));
     }
     match ends.into_iter().chain(first_to_expire(certificates)).min() {
-        Some(end) if end <= view.seen.now => {
+        Some(end) if end <= view.observed.now => {
             no(Reason::Expiring, "a certificate has expired: renew it")
         }
-        Some(end) if end.duration_since(view.seen.now) <= EXPIRY => {
+        Some(end) if end.duration_since(view.observed.now) <= EXPIRY => {
             no(Reason::Expiring, "a certificate expires within a day")
         }
         Some(_) | None => yes(Reason::Valid, "certificates are valid"),
@@ -425,7 +421,7 @@ fn missing_issue(view: &View<'_>, audience: Audience) -> String {
             "waiting for Secret {}: create it with ca.crt, tls.crt and tls.key",
             secret.name
         ),
-        None => view.seen.issuer_error.clone().unwrap_or_else(|| {
+        None => view.observed.issuer_error.clone().unwrap_or_else(|| {
             "waiting for cert-manager to issue the certificates: its Certificate objects say why \
              they are missing"
                 .to_owned()
@@ -437,8 +433,8 @@ fn stalled(
     view: &View<'_>,
     decision: &Decision,
     status: &RaftClusterStatus,
-    Verdict(_, why, text): &Verdict,
-) -> Verdict {
+    State(_, why, text): &State,
+) -> State {
     if let Some(refusal) = &decision.refusal {
         return yes(refusal.reason(), refusal.message());
     }
@@ -446,14 +442,14 @@ fn stalled(
         return yes(*why, text);
     }
     match &status.operation {
-        Some(operation) if operation.deadline.0 < view.seen.now && !view.spec.paused => {
+        Some(operation) if operation.deadline.0 < view.observed.now && !view.spec.paused => {
             yes(Reason::DeadlineExceeded, &operation.message)
         }
         Some(_) | None => no(Reason::Reconciled, "the operator can continue"),
     }
 }
 
-fn consistent(decision: &Decision) -> Verdict {
+fn consistent(decision: &Decision) -> State {
     match &decision.refusal {
         Some(Refusal::Mismatch(text)) => no(Reason::Mismatch, text),
         Some(Refusal::Contradiction(_) | Refusal::Version(..)) | None => {

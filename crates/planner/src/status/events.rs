@@ -3,7 +3,7 @@
 use super::{recover, revert, volumes};
 use crate::crd::{ConditionStatus, ConditionType, OperationType, RaftClusterStatus, Reason};
 use crate::observed::View;
-use crate::step::{AuthStep, Event, EventReason, Follows, Severity, Step};
+use crate::step::{AuthStep, Event, EventReason, PublishAfter, Severity, Step};
 
 /// Returns the events for a plan.
 pub(crate) fn events(
@@ -11,14 +11,14 @@ pub(crate) fn events(
     step: Option<&Step>,
     status: &RaftClusterStatus,
 ) -> Vec<Event> {
-    let mut events = changes(&view.seen.cluster.status, status);
+    let mut events = changes(&view.observed.cluster.status, status);
     events.extend(recover::changes(view, status));
     events.extend(step.and_then(|step| step_event(view, step)));
     events
 }
 
 fn event(reason: EventReason, severity: Severity, message: String) -> Event {
-    Event { reason, severity, message, follows: Follows::Status }
+    Event { reason, severity, message, publish_after: PublishAfter::Status }
 }
 
 /// Returns status, reason and message of a condition.
@@ -140,7 +140,7 @@ fn operations(before: &RaftClusterStatus, after: &RaftClusterStatus, events: &mu
 }
 
 /// Returns the reason of the event for the start or the end of an operation. `scale` is the reason
-/// for scaling, and tells which of the two is meant.
+/// for scaling, and says which of the two is meant.
 fn edge(kind: OperationType, scale: EventReason) -> Option<EventReason> {
     match kind {
         OperationType::ScaleOut | OperationType::ScaleIn => Some(scale),
@@ -203,7 +203,12 @@ fn step_event(view: &View<'_>, step: &Step) -> Option<Event> {
         | Step::MarkVolume { .. }
         | Step::Form { .. } => return None,
     };
-    Some(Event { reason, severity: Severity::Normal, message: text, follows: Follows::Step })
+    Some(Event {
+        reason,
+        severity: Severity::Normal,
+        message: text,
+        publish_after: PublishAfter::Step,
+    })
 }
 
 /// Returns reason and text of the event for a step that changes authentication.

@@ -19,9 +19,9 @@ const RENEWAL_SECONDS: u32 = 30;
 /// Returns the new `status.follow`. It changes only if something important has changed, or if the
 /// numbers are old.
 pub(super) fn status(view: &View<'_>) -> Option<FollowStatus> {
-    let before = view.seen.cluster.status.follow.as_ref();
+    let before = view.observed.cluster.status.follow.as_ref();
     let is_followed = view.spec.follow.is_some();
-    let Some(report) = &view.seen.follow else {
+    let Some(report) = &view.observed.follow else {
         // No member answers, or the cluster has been promoted.
         let is_over = |before: &FollowStatus| before.state == FollowState::Promoted;
         return before.filter(|before| is_followed || !is_over(before)).cloned();
@@ -37,7 +37,7 @@ pub(super) fn status(view: &View<'_>) -> Option<FollowStatus> {
         source_revision: report.source_revision.map(|revision| revision.to_string()),
         lag: lag.map(span),
         lag_seconds: lag,
-        updated_at: Time(view.seen.now),
+        updated_at: Time(view.observed.now),
         promoting: before.is_some_and(|before| before.promoting) && !is_independent(report.state),
     };
     let Some(before) = before else { return Some(status) };
@@ -54,7 +54,7 @@ pub(super) fn status(view: &View<'_>) -> Option<FollowStatus> {
     Some(status)
 }
 
-/// Tells whether pods may still run with the flags of a `spec.follow` that was removed.
+/// Returns whether pods may still run with the flags of a `spec.follow` that was removed.
 fn has_any_pod_flags(view: &View<'_>) -> bool {
     view.revision().is_none() || view.outdated().next().is_some()
 }
@@ -69,7 +69,7 @@ fn span(seconds: u32) -> String {
     }
 }
 
-/// Tells whether a condition is shown. Those about following are absent in all other clusters.
+/// Returns whether a condition is shown. Those about following are absent in all other clusters.
 pub(super) fn is_shown(view: &View<'_>, status: &RaftClusterStatus, kind: ConditionType) -> bool {
     let is_about_following = matches!(kind, ConditionType::Following | ConditionType::Promoted);
     !is_about_following || view.spec.follow.is_some() || status.follow.is_some()
@@ -81,17 +81,17 @@ pub(super) fn following(
     status: &RaftClusterStatus,
 ) -> (ConditionStatus, Reason, String) {
     let is_known = |follow: &&FollowStatus| {
-        view.seen.follow.is_some() || follow.state == FollowState::Promoted
+        view.observed.follow.is_some() || follow.state == FollowState::Promoted
     };
     let Some(follow) = status.follow.as_ref().filter(is_known) else {
         let text = "no member reports whether the cluster follows the source";
         return (ConditionStatus::Unknown, Reason::NoLeader, text.to_owned());
     };
     let no = |reason, text| (ConditionStatus::False, reason, text);
-    let told = follow.explanation.clone();
+    let explanation = follow.explanation.clone();
     let lag = follow.lag.as_deref();
     match follow.state {
-        FollowState::Promoted => no(Reason::Promoted, told),
+        FollowState::Promoted => no(Reason::Promoted, explanation),
         // It was removed in the moment in which the members began.
         state if view.spec.follow.is_none() && !is_independent(state) => no(
             Reason::NotRequested,
@@ -110,18 +110,18 @@ pub(super) fn following(
         }
         FollowState::CutOff => {
             let age = lag.map(|lag| format!("; reads return data of {lag} ago"));
-            no(Reason::CutOff, told + &age.unwrap_or_default())
+            no(Reason::CutOff, explanation + &age.unwrap_or_default())
         }
         FollowState::Parted => {
             let text = format!(
-                "the cluster stopped following the source: {told}; `holdfast follow restart` \
-                 replaces everything here by a new copy"
+                "the cluster stopped following the source: {explanation}; `holdfast follow \
+                 restart` replaces everything here by a new copy"
             );
             no(Reason::Parted, text)
         }
-        FollowState::NotFollowing => no(Reason::NotFollowing, told),
-        FollowState::Copying => no(Reason::Copying, told),
-        FollowState::CopyingAgain => no(Reason::CopyingAgain, told),
+        FollowState::NotFollowing => no(Reason::NotFollowing, explanation),
+        FollowState::Copying => no(Reason::Copying, explanation),
+        FollowState::CopyingAgain => no(Reason::CopyingAgain, explanation),
     }
 }
 
@@ -140,7 +140,7 @@ pub(super) fn promoted(
     }
     let no = |reason, text: &str| (ConditionStatus::False, reason, text.to_owned());
     if let Some(step @ Step::Follow(_)) = &decision.step {
-        let doing = view.seen.setback.clone().unwrap_or_else(|| step.to_string());
+        let doing = view.observed.last_error.clone().unwrap_or_else(|| step.to_string());
         return no(Reason::Promoting, &doing);
     }
     if !is_promotion_wanted(view) {

@@ -10,7 +10,7 @@ use crate::step::Step;
 
 /// Returns the operation in progress, if there is one.
 pub(super) fn operation(view: &View<'_>, decision: &Decision) -> Option<Operation> {
-    let before = view.seen.cluster.status.operation.as_ref();
+    let before = view.observed.cluster.status.operation.as_ref();
     if view.spec.paused || matches!(view.identity, Identity::Mixed(_)) {
         return before.cloned();
     }
@@ -19,10 +19,10 @@ pub(super) fn operation(view: &View<'_>, decision: &Decision) -> Option<Operatio
     let doing = decision
         .step
         .as_ref()
-        .map(|step| view.seen.setback.clone().unwrap_or_else(|| step.to_string()));
+        .map(|step| view.observed.last_error.clone().unwrap_or_else(|| step.to_string()));
     let message = doing.or_else(|| decision.waits.first().cloned());
     let same = before.filter(|before| before.r#type == kind);
-    let started_at = same.map_or(Time(view.seen.now), |before| before.started_at.clone());
+    let started_at = same.map_or(Time(view.observed.now), |before| before.started_at.clone());
     let span = SignedDuration::from_secs(i64::from(view.spec.progress_deadline_seconds));
     let mut deadline = started_at.0.checked_add(span).unwrap_or(started_at.0);
     if kind == OperationType::Update {
@@ -44,20 +44,20 @@ fn kind(
 ) -> Option<OperationType> {
     let asked = view.spec.replicas;
     if asked == 0 {
-        let sleeps = view.seen.stateful_set.as_ref().is_some_and(|set| set.replicas == 0);
-        return (!sleeps || !view.seen.pods.is_empty()).then_some(OperationType::Hibernate);
+        let sleeps = view.observed.stateful_set.as_ref().is_some_and(|set| set.replicas == 0);
+        return (!sleeps || !view.observed.pods.is_empty()).then_some(OperationType::Hibernate);
     }
     if view.identity == Identity::NotFormed {
         return Some(OperationType::Bootstrap);
     }
-    if view.seen.cluster.status.recovery.is_some() {
+    if view.observed.cluster.status.recovery.is_some() {
         return Some(OperationType::Replace);
     }
     if view.leader_report().is_none() {
         // Without a StatefulSet, pods are there while it is being replaced.
-        let slept = match &view.seen.stateful_set {
+        let slept = match &view.observed.stateful_set {
             Some(set) => set.replicas == 0,
-            None => view.seen.pods.is_empty(),
+            None => view.observed.pods.is_empty(),
         };
         return if slept { Some(OperationType::Resume) } else { before };
     }
@@ -86,7 +86,7 @@ fn kind(
             )
             | None => {
                 // A new cluster first has one member, and grows to the requested size.
-                if view.seen.cluster.status.cluster_id.is_none() {
+                if view.observed.cluster.status.cluster_id.is_none() {
                     OperationType::Bootstrap
                 } else {
                     OperationType::ScaleOut
@@ -95,7 +95,7 @@ fn kind(
         });
     }
     let is_beyond = view.members().any(|(ordinal, ..)| asked <= ordinal.0)
-        || view.seen.pods.keys().any(|ordinal| asked <= ordinal.0);
+        || view.observed.pods.keys().any(|ordinal| asked <= ordinal.0);
     if is_beyond {
         return Some(OperationType::ScaleIn);
     }
@@ -118,9 +118,9 @@ fn kind(
     }
 }
 
-/// Tells whether the outdated pods are known: Kubernetes has processed the wanted StatefulSet.
+/// Returns whether the outdated pods are known: Kubernetes has processed the wanted StatefulSet.
 fn is_compared(view: &View<'_>) -> bool {
-    view.seen.stateful_set.is_none() || view.revision().is_some()
+    view.observed.stateful_set.is_none() || view.revision().is_some()
 }
 
 /// Returns the pod that a step is about.

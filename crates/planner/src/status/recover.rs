@@ -1,48 +1,48 @@
 //! Reports the recovery of a lost majority, in the status and in events.
 
 use crate::crd::{ConditionStatus, MemberStatus, RaftClusterStatus, Reason, RecoveryStatus};
-use crate::decide::recover::{Outlook, continued, new_id, outlook, step};
-use crate::observed::{Admission, Ordinal, PodSeen, View, has_former_data};
-use crate::step::{Event, EventReason, Follows, Next, Severity};
+use crate::decide::recover::{Assessment, assess, continued, new_id, step};
+use crate::observed::{Membership, ObservedPod, Ordinal, View, has_former_data};
+use crate::step::{Event, EventReason, Next, PublishAfter, Severity};
 
 /// Fills in the fields of the status about a recovery.
 pub(super) fn report(view: &View<'_>, status: &mut RaftClusterStatus) {
-    let before = &view.seen.cluster.status;
+    let before = &view.observed.cluster.status;
     status.former_cluster_ids.clone_from(&before.former_cluster_ids);
     if let Some(id) = new_id(view) {
         status.former_cluster_ids.extend(before.cluster_id.clone());
         status.cluster_id = Some(id.to_string());
-        let cluster = &view.seen.cluster;
+        let cluster = &view.observed.cluster;
         let approval = before.recovery.as_ref().map_or("recovered", |recovery| &recovery.id);
         // Another input than before, so that no member gets the ID of an old one.
         let token = format!("{}-{}-{}-{approval}", cluster.name, cluster.namespace, cluster.uid);
         status.token = Some(token);
         return;
     }
-    let outlook = outlook(view);
-    status.recovery = match (&before.recovery, &outlook) {
+    let assessment = assess(view);
+    status.recovery = match (&before.recovery, &assessment) {
         (Some(recovery), _) => continued(view, recovery),
-        (None, Outlook::Proposal(proposal, recovery))
+        (None, Assessment::Proposal(proposal, recovery))
             if view.spec.approve.as_ref() == Some(&proposal.id) && !view.spec.paused =>
         {
             Some(RecoveryStatus::clone(recovery))
         }
-        (None, Outlook::Proposal(..) | Outlook::Uncertain(_) | Outlook::None) => None,
+        (None, Assessment::Proposal(..) | Assessment::Uncertain(_) | Assessment::None) => None,
     };
-    if let (Outlook::Proposal(proposal, _), None) = (outlook, &status.recovery) {
+    if let (Assessment::Proposal(proposal, _), None) = (assessment, &status.recovery) {
         status.proposal = Some(proposal);
     }
 }
 
 /// Returns the node on which a member last answered.
 pub(super) fn data_node(
-    pod: Option<&PodSeen>,
+    pod: Option<&ObservedPod>,
     before: Option<&MemberStatus>,
     member_id: Option<&String>,
 ) -> Option<String> {
-    let is_it = |pod: &&PodSeen| match &pod.admission {
-        Admission::Member { member_id: found, .. } => Some(&found.to_string()) == member_id,
-        Admission::Silent | Admission::Awaiting(_) => false,
+    let is_it = |pod: &&ObservedPod| match &pod.membership {
+        Membership::Member { member_id: found, .. } => Some(&found.to_string()) == member_id,
+        Membership::Silent | Membership::Awaiting(_) => false,
     };
     let last = before.filter(|before| before.member_id.as_ref() == member_id);
     let last = || last.and_then(|before| before.data_node.clone());
@@ -58,7 +58,7 @@ pub(super) fn explain(
     if state == ConditionStatus::True {
         return (state, reason, text);
     }
-    if let Some(recovery) = &view.seen.cluster.status.recovery {
+    if let Some(recovery) = &view.observed.cluster.status.recovery {
         let text = match step(view) {
             Next::WaitFor(wait) => wait,
             Next::Step(_) | Next::Nothing => {
@@ -67,10 +67,10 @@ pub(super) fn explain(
         };
         return (ConditionStatus::False, Reason::Recovering, text);
     }
-    let text = match outlook(view) {
-        Outlook::None => text,
-        Outlook::Uncertain(what) => format!("{text}; {what}"),
-        Outlook::Proposal(proposal, _) => match &view.spec.approve {
+    let text = match assess(view) {
+        Assessment::None => text,
+        Assessment::Uncertain(what) => format!("{text}; {what}"),
+        Assessment::Proposal(proposal, _) => match &view.spec.approve {
             Some(other) if *other != proposal.id => format!(
                 "{text}; {}, not to {other}, which approves nothing at present",
                 proposal.text
@@ -83,10 +83,10 @@ pub(super) fn explain(
 
 /// Returns the events for changes of the status.
 pub(super) fn changes(view: &View<'_>, after: &RaftClusterStatus) -> Vec<Event> {
-    let before = &view.seen.cluster.status;
+    let before = &view.observed.cluster.status;
     let mut events = Vec::new();
     let mut add = |reason, severity, message| {
-        events.push(Event { reason, severity, message, follows: Follows::Status });
+        events.push(Event { reason, severity, message, publish_after: PublishAfter::Status });
     };
     let is_same = |id: &String| before.proposal.as_ref().is_some_and(|known| known.id == *id);
     if let Some(proposal) = &after.proposal {
@@ -123,7 +123,7 @@ pub(super) fn changes(view: &View<'_>, after: &RaftClusterStatus) -> Vec<Event> 
 
 /// Describes the data of a lost cluster that a volume holds, if a member has reported it.
 pub(super) fn old_data(view: &View<'_>, ordinal: Ordinal) -> String {
-    match view.seen.recover.reports.get(&ordinal) {
+    match view.observed.recover.reports.get(&ordinal) {
         Some(report) if has_former_data(view, ordinal) => {
             format!(", which had the lost cluster's data up to revision {}", report.revision)
         }

@@ -5,33 +5,33 @@
 //! ```
 
 use crate::crd::{RaftClusterStatus, RevertStatus};
-use crate::observed::{Outcome, RevertSeen, View, hash};
-use crate::step::{Event, EventReason, Follows, Severity};
+use crate::observed::{ObservedRevert, RevertOutcome, View, hash};
+use crate::step::{Event, EventReason, PublishAfter, Severity};
 
 /// Returns the new `status.revert`.
 pub(super) fn status(view: &View<'_>) -> Option<RevertStatus> {
     view.spec.revert.as_ref()?;
-    let RevertSeen { request, outcome } = &view.seen.revert;
-    let before = view.seen.cluster.status.revert.as_ref();
+    let ObservedRevert { request, outcome } = &view.observed.revert;
+    let before = view.observed.cluster.status.revert.as_ref();
     let before = before.filter(|before| before.request == *request);
     if let Some(before) = before.filter(|before| before.finished) {
         return Some(before.clone());
     }
-    let told = |id, text, finished| RevertStatus { request: request.clone(), id, text, finished };
+    let status = |id, text, finished| RevertStatus { request: request.clone(), id, text, finished };
     let id = before.and_then(|before| before.id.clone());
     Some(match outcome {
         None => match before {
             Some(before) => before.clone(),
-            None => told(None, "counting the differences to that moment".to_owned(), false),
+            None => status(None, "counting the differences to that moment".to_owned(), false),
         },
-        Some(Outcome::Failed(error)) => told(id, format!("trying again: {error}"), false),
-        Some(Outcome::Written(counts)) => told(id, format!("{counts}"), true),
-        Some(Outcome::Counted(counts)) => {
+        Some(RevertOutcome::Failed(error)) => status(id, format!("trying again: {error}"), false),
+        Some(RevertOutcome::Written(counts)) => status(id, format!("{counts}"), true),
+        Some(RevertOutcome::Counted(counts)) => {
             let facts = format!("{request} {counts:?}");
             let id = format!("revert-{:08x}", hash(&[facts.as_bytes()]) >> 32);
             let text =
                 format!("waiting for approval: {counts}. To start this, set spec.approve to {id}");
-            told(Some(id), text, false)
+            status(Some(id), text, false)
         }
     })
 }
@@ -43,7 +43,7 @@ pub(super) fn changes(before: &RaftClusterStatus, after: &RaftClusterStatus) -> 
         reason,
         severity: Severity::Normal,
         message: message.to_owned(),
-        follows: Follows::Status,
+        publish_after: PublishAfter::Status,
     };
     if new.finished && old.is_none_or(|old| !old.finished) {
         return Some(event(EventReason::RevertFinished, &new.text));

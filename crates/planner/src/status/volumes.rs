@@ -2,8 +2,8 @@
 
 use crate::crd::{ConditionStatus, RaftClusterStatus, Reason, in_bytes, quantity_of};
 use crate::decide::volumes::{Progress, progress};
-use crate::observed::{Location, View, VolumeSeen};
-use crate::step::{Event, EventReason, Follows, Severity, StorageStep};
+use crate::observed::{Location, ObservedVolume, View};
+use crate::step::{Event, EventReason, PublishAfter, Severity, StorageStep};
 
 /// Returns the event when members begin to move.
 fn move_event(
@@ -43,10 +43,10 @@ pub(super) fn condition(view: &View<'_>) -> (ConditionStatus, Reason, String) {
         return no(Reason::VolumeLost, text);
     }
     let is_bound =
-        |volume: Option<&VolumeSeen>| volume.is_some_and(|it| it.location != Location::Unbound);
+        |volume: Option<&ObservedVolume>| volume.is_some_and(|it| it.location != Location::Unbound);
     let pending = view.wanted().filter(|ordinal| !is_bound(view.volume(*ordinal)));
     let pending: Vec<String> = pending
-        .map(|ordinal| match view.seen.problems.get(&ordinal) {
+        .map(|ordinal| match view.observed.problems.get(&ordinal) {
             Some(problem) => format!("{} ({problem})", view.pod_name(ordinal)),
             None => view.pod_name(ordinal),
         })
@@ -68,7 +68,7 @@ pub(super) fn condition(view: &View<'_>) -> (ConditionStatus, Reason, String) {
 
 /// Returns the size of the largest volume, below which the requested size cannot be lowered.
 pub(super) fn largest(view: &View<'_>) -> Option<String> {
-    let sizes = view.seen.volumes.values().filter_map(|volume| volume.size.as_ref());
+    let sizes = view.observed.volumes.values().filter_map(|volume| volume.size.as_ref());
     sizes.max_by_key(|size| in_bytes(size)).cloned()
 }
 
@@ -80,14 +80,14 @@ pub(super) fn events(before: &RaftClusterStatus, after: &RaftClusterStatus) -> V
             reason: EventReason::VolumeResized,
             severity: Severity::Normal,
             message: format!("the volume of {name} grew from {old} to {size}"),
-            follows: Follows::Status,
+            publish_after: PublishAfter::Status,
         })
     });
     let moved = move_event(before, after).map(|(reason, message)| Event {
         reason,
         severity: Severity::Normal,
         message,
-        follows: Follows::Status,
+        publish_after: PublishAfter::Status,
     });
     grown.chain(moved).collect()
 }

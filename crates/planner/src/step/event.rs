@@ -12,12 +12,12 @@ pub struct Event {
     /// Text of the event.
     pub message: String,
     /// When the event may be published.
-    pub follows: Follows,
+    pub publish_after: PublishAfter,
 }
 
 /// When an event may be published.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Follows {
+pub enum PublishAfter {
     /// After the status has been written. Otherwise the same change would be detected and published
     /// again.
     Status,

@@ -17,7 +17,7 @@ pub enum RecoverStep {
         approval: String,
         /// Term and index of the survivor's last entry.
         last: (u64, u64),
-        /// Places whose volume or node must still be gone.
+        /// Ordinals whose volume or node must still be gone.
         gone: Vec<Ordinal>,
         /// Revision of the backups, if the new cluster begins with them.
         backup: Option<i64>,
@@ -34,7 +34,7 @@ pub enum RecoverStep {
         approval: String,
         /// Revision that the backups must reach.
         revision: i64,
-        /// Places whose volume or node must still be gone.
+        /// Ordinals whose volume or node must still be gone.
         gone: Vec<Ordinal>,
     },
 }

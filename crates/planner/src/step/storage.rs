@@ -47,7 +47,7 @@ pub enum StorageStep {
 }
 
 impl StorageStep {
-    /// Returns the place that the step is about.
+    /// Returns the ordinal that the step is about.
     pub(crate) fn ordinal(&self) -> Option<Ordinal> {
         match self {
             StorageStep::ReplaceStatefulSet { .. } => None,
@@ -57,7 +57,7 @@ impl StorageStep {
         }
     }
 
-    /// Tells whether the step changes the members.
+    /// Returns whether the step changes the members.
     pub(crate) fn changes_members(&self) -> bool {
         match self {
             StorageStep::Leave { .. } => true,

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use planner::crd::{AuthSpec, FollowState, PasswordRef};
 use planner::observed::{
-    Applied, AuthReport, AuthSeen, ClusterSeen, LeaderReport, Ordinal, Password, RootUser,
-    TokenSeen,
+    AppliedPassword, AuthReport, LeaderReport, ObservedAuth, ObservedCluster, ObservedToken,
+    Ordinal, Password, RootUser,
 };
 use planner::step::AuthStep;
 
@@ -52,7 +52,7 @@ impl World {
 
     /// Returns the digest of the wanted StatefulSet: of the pods, with the token that is in the
     /// status, and of the volume claims.
-    pub(super) fn wanted_pods(&self, cluster: &ClusterSeen) -> String {
+    pub(super) fn wanted_pods(&self, cluster: &ObservedCluster) -> String {
         let (pods, claims) = (&self.digest, self.wanted_claims());
         match &cluster.status.operator_token {
             Some(uid) => format!("{pods}+{uid}/{claims}"),
@@ -60,7 +60,7 @@ impl World {
         }
     }
 
-    /// Tells whether pods of a revision cannot run.
+    /// Returns whether pods of a revision cannot run.
     pub(super) fn is_bad(&self, revision: &str) -> bool {
         revision.split(['+', '/']).next().is_some_and(|digest| self.bad.contains(digest))
     }
@@ -70,7 +70,7 @@ impl World {
         led.next().map(|raft| &raft.users)
     }
 
-    /// Tells whether the pod at a place has the operator's current token.
+    /// Returns whether the pod at an ordinal has the operator's current token.
     fn knows_token(&self, ordinal: Ordinal) -> bool {
         let token = self.objects.token.as_ref().map(|token| token.uid.0.as_str());
         let pod = self.objects.pods.get(&ordinal);
@@ -87,7 +87,7 @@ impl World {
         pods.filter(|ordinal| self.runs_member(*ordinal) && !self.knows_token(*ordinal)).collect()
     }
 
-    /// Tells whether some voter does what the operator asks. Learners refuse everybody.
+    /// Returns whether some voter does what the operator asks. Learners refuse everybody.
     pub(super) fn has_rights(&self) -> bool {
         let distrusting = self.distrusting();
         let mut members = self.objects.pods.keys().filter(|ordinal| self.votes(**ordinal));
@@ -100,7 +100,7 @@ impl World {
         self.leader_report().filter(|_| self.has_certificate || self.has_rights())
     }
 
-    pub(super) fn auth_seen(&self, cache: &Objects) -> AuthSeen {
+    pub(super) fn auth_seen(&self, cache: &Objects) -> ObservedAuth {
         let password = self.spec.auth.as_ref().filter(|auth| auth.enabled);
         let password = password.and_then(|auth| auth.root_password_secret_ref.as_ref());
         let password = password.zip(cache.token.as_ref()).map(|_| match &self.password {
@@ -117,14 +117,14 @@ impl World {
             },
         });
         let distrusting = self.distrusting();
-        AuthSeen { token: cache.token.clone(), password, report, distrusting }
+        ObservedAuth { token: cache.token.clone(), password, report, distrusting }
     }
 
     /// Executes a step that changes authentication, with the refusals of the server.
     pub(super) fn change_auth(&mut self, step: AuthStep) -> bool {
         if step == AuthStep::ApplyToken {
             let uid = self.uid();
-            let new = TokenSeen { uid, is_owned: true, applied: None };
+            let new = ObservedToken { uid, is_owned: true, applied: None };
             self.objects.token.get_or_insert(new).is_owned = true;
             return true;
         }
@@ -144,7 +144,7 @@ impl World {
         let applied = match (step, &mut users.root) {
             (AuthStep::AddRoot, root @ None) => {
                 *root = Some(Root { password: password.clone(), is_admin: false });
-                password.map_or(Applied::NoPassword, Applied::Digest)
+                password.map_or(AppliedPassword::NoPassword, AppliedPassword::Digest)
             }
             (AuthStep::DeleteRoot, root @ Some(_)) if !users.is_enabled => {
                 *root = None;
@@ -153,7 +153,7 @@ impl World {
             (AuthStep::ChangePassword, Some(root)) => {
                 assert!(users.is_enabled, "nobody can log in to try the new password");
                 root.password = root.password.as_ref().and(password);
-                root.password.clone().map_or(Applied::NoPassword, Applied::Digest)
+                root.password.clone().map_or(AppliedPassword::NoPassword, AppliedPassword::Digest)
             }
             (AuthStep::GrantRoot, Some(root)) => {
                 root.is_admin = true;
@@ -176,7 +176,7 @@ impl World {
         true
     }
 
-    /// Tells whether authentication is as the user asked.
+    /// Returns whether authentication is as the user asked.
     pub(super) fn is_auth_reached(&self) -> bool {
         let (Some(asked), Some(users)) = (&self.spec.auth, self.users()) else { return true };
         if self.spec.follow.as_ref().is_some_and(|follow| !follow.promote) {

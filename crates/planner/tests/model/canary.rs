@@ -1,7 +1,7 @@
 //! Changes of pods that one member tries first.
 
 use k8s_openapi::jiff::SignedDuration;
-use planner::observed::{Ordinal, PodSeen};
+use planner::observed::{ObservedPod, Ordinal};
 
 use super::world::World;
 
@@ -12,7 +12,7 @@ impl World {
             return;
         };
         let pods = &self.objects.pods;
-        let changed: Vec<&PodSeen> =
+        let changed: Vec<&ObservedPod> =
             pods.values().filter(|pod| pod.revision == *revision).collect();
         let is_second = changed.len() == 1 && pods[&next].revision != *revision;
         if is_second && pods[&next].ready_since.is_some() {

@@ -54,23 +54,23 @@ impl Operator {
     pub(super) fn look(&mut self, world: &mut World) -> bool {
         self.history.push_front(world.objects.clone());
         self.history.truncate(HISTORY_MAX);
-        if 0 < self.asleep {
+        if self.asleep > 0 {
             self.asleep -= 1;
             return true;
         }
         let behind = match self.trouble {
-            Some(trouble) if 0 < self.old_for => {
+            Some(trouble) if self.old_for > 0 => {
                 self.old_for -= 1;
                 trouble.stale.min(self.history.len() - 1)
             }
             Some(_) | None => 0,
         };
         let cache = self.history[behind].clone();
-        let Some(seen) = world.observe(&cache) else { return false };
-        world.planned_pods.clone_from(&seen.wanted_pods);
-        let made = plan(&world.spec, &seen);
-        if self.trouble.is_none() || 0 < behind {
-            assert_eq!(made, plan(&world.spec, &seen), "the same twice is decided differently");
+        let Some(observed) = world.observe(&cache) else { return false };
+        world.planned_pods.clone_from(&observed.wanted_pods);
+        let made = plan(&world.spec, &observed);
+        if self.trouble.is_none() || behind > 0 {
+            assert_eq!(made, plan(&world.spec, &observed), "the same twice is decided differently");
         }
         let fault = self.trouble.filter(|trouble| trouble.at == world.writes);
         if let (Some(trouble), Some(_)) = (fault, &made.step) {
@@ -95,11 +95,11 @@ impl Operator {
             }
         }
         // The status is written with the version that was read. An outdated version is refused.
-        let is_new = made.status != seen.cluster.status;
+        let is_new = made.status != observed.cluster.status;
         if let Some(cluster) = &mut world.objects.cluster
             && is_new
-            && cluster.uid == seen.cluster.uid
-            && cluster.status == seen.cluster.status
+            && cluster.uid == observed.cluster.uid
+            && cluster.status == observed.cluster.status
         {
             assert!(
                 cluster.status.cluster_id.is_none()

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use planner::crd::{FollowSpec, FollowState};
-use planner::observed::{ClusterSeen, FollowReport, is_open};
+use planner::observed::{FollowReport, ObservedCluster, may_be_following};
 use planner::step::FollowStep;
 
 use super::world::{Objects, World};
 
 /// The followed cluster.
 #[derive(Debug, Default)]
-pub(super) struct Source {
+pub(super) struct CertificateSource {
     /// Whether it takes no writes, because of a promotion.
     is_frozen: bool,
     /// Whether the next promotion stops halfway, and the user withdraws it then.
@@ -50,8 +50,8 @@ impl World {
         led.next().map_or(FollowState::NotFollowing, |raft| raft.follow)
     }
 
-    pub(super) fn follow_seen(&self, cluster: &ClusterSeen) -> Option<FollowReport> {
-        self.heard_report().filter(|_| is_open(&self.spec, &cluster.status))?;
+    pub(super) fn follow_seen(&self, cluster: &ObservedCluster) -> Option<FollowReport> {
+        self.heard_report().filter(|_| may_be_following(&self.spec, &cluster.status))?;
         Some(FollowReport {
             state: self.follow_state(),
             explanation: String::new(),
@@ -93,7 +93,7 @@ impl World {
         true
     }
 
-    /// Tells whether exactly that cluster takes writes that the user wants.
+    /// Returns whether exactly that cluster takes writes that the user wants.
     pub(super) fn is_follow_reached(&self) -> bool {
         let Some(asked) = &self.spec.follow else { return true };
         let wanted = if asked.promote { FollowState::Promoted } else { FollowState::Following };

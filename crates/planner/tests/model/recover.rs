@@ -9,7 +9,7 @@ mod cases;
 use std::collections::{BTreeMap, BTreeSet};
 
 use planner::observed::{
-    BackupEnd, ClusterId, Location, LogReport, MemberId, NodeState, Ordinal, RecoverSeen, Uid,
+    BackupEnd, ClusterId, Location, LogReport, MemberId, NodeState, ObservedRecovery, Ordinal, Uid,
 };
 use planner::step::{RecoverStep, Survivor};
 
@@ -63,7 +63,7 @@ impl World {
         format!("node-{}", self.objects.volumes[&ordinal].uid)
     }
 
-    /// Tells whether the operator and most members reach the node of a place.
+    /// Returns whether the operator and most members reach the node of an ordinal.
     pub(super) fn is_reached(&self, ordinal: Ordinal) -> bool {
         let volume = self.objects.volumes.get(&ordinal);
         volume.is_none_or(|volume| !self.loss.nodes.contains_key(&volume.uid))
@@ -131,8 +131,8 @@ impl World {
         }
     }
 
-    pub(super) fn recover_seen(&self) -> RecoverSeen {
-        let mut seen = RecoverSeen::default();
+    pub(super) fn recover_seen(&self) -> ObservedRecovery {
+        let mut observed = ObservedRecovery::default();
         for ordinal in self.objects.pods.keys().filter(|ordinal| self.runs_member(**ordinal)) {
             let (cluster, _) = self.disk(*ordinal).unwrap();
             let raft = &self.rafts[&cluster];
@@ -145,7 +145,7 @@ impl World {
                 has_leader: raft.leader.is_some(),
                 leader_heard_at: None,
             };
-            seen.reports.insert(*ordinal, report);
+            observed.reports.insert(*ordinal, report);
         }
         let is_asked = |at: &&Ordinal| self.spec.backup.is_some() && self.runs(**at);
         for ordinal in self.objects.pods.keys().filter(is_asked) {
@@ -153,7 +153,7 @@ impl World {
                 true => BackupEnd::Unrestorable("damaged".to_owned()),
                 false => BackupEnd::Stored(self.loss.backup, Default::default()),
             };
-            seen.backups.insert(*ordinal, end);
+            observed.backups.insert(*ordinal, end);
         }
         let status = self.objects.cluster.as_ref().map(|cluster| &cluster.status);
         let restoring = status.and_then(|status| status.recovery.clone()?.empty_volume);
@@ -162,9 +162,9 @@ impl World {
         for name in names.chain(restoring.map(|volume| volume.node)) {
             let volume = Uid(name.trim_start_matches("node-").to_owned());
             let state = self.loss.nodes.get(&volume).copied().unwrap_or(NodeState::Ready);
-            seen.nodes.insert(name, state);
+            observed.nodes.insert(name, state);
         }
-        seen
+        observed
     }
 
     // === Steps ===
@@ -175,18 +175,21 @@ impl World {
             RecoverStep::Retire(survivor) => {
                 let Some((volume, last)) = self.log_of(*survivor) else { return false };
                 let status = &self.objects.cluster.as_ref().unwrap().status;
-                if let Some(heir) = &status.recovery
-                    && !heir.started
+                if let Some(chosen) = &status.recovery
+                    && !chosen.started
                 {
-                    let heir = MemberId::parse(&heir.member_id).unwrap();
-                    let heir = self.volume_of(survivor.cluster_id, heir).unwrap();
-                    assert!(last <= self.loss.logs[heir], "{survivor:?} has more than the heir");
+                    let chosen = MemberId::parse(&chosen.member_id).unwrap();
+                    let chosen = self.volume_of(survivor.cluster_id, chosen).unwrap();
+                    assert!(
+                        last <= self.loss.logs[chosen],
+                        "{survivor:?} has more than the chosen one"
+                    );
                 }
                 self.disks.remove(&volume);
             }
-            RecoverStep::Begin { survivor, approval, last: seen, gone, backup } => {
+            RecoverStep::Begin { survivor, approval, last: observed, gone, backup } => {
                 let Some((volume, last)) = self.log_of(*survivor) else { return false };
-                if *seen != last || !self.may_begin(approval, gone) {
+                if *observed != last || !self.may_begin(approval, gone) {
                     return false;
                 }
                 if backup.is_some() && self.loss.is_backup_damaged {

@@ -2,7 +2,9 @@
 
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use planner::crd::{in_bytes, quantity_of};
-use planner::observed::{Location, Mark, MemberId, Ordinal, Resize, StorageSeen, Uid, VolumeSeen};
+use planner::observed::{
+    Location, Mark, MemberId, ObservedStorage, ObservedVolume, Ordinal, Resize, Uid,
+};
 use planner::step::{Step, StorageStep};
 
 use super::world::World;
@@ -34,16 +36,16 @@ impl World {
     }
 
     /// Returns a new volume for a claim that was made from a template.
-    pub(super) fn new_volume(&mut self, claims: &str) -> VolumeSeen {
+    pub(super) fn new_volume(&mut self, claims: &str) -> ObservedVolume {
         let (size, class) = claims.split_once('/').unwrap();
-        let storage = StorageSeen {
+        let storage = ObservedStorage {
             requested: in_bytes(size),
             class: Some(class.to_owned()),
             created: Some(self.now),
             is_expandable: Some(true),
-            ..StorageSeen::default()
+            ..ObservedStorage::default()
         };
-        VolumeSeen {
+        ObservedVolume {
             uid: self.uid(),
             is_deleting: false,
             is_labelled: true,
@@ -106,13 +108,13 @@ impl World {
 
     fn leave(&mut self, ordinal: Ordinal, id: MemberId, class: &str) -> bool {
         let volume = self.objects.volumes.get(&ordinal);
-        let is_old = |volume: &VolumeSeen| volume.storage.class.as_deref() != Some(class);
+        let is_old = |volume: &ObservedVolume| volume.storage.class.as_deref() != Some(class);
         let voters = self.leader_report().map_or(0, |report| report.members.len());
         if !volume.is_some_and(is_old) || voters != self.spec.replicas as usize {
             return false;
         }
-        let places = (0..self.spec.replicas).map(Ordinal);
-        let healthy = places.filter(|at| *at != ordinal && self.votes(*at)).count();
+        let ordinals = (0..self.spec.replicas).map(Ordinal);
+        let healthy = ordinals.filter(|at| *at != ordinal && self.votes(*at)).count();
         assert_eq!(healthy + 1, voters, "{ordinal} leaves while another member is not healthy");
         let claims = self.objects.set.as_ref().and_then(|set| set.claims.as_ref());
         let is_new = claims.is_some_and(|claims| claims.ends_with(&format!("/{class}")));
@@ -144,7 +146,7 @@ impl World {
         true
     }
 
-    /// Tells whether all volumes are as the user wants, as far as the driver can provide that.
+    /// Returns whether all volumes are as the user wants, as far as the driver can provide that.
     pub(super) fn is_storage_reached(&self) -> bool {
         let size = in_bytes(&self.spec.storage.size.0).unwrap();
         let volumes = self.objects.volumes.iter().filter(|(at, _)| at.0 < self.spec.replicas);
@@ -162,12 +164,12 @@ impl World {
     }
 }
 
-fn capacity(volume: &VolumeSeen) -> u64 {
+fn capacity(volume: &ObservedVolume) -> u64 {
     in_bytes(volume.size.as_ref().unwrap()).unwrap()
 }
 
 /// The file system gets the size of the volume.
-pub(super) fn mount(volume: &mut VolumeSeen) {
+pub(super) fn mount(volume: &mut ObservedVolume) {
     volume.size = volume.storage.requested.map(quantity_of);
     volume.storage.resize = Resize::Quiet;
 }

@@ -399,8 +399,8 @@ pub(super) fn settle(world: &mut World, operator: &mut Operator, voters: usize, 
         }
         world.tick();
     }
-    let seen = world.observe(&world.objects.clone());
-    let made = seen.map(|seen| planner::plan(&world.spec, &seen));
+    let observed = world.observe(&world.objects.clone());
+    let made = observed.map(|observed| planner::plan(&world.spec, &observed));
     panic!("{name} does not come to {voters} voters and rest: {made:#?}");
 }
 

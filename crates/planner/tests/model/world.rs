@@ -6,14 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use planner::crd::{FollowState, RaftClusterSpec, Retention};
 use planner::observed::{
-    Admission, BudgetSeen, Child, ChildSeen, ClusterId, ClusterSeen, Domain, Health, LeaderReport,
-    Location, MemberId, MemberSeen, Observed, Ordinal, PodSeen, PodState, StatefulSetSeen,
-    TokenSeen, Uid, VolumeSeen,
+    Child, ClusterId, Domain, Health, LeaderReport, Location, MemberId, Membership, Observed,
+    ObservedBudget, ObservedChild, ObservedCluster, ObservedMember, ObservedPod,
+    ObservedStatefulSet, ObservedToken, ObservedVolume, Ordinal, PodState, Uid,
 };
 use planner::step::Step;
 
 use super::auth::Users;
-use super::follow::Source;
+use super::follow::CertificateSource;
 use super::recover::{Log, Loss};
 use super::storage::{Driver, mount};
 
@@ -23,19 +23,19 @@ const TICK: SignedDuration = SignedDuration::from_secs(10);
 /// The objects in the API server, of which a cache may show an older state.
 #[derive(Clone, Default)]
 pub(super) struct Objects {
-    pub(super) cluster: Option<ClusterSeen>,
-    pub(super) set: Option<StatefulSetSeen>,
-    pub(super) pods: BTreeMap<Ordinal, PodSeen>,
-    pub(super) volumes: BTreeMap<Ordinal, VolumeSeen>,
-    pub(super) children: BTreeMap<Child, ChildSeen>,
-    pub(super) budget: Option<BudgetSeen>,
+    pub(super) cluster: Option<ObservedCluster>,
+    pub(super) set: Option<ObservedStatefulSet>,
+    pub(super) pods: BTreeMap<Ordinal, ObservedPod>,
+    pub(super) volumes: BTreeMap<Ordinal, ObservedVolume>,
+    pub(super) children: BTreeMap<Child, ObservedChild>,
+    pub(super) budget: Option<ObservedBudget>,
     /// The Secret with the operator's token.
-    pub(super) token: Option<TokenSeen>,
+    pub(super) token: Option<ObservedToken>,
 }
 
 /// The true state of a cluster of members.
 pub(super) struct Raft {
-    pub(super) members: BTreeMap<MemberId, MemberSeen>,
+    pub(super) members: BTreeMap<MemberId, ObservedMember>,
     pub(super) leader: Option<MemberId>,
     pub(super) term: u64,
     pub(super) users: Users,
@@ -65,7 +65,7 @@ pub(super) struct World {
     /// Password for the user `root` in a Secret.
     pub(super) password: Option<String>,
     /// The cluster that this one may follow.
-    pub(super) source: Source,
+    pub(super) source: CertificateSource,
     pub(super) driver: Driver,
     /// What was lost, and what the user approves.
     pub(super) loss: Loss,
@@ -90,7 +90,7 @@ impl World {
             has_certificate: false,
             surprises_learner: false,
             password: None,
-            source: Source::default(),
+            source: CertificateSource::default(),
             driver: Driver::default(),
             loss: Loss::default(),
             writes: 0,
@@ -103,7 +103,7 @@ impl World {
     /// The user applies the `RaftCluster`.
     pub(super) fn create(&mut self) {
         let uid = self.uid();
-        self.objects.cluster = Some(ClusterSeen {
+        self.objects.cluster = Some(ObservedCluster {
             name: "demo".to_owned(),
             namespace: "default".to_owned(),
             uid,
@@ -127,8 +127,8 @@ impl World {
         voters.filter(|(id, member)| self.is_up(**id, member)).map(|(id, _)| *id).collect()
     }
 
-    /// Tells whether a member's process runs on its own data.
-    fn is_up(&self, id: MemberId, member: &MemberSeen) -> bool {
+    /// Returns whether a member's process runs on its own data.
+    fn is_up(&self, id: MemberId, member: &ObservedMember) -> bool {
         let Some(ordinal) = member.ordinal else { return false };
         self.runs(ordinal) && self.disk(ordinal).is_some_and(|(_, held)| held == id)
     }
@@ -143,12 +143,12 @@ impl World {
             && pod.is_some_and(|pod| !pod.is_deleting && !self.is_bad(&pod.revision))
     }
 
-    /// Tells whether a process with the data of a member runs at a place.
+    /// Returns whether a process with the data of a member runs at an ordinal.
     pub(super) fn runs_member(&self, ordinal: Ordinal) -> bool {
         self.runs(ordinal) && self.disk(ordinal).is_some()
     }
 
-    /// Tells whether a voter runs at a place.
+    /// Returns whether a voter runs at an ordinal.
     pub(super) fn votes(&self, ordinal: Ordinal) -> bool {
         let held = self.disk(ordinal).filter(|_| self.runs(ordinal));
         let member = held.and_then(|(cluster, id)| self.rafts[&cluster].members.get(&id));
@@ -181,11 +181,11 @@ impl World {
     pub(super) fn observe(&self, cache: &Objects) -> Option<Observed> {
         let mut pods = cache.pods.clone();
         for (ordinal, pod) in &mut pods {
-            pod.admission = match (self.runs(*ordinal), self.disk(*ordinal)) {
-                (false, _) => Admission::Silent,
-                (true, None) => Admission::Awaiting("waits".to_owned()),
+            pod.membership = match (self.runs(*ordinal), self.disk(*ordinal)) {
+                (false, _) => Membership::Silent,
+                (true, None) => Membership::Awaiting("waits".to_owned()),
                 (true, Some((cluster_id, member_id))) => {
-                    Admission::Member { cluster_id, member_id }
+                    Membership::Member { cluster_id, member_id }
                 }
             };
         }
@@ -210,7 +210,7 @@ impl World {
             issuer_error: None,
             auth: self.auth_seen(cache),
             problems: BTreeMap::new(),
-            setback: None,
+            last_error: None,
             is_plain: None,
             recover: self.recover_seen(),
             leader_report: self.heard_report(),
@@ -267,7 +267,7 @@ impl World {
                 self.objects.volumes.insert(ordinal, volume);
             }
             mount(self.objects.volumes.get_mut(&ordinal).unwrap());
-            let pod = PodSeen {
+            let pod = ObservedPod {
                 uid: self.uid(),
                 is_deleting: false,
                 revision: set.revision.clone().unwrap(),
@@ -278,7 +278,7 @@ impl World {
                 ready_since: None,
                 node: Some(self.node_of(ordinal)),
                 is_restoring: false,
-                admission: Admission::Silent,
+                membership: Membership::Silent,
             };
             self.objects.pods.insert(ordinal, pod);
         }
@@ -286,7 +286,7 @@ impl World {
 
     fn drop_volumes(&mut self) {
         let pods = &self.objects.pods;
-        let gone = |(ordinal, volume): &(&Ordinal, &VolumeSeen)| {
+        let gone = |(ordinal, volume): &(&Ordinal, &ObservedVolume)| {
             volume.is_deleting && !pods.contains_key(ordinal)
         };
         let gone: Vec<Ordinal> =
@@ -340,7 +340,7 @@ impl World {
     }
 
     /// A process with an empty volume takes over a member ID that no process has used, if there is
-    /// one for its place.
+    /// one for its ordinal.
     fn admit(&mut self, ordinal: Ordinal) {
         let uid = self.objects.volumes[&ordinal].uid.clone();
         for (cluster, raft) in &mut self.rafts {
@@ -367,13 +367,14 @@ impl World {
         match step {
             Step::ApplyChild(child) => {
                 let uid = self.uid();
-                let seen = ChildSeen { uid, digest: "p".to_owned() };
-                self.objects.children.insert(*child, seen);
+                let observed = ObservedChild { uid, digest: "p".to_owned() };
+                self.objects.children.insert(*child, observed);
             }
             Step::DeleteChild(child, _) => drop(self.objects.children.remove(child)),
             Step::ApplyBudget { available_min } => {
                 let uid = self.uid();
-                self.objects.budget = Some(BudgetSeen { uid, available_min: Some(*available_min) });
+                self.objects.budget =
+                    Some(ObservedBudget { uid, available_min: Some(*available_min) });
             }
             Step::DeleteBudget(_) => self.objects.budget = None,
             Step::Certificate(_) => {}
@@ -439,12 +440,12 @@ impl World {
         let uid = before.map_or(uid, |set| set.uid);
         let follows_size = true;
         self.objects.set =
-            Some(StatefulSetSeen { uid, digest, replicas, revision, claims, follows_size });
+            Some(ObservedStatefulSet { uid, digest, replicas, revision, claims, follows_size });
         true
     }
 
     fn form(&mut self, ordinal: Ordinal, pod: &Uid, token: &str) -> bool {
-        let same = self.objects.pods.get(&ordinal).is_some_and(|seen| seen.uid == *pod);
+        let same = self.objects.pods.get(&ordinal).is_some_and(|observed| observed.uid == *pod);
         if !same || !self.runs(ordinal) || self.disk(ordinal).is_some() || !self.may_found(ordinal)
         {
             return false;
@@ -454,8 +455,8 @@ impl World {
         let member = MemberId(0xa0 + self.rafts.len() as u64);
         let uid = self.objects.volumes[&ordinal].uid.clone();
         self.disks.insert(uid, (id, member));
-        let seen = serving(ordinal, false, true);
-        let members = [(member, seen)].into();
+        let observed = serving(ordinal, false, true);
+        let members = [(member, observed)].into();
         let raft = Raft {
             members,
             leader: Some(member),
@@ -472,7 +473,7 @@ impl World {
     /// was chosen.
     fn may_found(&self, ordinal: Ordinal) -> bool {
         let cluster = self.objects.cluster.as_ref();
-        let is_free = |(at, volume): (&Ordinal, &VolumeSeen)| {
+        let is_free = |(at, volume): (&Ordinal, &ObservedVolume)| {
             volume.mark.cluster_id.is_none() && (*at == ordinal || !volume.mark.is_founder)
         };
         cluster.is_some_and(|cluster| cluster.status.cluster_id.is_none())
@@ -503,15 +504,15 @@ impl World {
         true
     }
 
-    /// Tells whether volumes are deleted with the `RaftCluster`.
+    /// Returns whether volumes are deleted with the `RaftCluster`.
     pub(super) fn delete_volumes_too(&mut self) {
         self.spec.storage.retention.when_deleted = Retention::Delete;
     }
 }
 
-pub(super) fn serving(ordinal: Ordinal, is_learner: bool, has_started: bool) -> MemberSeen {
+pub(super) fn serving(ordinal: Ordinal, is_learner: bool, has_started: bool) -> ObservedMember {
     let health = Health::Serving { lag_entries: 0, version: operator_version() };
-    MemberSeen { ordinal: Some(ordinal), has_started, is_learner, health }
+    ObservedMember { ordinal: Some(ordinal), has_started, is_learner, health }
 }
 
 fn operator_version() -> String {

@@ -1,14 +1,14 @@
 //! Commands of scripts about a lost majority.
 
 use k8s_openapi::jiff::Timestamp;
-use planner::observed::{Admission, BackupEnd, LogReport, MemberId, NodeState, Ordinal};
+use planner::observed::{BackupEnd, LogReport, MemberId, Membership, NodeState, Ordinal};
 
 use super::runner::{CLUSTER, ScriptRunner, Word, id};
 
 impl ScriptRunner {
     /// Sets what a survivor reports about its log.
     pub(super) fn survivor(&mut self, ordinal: u32, words: &[Word<'_>]) {
-        let status = &self.seen.cluster.status.members;
+        let status = &self.observed.cluster.status.members;
         let voters = status.iter().filter_map(|member| member.member_id.as_deref());
         let mut report = LogReport {
             last: (7, 100),
@@ -24,7 +24,7 @@ impl ScriptRunner {
                 other => panic!("no such word about a log: {other:?}"),
             }
         }
-        self.seen.recover.reports.insert(Ordinal(ordinal), report);
+        self.observed.recover.reports.insert(Ordinal(ordinal), report);
     }
 
     /// Sets what all pods report about the end of the backups.
@@ -36,7 +36,8 @@ impl ScriptRunner {
             "unrestorable" => BackupEnd::Unrestorable("a file is damaged".to_owned()),
             revision => BackupEnd::Stored(revision.parse().unwrap(), until),
         };
-        self.seen.recover.backups = self.seen.pods.keys().map(|at| (*at, end.clone())).collect();
+        self.observed.recover.backups =
+            self.observed.pods.keys().map(|at| (*at, end.clone())).collect();
     }
 
     /// Sets the state of the node on which a member ran.
@@ -47,19 +48,20 @@ impl ScriptRunner {
             "absent" => NodeState::Absent,
             other => panic!("no such node: {other}"),
         };
-        self.seen.recover.nodes.insert(format!("node-{ordinal}"), state);
+        self.observed.recover.nodes.insert(format!("node-{ordinal}"), state);
     }
 
-    /// The survivor at a place has begun a new cluster.
+    /// The survivor at an ordinal has begun a new cluster.
     pub(super) fn recovered(&mut self, ordinal: u32) {
-        let recovery = self.seen.cluster.status.recovery.clone().expect("a recovery is approved");
+        let recovery =
+            self.observed.cluster.status.recovery.clone().expect("a recovery is approved");
         let cluster_id = CLUSTER.recovered(&recovery.id);
-        let pod = self.seen.pods.get_mut(&Ordinal(ordinal)).unwrap();
-        pod.admission = Admission::Member { cluster_id, member_id: id(ordinal) };
+        let pod = self.observed.pods.get_mut(&Ordinal(ordinal)).unwrap();
+        pod.membership = Membership::Member { cluster_id, member_id: id(ordinal) };
         let mut leader_report = self.silenced.take().expect("there was a leader");
         leader_report.cluster_id = cluster_id;
         leader_report.leader = id(ordinal);
         leader_report.members.retain(|member, _| *member == id(ordinal));
-        self.seen.leader_report = Some(leader_report);
+        self.observed.leader_report = Some(leader_report);
     }
 }

@@ -17,10 +17,10 @@ use planner::crd::{
     UpdateStrategy, in_bytes,
 };
 use planner::observed::{
-    Admission, Applied, Audience, AuthReport, AuthSeen, BudgetSeen, Child, ChildSeen, ClusterId,
-    ClusterSeen, Domain, FollowReport, Health, Issued, LeaderReport, MemberId, MemberSeen,
-    Observed, Ordinal, Password, PodSeen, PodState, RecoverSeen, RootUser, StatefulSetSeen,
-    TokenSeen, Uid, Validity,
+    AppliedPassword, Audience, AuthReport, Child, ClusterId, Domain, ExternalCertificate,
+    FollowReport, Health, LeaderReport, MemberId, Membership, Observed, ObservedAuth,
+    ObservedBudget, ObservedChild, ObservedCluster, ObservedMember, ObservedPod, ObservedRecovery,
+    ObservedStatefulSet, ObservedToken, Ordinal, Password, PodState, RootUser, Uid, Validity,
 };
 use planner::plan;
 
@@ -48,7 +48,7 @@ const OFF: AuthReport = AuthReport { is_enabled: false, root: RootUser::Absent }
 /// Specification and observed state.
 pub(super) struct ScriptRunner {
     spec: RaftClusterSpec,
-    pub(super) seen: Observed,
+    pub(super) observed: Observed,
     /// The leader's report before `told none` removed it.
     pub(super) silenced: Option<LeaderReport>,
 }
@@ -59,7 +59,7 @@ pub(super) fn id(ordinal: u32) -> MemberId {
 
 impl ScriptRunner {
     pub(super) fn new() -> ScriptRunner {
-        let cluster = ClusterSeen {
+        let cluster = ObservedCluster {
             name: "demo".to_owned(),
             namespace: "default".to_owned(),
             uid: Uid("u".to_owned()),
@@ -67,7 +67,7 @@ impl ScriptRunner {
             is_deleting: false,
             status: RaftClusterStatus::default(),
         };
-        let seen = Observed {
+        let observed = Observed {
             now: Timestamp::from_second(100_000).unwrap(),
             cluster,
             wanted: [(Child::PeerService, "p".to_owned())].into(),
@@ -81,31 +81,31 @@ impl ScriptRunner {
             certificates: BTreeMap::new(),
             issued: BTreeMap::new(),
             issuer_error: None,
-            auth: AuthSeen { report: Some(OFF), ..AuthSeen::default() },
+            auth: ObservedAuth { report: Some(OFF), ..ObservedAuth::default() },
             follow: None,
             backup: None,
             rehearsal: Default::default(),
             revert: Default::default(),
             problems: BTreeMap::new(),
-            setback: None,
+            last_error: None,
             is_plain: None,
-            recover: RecoverSeen::default(),
+            recover: ObservedRecovery::default(),
             leader_report: None,
         };
         let spec = RaftClusterSpec { version: VERSION.to_owned(), ..RaftClusterSpec::default() };
-        ScriptRunner { spec, seen, silenced: None }
+        ScriptRunner { spec, observed, silenced: None }
     }
 
     /// Creates the objects for so many pods, all in their wanted state.
     fn objects(&mut self, replicas: u32) {
         self.spec.replicas = replicas;
-        let child = ChildSeen { uid: Uid("c".to_owned()), digest: "p".to_owned() };
-        self.seen.children.insert(Child::PeerService, child);
-        self.seen.budget = (1 < replicas).then(|| BudgetSeen {
+        let child = ObservedChild { uid: Uid("c".to_owned()), digest: "p".to_owned() };
+        self.observed.children.insert(Child::PeerService, child);
+        self.observed.budget = (replicas > 1).then(|| ObservedBudget {
             uid: Uid("b".to_owned()),
             available_min: Some(replicas / 2 + 1),
         });
-        self.seen.stateful_set = Some(StatefulSetSeen {
+        self.observed.stateful_set = Some(ObservedStatefulSet {
             uid: Uid("s".to_owned()),
             digest: "v1".to_owned(),
             replicas,
@@ -114,16 +114,16 @@ impl ScriptRunner {
             follows_size: true,
         });
         for ordinal in 0..replicas {
-            self.seen.pods.insert(Ordinal(ordinal), self.new_pod(ordinal));
-            self.seen.volumes.insert(Ordinal(ordinal), new_volume(ordinal));
+            self.observed.pods.insert(Ordinal(ordinal), self.new_pod(ordinal));
+            self.observed.volumes.insert(Ordinal(ordinal), new_volume(ordinal));
         }
     }
 
-    fn new_pod(&self, ordinal: u32) -> PodSeen {
-        PodSeen {
+    fn new_pod(&self, ordinal: u32) -> ObservedPod {
+        ObservedPod {
             uid: Uid(format!("p{ordinal}")),
             is_deleting: false,
-            revision: self.seen.wanted_pods.clone(),
+            revision: self.observed.wanted_pods.clone(),
             state: PodState::Running,
             problem: None,
             tls_error: None,
@@ -131,7 +131,7 @@ impl ScriptRunner {
             ready_since: None,
             node: Some(format!("node-{ordinal}")),
             is_restoring: false,
-            admission: Admission::Awaiting("no peer knows a leader".to_owned()),
+            membership: Membership::Awaiting("no peer knows a leader".to_owned()),
         }
     }
 
@@ -143,7 +143,7 @@ impl ScriptRunner {
             let health = Health::Serving { lag_entries: 0, version: self.spec.version.clone() };
             members.insert(
                 id(ordinal),
-                MemberSeen {
+                ObservedMember {
                     ordinal: Some(Ordinal(ordinal)),
                     has_started: true,
                     is_learner: false,
@@ -151,18 +151,18 @@ impl ScriptRunner {
                 },
             );
         }
-        self.seen.leader_report =
+        self.observed.leader_report =
             Some(LeaderReport { cluster_id: CLUSTER, leader: id(0), term: 7, members });
-        self.seen.cluster.status = plan(&self.spec, &self.seen).status;
-        self.seen.cluster.status = plan(&self.spec, &self.seen).status;
+        self.observed.cluster.status = plan(&self.spec, &self.observed).status;
+        self.observed.cluster.status = plan(&self.spec, &self.observed).status;
     }
 
     /// Turns a pod into a running member with data.
     fn serve(&mut self, ordinal: u32) {
-        let pod = self.seen.pods.get_mut(&Ordinal(ordinal)).unwrap();
+        let pod = self.observed.pods.get_mut(&Ordinal(ordinal)).unwrap();
         pod.ready_since = Some(Timestamp::UNIX_EPOCH);
-        pod.admission = Admission::Member { cluster_id: CLUSTER, member_id: id(ordinal) };
-        let volume = self.seen.volumes.get_mut(&Ordinal(ordinal)).unwrap();
+        pod.membership = Membership::Member { cluster_id: CLUSTER, member_id: id(ordinal) };
+        let volume = self.observed.volumes.get_mut(&Ordinal(ordinal)).unwrap();
         volume.mark.cluster_id = Some(CLUSTER);
         volume.mark.member_id = Some(id(ordinal));
     }
@@ -171,7 +171,8 @@ impl ScriptRunner {
         match key {
             "replicas" => self.spec.replicas = value.parse().unwrap(),
             "approve" if value == "proposal" => {
-                self.spec.approve = self.seen.cluster.status.proposal.clone().map(|found| found.id);
+                self.spec.approve =
+                    self.observed.cluster.status.proposal.clone().map(|found| found.id);
             }
             "approve" => self.spec.approve = Some(value.to_owned()),
             "lost-pod" => self.spec.lost.push(value.to_owned()),
@@ -212,17 +213,17 @@ impl ScriptRunner {
         let at = Ordinal(ordinal);
         let new = self.new_pod(ordinal);
         match word {
-            "absent" => drop(self.seen.pods.remove(&at)),
-            "fresh" => drop(self.seen.pods.insert(at, new)),
+            "absent" => drop(self.observed.pods.remove(&at)),
+            "fresh" => drop(self.observed.pods.insert(at, new)),
             word => {
-                let now = self.seen.now;
-                let pod = self.seen.pods.get_mut(&at).expect("the pod is there");
+                let now = self.observed.now;
+                let pod = self.observed.pods.get_mut(&at).expect("the pod is there");
                 match word {
                     "awaiting" => *pod = new,
-                    "silent" => pod.admission = Admission::Silent,
+                    "silent" => pod.membership = Membership::Silent,
                     "restoring" => {
                         pod.is_restoring = true;
-                        pod.admission = Admission::Awaiting("restoring revision 7".to_owned());
+                        pod.membership = Membership::Awaiting("restoring revision 7".to_owned());
                     }
                     "unready" => pod.ready_since = None,
                     "just-ready" => pod.ready_since = Some(now),
@@ -230,7 +231,7 @@ impl ScriptRunner {
                     "unlabelled-node" => pod.domain = Domain::Unlabelled,
                     "same-node" => pod.domain = Domain::Is("node-0".to_owned()),
                     "distrusted" => {
-                        pod.admission = Admission::Silent;
+                        pod.membership = Membership::Silent;
                         pod.tls_error = Some("TLS fails: not valid for demo-0".to_owned());
                     }
                     "old" => pod.revision = "v0".to_owned(),
@@ -238,7 +239,7 @@ impl ScriptRunner {
                     "broken" => {
                         pod.state = PodState::Waiting("ImagePullBackOff".to_owned());
                         pod.problem = Some("ImagePullBackOff: no such image".to_owned());
-                        pod.admission = Admission::Silent;
+                        pod.membership = Membership::Silent;
                         pod.ready_since = None;
                     }
                     other => panic!("no such pod: {other}"),
@@ -249,12 +250,12 @@ impl ScriptRunner {
 
     fn member(&mut self, ordinal: u32, (key, value): Word<'_>) {
         let health = Health::Serving { lag_entries: 0, version: self.spec.version.clone() };
-        let leader_report = self.seen.leader_report.as_mut().expect("a leader answers");
+        let leader_report = self.observed.leader_report.as_mut().expect("a leader answers");
         if value == "absent" {
             leader_report.members.remove(&id(ordinal));
             return;
         }
-        let member = leader_report.members.entry(id(ordinal)).or_insert_with(|| MemberSeen {
+        let member = leader_report.members.entry(id(ordinal)).or_insert_with(|| ObservedMember {
             ordinal: Some(Ordinal(ordinal)),
             has_started: true,
             is_learner: false,
@@ -282,23 +283,25 @@ impl ScriptRunner {
     /// Sets the state of certificates that the operator does not issue: none, one that expires in
     /// some hours, or an incomplete one.
     fn issued(&mut self, word: &str) {
-        let now = self.seen.now;
+        let now = self.observed.now;
         let issued = match word {
-            "nothing" => Issued::Absent,
-            "half" => {
-                Issued::Flawed("demo-tls".to_owned(), "ca.crt is missing or empty".to_owned())
-            }
-            hours => Issued::Valid(Validity {
+            "nothing" => ExternalCertificate::Absent,
+            "half" => ExternalCertificate::Flawed(
+                "demo-tls".to_owned(),
+                "ca.crt is missing or empty".to_owned(),
+            ),
+            hours => ExternalCertificate::Valid(Validity {
                 not_before: now,
                 not_after: now + SignedDuration::from_hours(hours.parse().unwrap()),
             }),
         };
-        self.seen.issued = [(Audience::Peer, issued.clone()), (Audience::Client, issued)].into();
+        self.observed.issued =
+            [(Audience::Peer, issued.clone()), (Audience::Client, issued)].into();
     }
 
     /// Sets what members report about users, and what Secrets hold.
     fn auth(&mut self, (key, value): Word<'_>) {
-        let auth = &mut self.seen.auth;
+        let auth = &mut self.observed.auth;
         let report = auth.report.get_or_insert(OFF);
         match (key, value) {
             (None, "on") => report.is_enabled = true,
@@ -312,12 +315,12 @@ impl ScriptRunner {
             (Some("token"), "none") => auth.token = None,
             (Some("token"), uid) => {
                 let uid = Uid(uid.to_owned());
-                auth.token = Some(TokenSeen { uid, is_owned: true, applied: None });
+                auth.token = Some(ObservedToken { uid, is_owned: true, applied: None });
             }
             (Some("applied"), word) => {
                 let applied = match word {
-                    "none" => Applied::NoPassword,
-                    digest => Applied::Digest(digest.to_owned()),
+                    "none" => AppliedPassword::NoPassword,
+                    digest => AppliedPassword::Digest(digest.to_owned()),
                 };
                 auth.token.as_mut().expect("there is a token").applied = Some(applied);
             }
@@ -343,7 +346,7 @@ impl ScriptRunner {
             source_revision: Some(7),
             lag: Some(Duration::ZERO),
         };
-        let report = &mut self.seen.follow;
+        let report = &mut self.observed.follow;
         match (key, value) {
             (None, "unknown") => *report = None,
             (None, "not-following") => *report = Some(state(FollowState::NotFollowing)),
@@ -353,7 +356,7 @@ impl ScriptRunner {
             (None, "parted") => *report = Some(state(FollowState::Parted)),
             (None, "promoted") => *report = Some(state(FollowState::Promoted)),
             (None, "promoting") => {
-                self.seen.cluster.status.follow.as_mut().unwrap().promoting = true;
+                self.observed.cluster.status.follow.as_mut().unwrap().promoting = true;
             }
             (Some("lag"), seconds) => {
                 let lag = seconds.parse().ok().map(Duration::from_secs);
@@ -367,15 +370,15 @@ impl ScriptRunner {
     }
 
     fn lead(&mut self, ordinal: u32) {
-        let leader_report = self.seen.leader_report.as_mut().unwrap();
+        let leader_report = self.observed.leader_report.as_mut().unwrap();
         leader_report.leader = id(ordinal);
         leader_report.term += 1;
     }
 
     /// Changes the wanted pod template, and applies it.
     fn want(&mut self, digest: &str) {
-        self.seen.wanted_pods = digest.to_owned();
-        if let Some(set) = &mut self.seen.stateful_set {
+        self.observed.wanted_pods = digest.to_owned();
+        if let Some(set) = &mut self.observed.stateful_set {
             set.digest = digest.to_owned();
             set.revision = Some(digest.to_owned());
         }
@@ -383,12 +386,18 @@ impl ScriptRunner {
 
     /// Sets the minimum in the PodDisruptionBudget, or marks the budget as changed by others.
     fn budget(&mut self, available_min: Option<u32>) {
-        self.seen.budget = Some(BudgetSeen { uid: Uid("b".to_owned()), available_min });
+        self.observed.budget = Some(ObservedBudget { uid: Uid("b".to_owned()), available_min });
+    }
+
+    /// Removes the fields of the status that the first builds of version 0.1.0 did not write.
+    fn earlier_status(&mut self) {
+        self.observed.cluster.status.template = None;
+        self.observed.cluster.status.versions.floor = None;
     }
 
     /// Describes the versions and the generation of the pod template in the status.
     fn versions(&self) -> String {
-        let status = &self.seen.cluster.status;
+        let status = &self.observed.cluster.status;
         let versions = &status.versions;
         let [current, target, floor] = [&versions.current, &versions.target, &versions.floor]
             .map(|version| version.as_deref().unwrap_or("-"));
@@ -397,7 +406,7 @@ impl ScriptRunner {
     }
 
     fn plan(&mut self) -> String {
-        let made = plan(&self.spec, &self.seen);
+        let made = plan(&self.spec, &self.observed);
         let mut text = match &made.step {
             Some(step) => format!("step: {step}\n"),
             None => "step: none\n".to_owned(),
@@ -449,10 +458,10 @@ impl ScriptRunner {
         for event in &made.events {
             writeln!(text, "event {:?} {event}", event.severity).unwrap();
         }
-        if *status == self.seen.cluster.status {
+        if *status == self.observed.cluster.status {
             text.push_str("status unchanged\n");
         }
-        self.seen.cluster.status = made.status;
+        self.observed.cluster.status = made.status;
         text
     }
 }
@@ -472,29 +481,25 @@ impl Runner for ScriptRunner {
             "healthy" => self.healthy(number()),
             "empty" => {
                 self.objects(number());
-                self.seen.budget = None;
+                self.observed.budget = None;
             }
             "spec" => words.iter().for_each(|word| self.spec(word.0.unwrap_or(""), word.1)),
             "pod" => words[1..].iter().for_each(|word| self.pod(number(), word.1)),
             "volume" => words[1..].iter().for_each(|word| self.volume(number(), word.1)),
             "member" => words[1..].iter().for_each(|word| self.member(number(), *word)),
             // An operator that could not grow volumes applied the StatefulSet.
-            "earlier-set" => self.seen.stateful_set.as_mut().unwrap().follows_size = false,
-            // An operator that knew only the first pod template wrote the status.
-            "earlier-status" => {
-                self.seen.cluster.status.template = None;
-                self.seen.cluster.status.versions.floor = None;
-            }
+            "earlier-set" => self.observed.stateful_set.as_mut().unwrap().follows_size = false,
+            "earlier-status" => self.earlier_status(),
             "request" => {
-                let volume = self.seen.volumes.get_mut(&Ordinal(number())).unwrap();
+                let volume = self.observed.volumes.get_mut(&Ordinal(number())).unwrap();
                 volume.storage.requested = in_bytes(words[1].1);
             }
-            "set" => self.seen.stateful_set.as_mut().unwrap().replicas = number(),
-            "budget" if first == "none" => self.seen.budget = None,
+            "set" => self.observed.stateful_set.as_mut().unwrap().replicas = number(),
+            "budget" if first == "none" => self.observed.budget = None,
             "budget" => self.budget(first.parse().ok()),
             "told" => match first {
-                "none" => self.silenced = self.seen.leader_report.take(),
-                _ => self.seen.leader_report = self.silenced.take(),
+                "none" => self.silenced = self.observed.leader_report.take(),
+                _ => self.observed.leader_report = self.silenced.take(),
             },
             "survivor" => self.survivor(number(), &words[1..]),
             "stored" => self.stored(first),
@@ -502,35 +507,35 @@ impl Runner for ScriptRunner {
             "recovered" => self.recovered(number()),
             "leader" => self.lead(number()),
             "wanted" => self.want(first),
-            "change" => self.seen.wanted_pods = first.to_owned(),
+            "change" => self.observed.wanted_pods = first.to_owned(),
             // The StatefulSet is as wanted, but Kubernetes has not processed it yet.
             "apply" => {
-                let set = self.seen.stateful_set.as_mut().unwrap();
-                set.digest.clone_from(&self.seen.wanted_pods);
+                let set = self.observed.stateful_set.as_mut().unwrap();
+                set.digest.clone_from(&self.observed.wanted_pods);
                 set.revision = None;
             }
             "versions" => return Ok(self.versions()),
-            "claims" => self.seen.wanted_claims = first.to_owned(),
+            "claims" => self.observed.wanted_claims = first.to_owned(),
             "complaint" => {
-                self.seen.problems.insert(Ordinal(number()), words[1].1.to_owned());
+                self.observed.problems.insert(Ordinal(number()), words[1].1.to_owned());
             }
-            "setback" => self.seen.setback = Some(first.to_owned()),
-            "issuer-error" => self.seen.issuer_error = Some(first.to_owned()),
-            "volumes-without-tls" => self.seen.is_plain = Some(true),
+            "setback" => self.observed.last_error = Some(first.to_owned()),
+            "issuer-error" => self.observed.issuer_error = Some(first.to_owned()),
+            "volumes-without-tls" => self.observed.is_plain = Some(true),
             "issued" => self.issued(first),
             "auth" => words.iter().for_each(|word| self.auth(*word)),
             "follow" => words.iter().for_each(|word| self.follow(*word)),
             "revert" => words.iter().for_each(|word| self.revert(*word)),
             "backup" => words.iter().for_each(|word| self.backup(*word)),
-            "forget" => self.seen.cluster.status = RaftClusterStatus::default(),
-            "delete" => self.seen.cluster.is_deleting = true,
+            "forget" => self.observed.cluster.status = RaftClusterStatus::default(),
+            "delete" => self.observed.cluster.is_deleting = true,
             "no-objects" => {
-                self.seen.stateful_set = None;
-                self.seen.pods.clear();
+                self.observed.stateful_set = None;
+                self.observed.pods.clear();
             }
             "after" => {
                 let span = SignedDuration::from_secs(i64::from(number()));
-                self.seen.now = self.seen.now.checked_add(span)?;
+                self.observed.now = self.observed.now.checked_add(span)?;
             }
             "plan" => {
                 let times = if first.is_empty() { 1 } else { number() };

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use k8s_openapi::jiff::Timestamp;
 use planner::crd::{RaftClusterSpec, RaftClusterStatus};
 use planner::observed::{
-    AuthSeen, ClusterId, ClusterSeen, Health, LeaderReport, MemberId, MemberSeen, Observed,
-    RecoverSeen,
+    ClusterId, Health, LeaderReport, MemberId, Observed, ObservedAuth, ObservedCluster,
+    ObservedMember, ObservedRecovery,
 };
 use serde_json::{Value, json};
 
@@ -17,7 +17,7 @@ use crate::names::Site;
 use crate::observe::View;
 
 pub(in crate::apply) fn view() -> View {
-    let cluster = ClusterSeen {
+    let cluster = ObservedCluster {
         name: "demo".to_owned(),
         namespace: "shop".to_owned(),
         uid: Uid("u".to_owned()),
@@ -39,15 +39,15 @@ pub(in crate::apply) fn view() -> View {
         certificates: BTreeMap::new(),
         issued: BTreeMap::new(),
         issuer_error: None,
-        auth: AuthSeen::default(),
+        auth: ObservedAuth::default(),
         follow: None,
         backup: None,
         rehearsal: Default::default(),
         revert: Default::default(),
         problems: BTreeMap::new(),
-        setback: None,
+        last_error: None,
         is_plain: None,
-        recover: RecoverSeen::default(),
+        recover: ObservedRecovery::default(),
         leader_report: None,
     };
     View { observed, wanted: BTreeMap::new(), wanted_pods: Value::Null, members: BTreeMap::new() }
@@ -56,15 +56,15 @@ pub(in crate::apply) fn view() -> View {
 /// Returns the view of a cluster that consists of one member.
 pub(in crate::apply) fn view_of_one(member: Member) -> View {
     let health = Health::Serving { lag_entries: 0, version: "0.1.0".to_owned() };
-    let seen =
-        MemberSeen { ordinal: Some(Ordinal(0)), has_started: true, is_learner: false, health };
+    let observed =
+        ObservedMember { ordinal: Some(Ordinal(0)), has_started: true, is_learner: false, health };
     let mut view = view();
     view.members.insert(Ordinal(0), member);
     view.observed.leader_report = Some(LeaderReport {
         cluster_id: ClusterId(1),
         leader: MemberId(1),
         term: 1,
-        members: BTreeMap::from([(MemberId(1), seen)]),
+        members: BTreeMap::from([(MemberId(1), observed)]),
     });
     view
 }

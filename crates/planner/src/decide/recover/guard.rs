@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::observed::{Location, MemberId, NodeState, Ordinal, View, VolumeSeen, quorum};
+use crate::observed::{Location, MemberId, NodeState, ObservedVolume, Ordinal, View, quorum};
 
 /// Why a member certainly does not return with its data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ impl Guard {
     /// Collects the facts. `survivors` will retire or begin the new cluster.
     pub(super) fn of(view: &View<'_>, voters: BTreeSet<MemberId>, survivors: &[MemberId]) -> Guard {
         let (mut gone, mut missing) = (BTreeMap::new(), Vec::new());
-        let known = view.seen.cluster.status.members.iter();
+        let known = view.observed.cluster.status.members.iter();
         let known = known.filter_map(|member| MemberId::parse(member.member_id.as_ref()?));
         let known: BTreeSet<MemberId> = known.collect();
         for id in known.union(&voters).filter(|id| !survivors.contains(id)) {
@@ -60,12 +60,12 @@ impl Guard {
         surplus(voters, quorum(voters.len())).max(known)
     }
 
-    /// Tells whether the members that may return could elect a leader without any survivor.
+    /// Returns whether the members that may return could elect a leader without any survivor.
     pub(super) fn could_return(&self) -> bool {
-        0 < self.surplus()
+        self.surplus() > 0
     }
 
-    /// Returns the places that count as gone because of cached objects, which may be stale.
+    /// Returns the ordinals that count as gone because of cached objects, which may be stale.
     pub(super) fn to_recheck(&self) -> Vec<Ordinal> {
         let relies_on_cache = |why: &Gone| matches!(why, Gone::NodeDeleted | Gone::ClaimDeleted);
         self.gone.iter().filter(|(_, why)| relies_on_cache(why)).map(|(at, _)| *at).collect()
@@ -104,27 +104,27 @@ impl Guard {
     }
 }
 
-/// Returns the place of a member of a lost cluster.
+/// Returns the ordinal of a member of a lost cluster.
 pub(super) fn ordinal_of(view: &View<'_>, id: MemberId) -> Option<Ordinal> {
     let text = id.to_string();
-    let mut known = view.seen.cluster.status.members.iter();
+    let mut known = view.observed.cluster.status.members.iter();
     let known = known.find(|member| member.member_id.as_ref() == Some(&text));
-    let is_marked = |(_, volume): &(&Ordinal, &VolumeSeen)| volume.mark.member_id == Some(id);
-    let marked = || view.seen.volumes.iter().find(is_marked).map(|(ordinal, _)| *ordinal);
+    let is_marked = |(_, volume): &(&Ordinal, &ObservedVolume)| volume.mark.member_id == Some(id);
+    let marked = || view.observed.volumes.iter().find(is_marked).map(|(ordinal, _)| *ordinal);
     known.map(|member| Ordinal(member.ordinal)).or_else(marked)
 }
 
 /// Returns why a silent member is certainly gone, if it is. A pod that was deleted by force from a
 /// node that is cut off still runs, so a missing pod says nothing.
 pub(super) fn gone_for(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Option<Gone> {
-    if view.seen.recover.reports.contains_key(&ordinal) {
+    if view.observed.recover.reports.contains_key(&ordinal) {
         // It runs on its data, whatever `spec.lost` says.
         return None;
     }
     if view.spec.lost.contains(&view.pod_name(ordinal)) {
         return Some(Gone::Declared);
     }
-    let is_empty = view.pod(ordinal).is_some_and(|pod| pod.admission.is_awaiting());
+    let is_empty = view.pod(ordinal).is_some_and(|pod| pod.membership.is_awaiting());
     match view.volume(ordinal) {
         Some(volume) if volume.mark.member_id == Some(id) => {
             if is_empty {
@@ -133,7 +133,7 @@ pub(super) fn gone_for(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Optio
             if volume.location == Location::Gone {
                 return Some(Gone::NodeDeleted);
             }
-            view.seen.recover.out_of_service.contains(&ordinal).then_some(Gone::OutOfService)
+            view.observed.recover.out_of_service.contains(&ordinal).then_some(Gone::OutOfService)
         }
         // The record may have been removed by hand, and the volume hold the data.
         Some(volume) if volume.mark.member_id.is_none() && !is_empty => None,
@@ -146,7 +146,7 @@ pub(super) fn gone_for(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Optio
 
 /// Returns whether a process is gone that ran on this node, on a volume claim that was deleted.
 pub(super) fn without_claim(view: &View<'_>, node: &str) -> Option<Gone> {
-    match view.seen.recover.nodes.get(node)? {
+    match view.observed.recover.nodes.get(node)? {
         NodeState::Ready | NodeState::Absent => Some(Gone::ClaimDeleted),
         NodeState::Silent => None,
     }

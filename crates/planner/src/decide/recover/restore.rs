@@ -9,9 +9,9 @@ use std::collections::BTreeSet;
 use k8s_openapi::jiff::Timestamp;
 
 use super::guard::{Guard, without_claim};
-use super::{Outlook, backup_revision, last_seen, proposal_id};
+use super::{Assessment, backup_revision, last_seen, proposal_id};
 use crate::crd::{EmptyVolume, ProposalStatus, RecoveryStatus};
-use crate::observed::{Identity, Location, Ordinal, View, VolumeSeen, is_open};
+use crate::observed::{Identity, Location, ObservedVolume, Ordinal, View, may_be_following};
 use crate::step::{Next, RecoverStep, Step};
 
 const POSSIBILITY: &str = "the backups could be restored";
@@ -20,39 +20,40 @@ fn guard(view: &View<'_>) -> Guard {
     Guard::of(view, BTreeSet::new(), &[])
 }
 
-/// Tells whether a pod answers that has data, or is about to.
+/// Returns whether a pod answers that has data, or is about to.
 fn is_data_there(view: &View<'_>) -> bool {
-    view.seen.pods.values().any(|pod| pod.admission.cluster_id().is_some() || pod.is_restoring)
+    view.observed.pods.values().any(|pod| pod.membership.cluster_id().is_some() || pod.is_restoring)
 }
 
 /// Returns what can be done about a cluster of which no survivor answers.
-pub(super) fn outlook(view: &View<'_>) -> Outlook {
-    let Identity::Known(cluster_id) = view.identity else { return Outlook::None };
-    let is_copy = is_open(view.spec, &view.seen.cluster.status);
+pub(super) fn assess(view: &View<'_>) -> Assessment {
+    let Identity::Known(cluster_id) = view.identity else { return Assessment::None };
+    let is_copy = may_be_following(view.spec, &view.observed.cluster.status);
     let guard = guard(view);
     if view.spec.backup.is_none() || is_copy || is_data_there(view) || guard.gone.is_empty() {
-        return Outlook::None;
+        return Assessment::None;
     }
     if guard.could_return() {
-        return Outlook::Uncertain(guard.uncertainty(view, POSSIBILITY));
+        return Assessment::Uncertain(guard.uncertainty(view, POSSIBILITY));
     }
-    let founder = view.wanted().filter(|at| view.awaits_admission(*at)).find_map(|at| {
+    let founder = view.wanted().filter(|at| view.can_join(*at)).find_map(|at| {
         let (claim_uid, node) = (view.volume(at)?.uid.0.clone(), view.pod(at)?.node.clone()?);
         Some((at, EmptyVolume { claim_uid, node }))
     });
     let Some((ordinal, volume)) = founder else {
         let gone: Vec<String> = guard.gone.keys().map(|at| view.pod_name(*at)).collect();
-        return Outlook::Uncertain(format!(
+        return Assessment::Uncertain(format!(
             "{POSSIBILITY}, but no pod runs on an empty volume: delete the volume claim and the \
              pod of one of {}",
             gone.join(", ")
         ));
     };
-    let (revision, until) = match view.seen.recover.backups.get(&ordinal).map(|end| end.stored()) {
-        Some(Ok(end)) => end,
-        Some(Err(why)) => return Outlook::Uncertain(why),
-        None => return Outlook::None,
-    };
+    let (revision, until) =
+        match view.observed.recover.backups.get(&ordinal).map(|end| end.stored()) {
+            Some(Ok(end)) => end,
+            Some(Err(why)) => return Assessment::Uncertain(why),
+            None => return Assessment::None,
+        };
     let id = proposal_id(&format!("{cluster_id} {} {revision} {:?}", volume.claim_uid, guard.gone));
     let text = text(view, ordinal, revision, until) + &guard.consequences(view, &[], &id);
     let recovery = RecoveryStatus {
@@ -62,23 +63,23 @@ pub(super) fn outlook(view: &View<'_>) -> Outlook {
         empty_volume: Some(volume),
         ..RecoveryStatus::default()
     };
-    Outlook::Proposal(ProposalStatus { id, text }, Box::new(recovery))
+    Assessment::Proposal(ProposalStatus { id, text }, Box::new(recovery))
 }
 
 /// Says what is lost if a pod begins a new cluster with the backups.
 pub(super) fn text(view: &View<'_>, ordinal: Ordinal, revision: i64, until: Timestamp) -> String {
-    let seen = last_seen(view).map(|time| format!(" No leader has answered since {time:.0}."));
+    let observed = last_seen(view).map(|time| format!(" No leader has answered since {time:.0}."));
     format!(
         "{} can begin a new cluster with the backups, up to revision {revision} of {until:.0}: \
          later writes are lost.{}",
         view.pod_name(ordinal),
-        seen.unwrap_or_default()
+        observed.unwrap_or_default()
     )
 }
 
-/// Returns the approved volume and its place, if its claim still exists.
-fn volume<'a>(view: &View<'a>, recovery: &RecoveryStatus) -> Option<(Ordinal, &'a VolumeSeen)> {
-    let ordinal = Ordinal::of_pod(&recovery.member, &view.seen.cluster.name)?;
+/// Returns the approved volume and its ordinal, if its claim still exists.
+fn volume<'a>(view: &View<'a>, recovery: &RecoveryStatus) -> Option<(Ordinal, &'a ObservedVolume)> {
+    let ordinal = Ordinal::of_pod(&recovery.member, &view.observed.cluster.name)?;
     let approved = &recovery.empty_volume.as_ref()?.claim_uid;
     Some((ordinal, view.volume(ordinal).filter(|volume| volume.uid.0 == *approved)?))
 }
@@ -88,7 +89,8 @@ fn volume<'a>(view: &View<'a>, recovery: &RecoveryStatus) -> Option<(Ordinal, &'
 pub(super) fn continued(view: &View<'_>, recovery: &RecoveryStatus) -> Option<RecoveryStatus> {
     let is_gone = match volume(view, recovery) {
         Some((ordinal, volume)) => {
-            volume.location == Location::Gone || view.seen.recover.out_of_service.contains(&ordinal)
+            volume.location == Location::Gone
+                || view.observed.recover.out_of_service.contains(&ordinal)
         }
         None => {
             let node = &recovery.empty_volume.as_ref()?.node;
@@ -103,7 +105,7 @@ pub(super) fn continued(view: &View<'_>, recovery: &RecoveryStatus) -> Option<Re
     // A volume on the network moves with its pod.
     let pod = volume(view, recovery).and_then(|(ordinal, _)| view.pod(ordinal));
     if let Some(node) =
-        pod.filter(|pod| pod.admission.is_awaiting()).and_then(|pod| pod.node.clone())
+        pod.filter(|pod| pod.membership.is_awaiting()).and_then(|pod| pod.node.clone())
     {
         next.empty_volume.as_mut()?.node = node;
     }
@@ -125,7 +127,7 @@ pub(super) fn step(view: &View<'_>, recovery: &RecoveryStatus) -> Next {
              it off and delete it"
         ));
     };
-    let Some(pod) = view.pod(ordinal).filter(|_| view.awaits_admission(ordinal)) else {
+    let Some(pod) = view.pod(ordinal).filter(|_| view.can_join(ordinal)) else {
         return Next::WaitFor(view.awaited(ordinal));
     };
     if pod.is_restoring {

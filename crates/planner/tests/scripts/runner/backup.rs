@@ -2,7 +2,7 @@
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use planner::crd::{BackupSpec, RevertSpec};
-use planner::observed::{BackupReport, BackupState, Counts, Outcome, RevertSeen};
+use planner::observed::{BackupReport, BackupState, Counts, ObservedRevert, RevertOutcome};
 
 use super::{ScriptRunner, Word};
 
@@ -18,37 +18,38 @@ impl ScriptRunner {
         let outcome = match (key, value) {
             (Some("to"), revision) => {
                 let revision = Some(revision.to_owned());
-                self.seen.revert = RevertSeen { request: format!("{revision:?}"), outcome: None };
+                self.observed.revert =
+                    ObservedRevert { request: format!("{revision:?}"), outcome: None };
                 self.spec.revert = Some(RevertSpec { revision, ..RevertSpec::default() });
                 return;
             }
             (None, "none") => {
-                self.seen.revert = RevertSeen::default();
+                self.observed.revert = ObservedRevert::default();
                 self.spec.revert = None;
                 return;
             }
-            (None, "counted") => Outcome::Counted(counts),
-            (None, "written") => Outcome::Written(counts),
-            (None, "failed") => Outcome::Failed("no such revision".to_owned()),
+            (None, "counted") => RevertOutcome::Counted(counts),
+            (None, "written") => RevertOutcome::Written(counts),
+            (None, "failed") => RevertOutcome::Failed("no such revision".to_owned()),
             other => panic!("no such word about reverting: {other:?}"),
         };
-        self.seen.revert.outcome = Some(outcome);
+        self.observed.revert.outcome = Some(outcome);
     }
 
     /// Sets what the leader reports about backups.
     pub(super) fn backup(&mut self, (key, value): Word<'_>) {
         let state = match (key, value) {
             (None, "unknown") => {
-                self.seen.backup = None;
+                self.observed.backup = None;
                 return;
             }
             (Some("age"), seconds) => {
                 let age = SignedDuration::from_secs(seconds.parse().unwrap());
-                self.seen.backup.as_mut().unwrap().until = Some(self.seen.now - age);
+                self.observed.backup.as_mut().unwrap().until = Some(self.observed.now - age);
                 return;
             }
             (None, "rehearsal-failed") => {
-                self.seen.rehearsal.began = Some(self.seen.now);
+                self.observed.rehearsal.began = Some(self.observed.now);
                 return;
             }
             (None, "off") => BackupState::Off,
@@ -59,12 +60,12 @@ impl ScriptRunner {
             other => panic!("no such word about backups: {other:?}"),
         };
         let is_there = !matches!(state, BackupState::Off | BackupState::Starting);
-        self.seen.backup = Some(BackupReport {
+        self.observed.backup = Some(BackupReport {
             state,
             explanation: "a sentence".to_owned(),
             url: "file:///b".to_owned(),
             since: is_there.then(|| Timestamp::from_second(50_000).unwrap()),
-            until: is_there.then_some(self.seen.now),
+            until: is_there.then_some(self.observed.now),
             snapshot_revision: 7,
             snapshot_bytes: 900,
         });

@@ -2,7 +2,7 @@
 
 use planner::crd::quantity_of;
 use planner::observed::{
-    ClusterId, Location, Mark, MemberId, Ordinal, Resize, StorageSeen, Uid, VolumeSeen,
+    ClusterId, Location, Mark, MemberId, ObservedStorage, ObservedVolume, Ordinal, Resize, Uid,
 };
 
 use super::{CLUSTER, ScriptRunner, id};
@@ -11,10 +11,10 @@ impl ScriptRunner {
     pub(super) fn volume(&mut self, ordinal: u32, word: &str) {
         let at = Ordinal(ordinal);
         if word == "absent" {
-            self.seen.volumes.remove(&at);
+            self.observed.volumes.remove(&at);
             return;
         }
-        let volume = self.seen.volumes.entry(at).or_insert_with(|| new_volume(ordinal));
+        let volume = self.observed.volumes.entry(at).or_insert_with(|| new_volume(ordinal));
         match word {
             "fresh" => *volume = new_volume(ordinal),
             "gone" => volume.location = Location::Gone,
@@ -32,7 +32,7 @@ impl ScriptRunner {
             "nearly-full" => volume.storage.is_nearly_full = true,
             "rigid" => volume.storage.is_expandable = Some(false),
             "infeasible" => volume.storage.resize = Resize::Infeasible("no space".to_owned()),
-            "awaits-node" => volume.storage.resize = Resize::AwaitsNode(self.seen.now),
+            "awaits-node" => volume.storage.resize = Resize::AwaitsNode(self.observed.now),
             "grown" => {
                 volume.size = volume.storage.requested.map(quantity_of);
                 volume.storage.resize = Resize::Quiet;
@@ -42,8 +42,8 @@ impl ScriptRunner {
     }
 }
 
-pub(super) fn new_volume(ordinal: u32) -> VolumeSeen {
-    VolumeSeen {
+pub(super) fn new_volume(ordinal: u32) -> ObservedVolume {
+    ObservedVolume {
         uid: Uid(format!("v{ordinal}")),
         is_deleting: false,
         is_labelled: true,
@@ -51,11 +51,11 @@ pub(super) fn new_volume(ordinal: u32) -> VolumeSeen {
         mark: Mark::default(),
         location: Location::Present,
         size: Some("8Gi".to_owned()),
-        storage: StorageSeen {
+        storage: ObservedStorage {
             requested: Some(8 << 30),
             class: Some("standard".to_owned()),
             is_expandable: Some(true),
-            ..StorageSeen::default()
+            ..ObservedStorage::default()
         },
     }
 }
