@@ -64,7 +64,7 @@ pub(crate) struct Options {
     /// Only create and build the copy
     #[arg(long)]
     build: bool,
-    /// Apply the operator's planted bugs, and check that its tests find them
+    /// Apply the planner's planted bugs, and check that its tests find them
     #[arg(long, conflicts_with_all = ["check", "starts", "seeds_max", "build", "permissions"])]
     planner: bool,
     /// The same for the permission checks of the crate `store`
@@ -96,11 +96,11 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
     }
 
     let mutants = load(workspace, DIRECTORY)?;
-    let chosen: Vec<usize> = if names.is_empty() {
-        (0..mutants.len()).collect()
-    } else {
-        names.iter().map(|name| position(&mutants, name)).collect::<Result<_>>()?
-    };
+    let noted = mutants.iter().find(|mutant| mutant.test.is_some());
+    if let Some(Mutant { name, .. }) = noted {
+        bail!("`{name}` names a test, but a simulator searches for it: remove `test:`");
+    }
+    let chosen = choose(&mutants, &names)?;
     let simulator = copy::build(workspace, &mutants)?;
     println!("mutants: {} planted bugs are built into {}", mutants.len(), simulator.display());
     if build_only {
@@ -132,17 +132,16 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
         .filter(|at| results[at].iter().any(|outcome| !outcome.is_found()))
         .map(|at| mutants[*at].name.as_str())
         .collect();
-    if missed.is_empty() {
-        println!("mutants: found all {}", chosen.len());
-        return Ok(ExitCode::SUCCESS);
+    if !missed.is_empty() {
+        println!("mutants: the oracles do not find these every time: {}", missed.join(", "));
     }
-    println!(
-        "mutants: {} of {} were not found every time: {}; the oracles miss them",
-        missed.len(),
-        chosen.len(),
-        missed.join(", ")
-    );
-    Ok(ExitCode::FAILURE)
+    Ok(summarize(chosen.len(), missed.len()))
+}
+
+/// Prints the last line, in which a bug that was found counts as passed. Returns the exit code.
+fn summarize(searched: usize, missed: usize) -> ExitCode {
+    println!("{} passed, {missed} failed", searched - missed);
+    if missed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// Runs the simulator with one bug active, and exits with its status.
@@ -213,6 +212,14 @@ fn load(workspace: &Workspace, directory: &str) -> Result<Vec<Mutant>> {
     }
     ensure!(!mutants.is_empty(), "there is no planted bug in {directory}");
     Ok(mutants)
+}
+
+/// Returns the indexes of the named bugs, or of all if there are no names.
+fn choose(mutants: &[Mutant], names: &[String]) -> Result<Vec<usize>> {
+    if names.is_empty() {
+        return Ok((0..mutants.len()).collect());
+    }
+    names.iter().map(|name| position(mutants, name)).collect()
 }
 
 fn position(mutants: &[Mutant], name: &str) -> Result<usize> {

@@ -1,16 +1,26 @@
 //! Planted bugs that the tests of their own crate must find.
 //!
 //! They have the same format as those of the core. One build of the tests contains all of them. It
-//! uses the workspace's target directory, so that dependencies are built only once.
+//! uses the workspace's target directory and features, so that no dependency is built twice.
+//!
+//! All cores search, each for one bug at a time. The test that a bug's file names runs first, and
+//! the others only if that one passes.
 
-use std::path::{Path, PathBuf};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-use super::{VARIABLE, copy, load, number, position};
+use super::format::Mutant;
+use super::{VARIABLE, choose, copy, load, number, summarize};
 use crate::command::cargo_command;
 use crate::workspace::Workspace;
+
+/// Name of the test target that is added to the copy. `--workspace --lib` would build the tests of
+/// every crate, and `--package` would select other features of the dependencies.
+const TARGET: &str = "planted";
 
 /// Planted bugs, and the tests that must find them.
 pub(super) struct Suite {
@@ -18,92 +28,80 @@ pub(super) struct Suite {
     pub(super) directory: &'static str,
     /// Crate with the tests.
     package: &'static str,
-    /// Arguments that select the executable with the tests.
-    target: &'static [&'static str],
-    /// Names of tests, fastest first. They must pass with no bug active.
+    /// Root file of the tests, relative to the crate.
+    root: &'static str,
+    /// Parts of the names of the tests that search, fastest first.
     hunters: &'static [&'static str],
-    /// Names of tests that run if the others find nothing. They take long, so that they pass with
-    /// no bug active is checked only by an earlier step of `ci`.
-    slow_hunters: &'static [&'static str],
 }
 
 /// The operator's decisions.
 pub(super) const PLANNER: Suite = Suite {
     directory: "crates/planner/mutants/",
     package: "planner",
-    target: &["--test", "planner"],
-    hunters: &["without_faults", "scripts_print", "recovered_only_if", "survivor_that_missed"],
-    slow_hunters: &["fault_at_every_write"],
+    root: "tests/main.rs",
+    hunters: &[
+        "scripts_print",
+        "without_faults",
+        "survivor_that_missed",
+        "recovered_only_if",
+        "fault_at_every_write",
+    ],
 };
 
 /// The permission checks of the state machine, and following another cluster.
 pub(super) const PERMISSIONS: Suite = Suite {
     directory: "crates/store/mutants/",
     package: "store",
-    target: &["--lib"],
+    root: "src/lib.rs",
     hunters: &["auth::tests", "follow::tests"],
-    slow_hunters: &[],
 };
 
 impl Suite {
     /// Applies all bugs, and runs the tests with each of the named ones, or with all.
     pub(super) fn run(&self, workspace: &Workspace, names: &[String]) -> Result<ExitCode> {
-        let package = self.package;
         let mutants = load(workspace, self.directory)?;
-        let chosen: Vec<usize> = if names.is_empty() {
-            (0..mutants.len()).collect()
-        } else {
-            names.iter().map(|name| position(&mutants, name)).collect::<Result<_>>()?
-        };
-        let source = workspace.target.join("mutants").join(package);
-        copy::write_sources(workspace, &mutants, &source)?;
-        let tests = self.build(workspace, &source)?;
-        let passes = |bug: u32, hunter: &str| -> Result<bool> {
-            let mut command = Command::new(&tests);
-            command.arg(hunter).current_dir(source.join("crates").join(package));
-            command.env(VARIABLE, bug.to_string()).env("TESTS_ALL_FAULTS", "1");
-            command.stdout(Stdio::null()).stderr(Stdio::null());
-            let status = command.status();
-            Ok(status.with_context(|| format!("cannot run {}", tests.display()))?.success())
-        };
-        for hunter in self.hunters {
-            ensure!(passes(0, hunter)?, "with no bug active, the tests `{hunter}` must pass");
+        let chosen = choose(&mutants, names)?;
+        let tests = self.build(workspace, &mutants)?;
+        let hunters = select(&tests.list()?, self.hunters)?;
+        let orders = chosen.iter().map(|&at| Ok((at, order(&mutants[at], &hunters)?)));
+        let orders: Vec<(usize, Vec<&str>)> = orders.collect::<Result<_>>()?;
+
+        let finders = in_parallel(&orders, |(at, order)| {
+            let finder = tests.first_to_fail(number(*at), order)?;
+            println!("{}", outcome(&mutants[*at], finder));
+            Ok(finder)
+        })?;
+        // A test that always fails would "find" every bug.
+        let relied_on: BTreeSet<&str> = finders.iter().copied().flatten().collect();
+        in_parallel(&Vec::from_iter(relied_on), |test| {
+            ensure!(tests.passes(0, test)?, "`{test}` fails with no bug active; fix that first");
+            Ok(())
+        })?;
+
+        let missed = chosen.iter().zip(&finders).filter(|(_, finder)| finder.is_none());
+        let missed: Vec<&str> = missed.map(|(at, _)| mutants[*at].name.as_str()).collect();
+        if !missed.is_empty() {
+            println!("mutants: the tests of `{}` miss {}", self.package, missed.join(", "));
         }
-        let mut missed = Vec::new();
-        for &at in &chosen {
-            let name = &mutants[at].name;
-            let mut found = None;
-            for hunter in self.hunters.iter().chain(self.slow_hunters) {
-                if !passes(number(at), hunter)? {
-                    found = Some(hunter);
-                    break;
-                }
-            }
-            match found {
-                Some(hunter) => println!("{name}: found by {hunter}"),
-                None => {
-                    println!("{name}: survived");
-                    missed.push(name.as_str());
-                }
-            }
-        }
-        if missed.is_empty() {
-            println!("mutants: the tests of `{package}` found all {}", chosen.len());
-            return Ok(ExitCode::SUCCESS);
-        }
-        println!("mutants: not found: {}; the tests of `{package}` miss them", missed.join(", "));
-        Ok(ExitCode::FAILURE)
+        Ok(summarize(chosen.len(), missed.len()))
     }
 
-    /// Builds the tests in the copy, and returns the path of the executable.
-    fn build(&self, workspace: &Workspace, source: &Path) -> Result<PathBuf> {
+    /// Creates the copy with all bugs, and builds the tests in it.
+    fn build(&self, workspace: &Workspace, mutants: &[Mutant]) -> Result<Tests> {
+        let Suite { package, root, .. } = self;
+        let source = workspace.target.join("mutants").join(package);
+        let manifest = format!("crates/{package}/Cargo.toml");
+        let text = std::fs::read_to_string(workspace.root.join(&manifest))
+            .with_context(|| format!("cannot read {manifest}"))?;
+        let text = format!("{text}\n[[test]]\nname = \"{TARGET}\"\npath = \"{root}\"\n");
+        copy::write_sources(workspace, mutants, &source, BTreeMap::from([(manifest, text)]))?;
+
         let output = cargo_command()
-            .args(["test", "--no-run", "--package", self.package])
-            .args(self.target)
+            .args(["test", "--no-run", "--color=never", "--workspace", "--test", TARGET])
             .args(other_artifacts(workspace))
             .arg("--target-dir")
             .arg(&workspace.target)
-            .current_dir(source)
+            .current_dir(&source)
             .output()
             .context("cannot run cargo")?;
         let text = String::from_utf8_lossy(&output.stderr);
@@ -111,11 +109,109 @@ impl Suite {
             bail!("the sources with all planted bugs do not compile:\n{text}");
         }
         let line = text.lines().find(|line| line.trim_start().starts_with("Executable "));
-        let path = line.and_then(|line| line.split('(').nth(1)?.strip_suffix(')'));
+        let path = line.and_then(|line| line.split_once('(')?.1.strip_suffix(')'));
         let path =
             path.with_context(|| format!("cargo did not print the path of the tests:\n{text}"))?;
-        Ok(PathBuf::from(path))
+        let directory = source.join("crates").join(package);
+        Ok(Tests { executable: source.join(path), directory })
     }
+}
+
+/// The tests of a copy.
+struct Tests {
+    executable: PathBuf,
+    /// Working directory, as cargo would set it.
+    directory: PathBuf,
+}
+
+impl Tests {
+    fn command(&self) -> Command {
+        let mut command = Command::new(&self.executable);
+        // A test that records its output again would pass with any bug.
+        command.current_dir(&self.directory).env_remove("UPDATE_GOLDENFILES");
+        command.env("TESTS_ALL_FAULTS", "1").env("RUST_BACKTRACE", "0");
+        command
+    }
+
+    /// Returns the full names of all tests.
+    fn list(&self) -> Result<Vec<String>> {
+        let output = self.command().args(["--list", "--format=terse"]).output();
+        let output = output.with_context(|| format!("cannot run {}", self.executable.display()))?;
+        ensure!(output.status.success(), "{} cannot list its tests", self.executable.display());
+        let text = String::from_utf8_lossy(&output.stdout);
+        Ok(text.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
+    }
+
+    /// Returns whether a test passes with the bug of this number. 0 selects no bug.
+    fn passes(&self, bug: u32, test: &str) -> Result<bool> {
+        let mut command = self.command();
+        command.args(["--exact", test]).env(VARIABLE, bug.to_string());
+        let status = command.stdout(Stdio::null()).stderr(Stdio::null()).status();
+        Ok(status.with_context(|| format!("cannot run {}", self.executable.display()))?.success())
+    }
+
+    /// Runs tests with a bug until one fails, and returns that one.
+    fn first_to_fail<'a>(&self, bug: u32, tests: &[&'a str]) -> Result<Option<&'a str>> {
+        for test in tests {
+            if !self.passes(bug, test)? {
+                return Ok(Some(test));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// Returns the tests whose names contain one of `parts`, in the order of `parts`.
+fn select(tests: &[String], parts: &[&str]) -> Result<Vec<String>> {
+    let mut selected = Vec::new();
+    for part in parts {
+        let matching: Vec<&String> = tests.iter().filter(|test| test.contains(part)).collect();
+        ensure!(!matching.is_empty(), "no test's name contains `{part}`: correct by_tests.rs");
+        selected.extend(matching.into_iter().cloned());
+    }
+    Ok(selected)
+}
+
+/// Returns the tests in the order in which they search for a bug.
+fn order<'a>(mutant: &Mutant, hunters: &'a [String]) -> Result<Vec<&'a str>> {
+    let mut order: Vec<&str> = hunters.iter().map(String::as_str).collect();
+    if let Some(noted) = &mutant.test {
+        let Some(at) = order.iter().position(|test| test == noted) else {
+            bail!(
+                "{}.mutant names `{noted}`, which is not among the tests that search: remove its \
+                 line `test:`, and the next run prints the right one",
+                mutant.name
+            );
+        };
+        order[..=at].rotate_right(1);
+    }
+    Ok(order)
+}
+
+/// Describes the result of the search for a bug.
+fn outcome(mutant: &Mutant, finder: Option<&str>) -> String {
+    let name = &mutant.name;
+    match finder {
+        Some(test) if mutant.test.as_deref() == Some(test) => format!("{name}: found by {test}"),
+        Some(test) => format!("{name}: found late; write `test: {test}` into its file"),
+        None => format!("{name}: survived"),
+    }
+}
+
+/// Calls `work` for each item, on all cores. Returns the results in the order of the items.
+fn in_parallel<'a, T: Sync, R: Send>(
+    items: &'a [T],
+    work: impl Fn(&'a T) -> Result<R> + Sync,
+) -> Result<Vec<R>> {
+    let next = AtomicUsize::new(0);
+    let take = || Some(next.fetch_add(1, Ordering::Relaxed)).filter(|at| *at < items.len());
+    let worker = || Vec::from_iter(std::iter::from_fn(take).map(|at| (at, work(&items[at]))));
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let results: BTreeMap<usize, Result<R>> = std::thread::scope(|scope| {
+        let workers: Vec<_> = (0..cores).map(|_| scope.spawn(worker)).collect();
+        workers.into_iter().flat_map(|worker| worker.join().expect("no worker panics")).collect()
+    });
+    results.into_values().collect()
 }
 
 /// Returns arguments that make cargo store the crates of the copy apart from the workspace's own.
@@ -126,4 +222,42 @@ impl Suite {
 fn other_artifacts(workspace: &Workspace) -> impl Iterator<Item = String> {
     let packages = workspace.packages.iter();
     packages.map(|package| format!("--config=profile.dev.package.{}.debug=false", package.name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn mutant(note: &str) -> Mutant {
+        let hunk = "file: crates/a/src/a.rs\nkind: expr\nbefore: x\nafter: y\n";
+        super::super::read("bug.mutant", &format!("what: A.\nsource: b\n{note}\n{hunk}")).unwrap()
+    }
+
+    #[test]
+    fn noted_test_runs_first_and_the_others_keep_their_order() {
+        let hunters = ["a", "b", "c", "d"].map(str::to_owned);
+        assert_eq!(order(&mutant("test: c"), &hunters).unwrap(), ["c", "a", "b", "d"]);
+        assert_eq!(order(&mutant(""), &hunters).unwrap(), ["a", "b", "c", "d"]);
+    }
+
+    #[test]
+    fn noted_test_that_does_not_exist_is_an_error() {
+        let error = order(&mutant("test: gone"), &["a".to_owned()]).unwrap_err().to_string();
+        assert!(error.starts_with("bug.mutant names `gone`"), "{error}");
+    }
+
+    #[test]
+    fn hunters_are_selected_by_parts_of_their_names() {
+        let tests = ["a::slow", "b::other", "c::fast"].map(str::to_owned);
+        assert_eq!(select(&tests, &["fast", "slow"]).unwrap(), ["c::fast", "a::slow"]);
+        assert!(select(&tests, &["renamed"]).is_err(), "a part that matches nothing is an error");
+    }
+
+    #[test]
+    fn parallel_work_returns_results_in_order_or_an_error() {
+        let items: Vec<u32> = (0..100).collect();
+        assert_eq!(in_parallel(&items, |item| Ok(*item)).unwrap(), items);
+        let failed = in_parallel(&items, |item| if *item == 7 { bail!("seven") } else { Ok(()) });
+        assert_eq!(failed.unwrap_err().to_string(), "seven");
+    }
 }

@@ -1,6 +1,6 @@
 //! Copies the sources, applies all planted bugs to the copy, and builds the simulator from it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
@@ -28,7 +28,7 @@ pub(crate) fn build(workspace: &Workspace, mutants: &[Mutant]) -> Result<PathBuf
     let base = workspace.target.join("mutants");
     let source = base.join("src");
     let target = base.join("target");
-    write_sources(workspace, mutants, &source)?;
+    write_sources(workspace, mutants, &source, BTreeMap::new())?;
 
     // Planted bugs cause warnings about unused variables and unreachable code.
     let status = CommandLine::new(["cargo", "build", "--profile", "sim", "--package", "sim"])
@@ -42,8 +42,13 @@ pub(crate) fn build(workspace: &Workspace, mutants: &[Mutant]) -> Result<PathBuf
     Ok(target.join("sim").join("sim"))
 }
 
-/// Creates the copy, or updates it.
-pub(super) fn write_sources(workspace: &Workspace, mutants: &[Mutant], copy: &Path) -> Result<()> {
+/// Creates the copy, or updates it. `replaced` holds other texts for some files, by path.
+pub(super) fn write_sources(
+    workspace: &Workspace,
+    mutants: &[Mutant],
+    copy: &Path,
+    replaced: BTreeMap<String, String>,
+) -> Result<()> {
     let read = |path: &str| std::fs::read_to_string(workspace.root.join(path)).ok();
     let (mut changed, misfits) = plant(mutants, read);
     if !misfits.is_empty() {
@@ -59,6 +64,7 @@ pub(super) fn write_sources(workspace: &Workspace, mutants: &[Mutant], copy: &Pa
         changed.insert(root, format!("{text}\nmod planted;\n"));
         changed.insert(format!("{crate_source}/planted.rs"), SWITCH.to_owned());
     }
+    changed.extend(replaced);
 
     let mut kept = BTreeSet::new();
     for path in workspace.files()? {

@@ -14,7 +14,8 @@
 //! ```
 //!
 //! A value follows its key on the same line, on indented lines below it, or both. `file` begins a
-//! hunk; there may be several. `hunter` is optional: see [`Hunter`].
+//! hunk; there may be several. `hunter` is optional: see [`Hunter`]. A bug that tests must find has
+//! `test` in its place: see [`Mutant::test`].
 
 use anyhow::{Result, bail, ensure};
 
@@ -24,7 +25,7 @@ pub(crate) const CONDITION: &str = "PLANTED";
 pub(crate) const ORIGINAL: &str = "ORIGINAL";
 
 /// All keys, in their order.
-const KEYS: [&str; 7] = ["what", "source", "hunter", "file", "kind", "before", "after"];
+const KEYS: [&str; 8] = ["what", "source", "hunter", "test", "file", "kind", "before", "after"];
 
 /// A planted bug.
 #[derive(Debug, PartialEq, Eq)]
@@ -37,6 +38,8 @@ pub(crate) struct Mutant {
     pub(crate) source: String,
     /// Simulator that must find it.
     pub(crate) hunter: Hunter,
+    /// Full name of a test that is known to find it, which runs before all others.
+    pub(crate) test: Option<String>,
     /// Changes of the source; at least one.
     pub(crate) hunks: Vec<Hunk>,
 }
@@ -117,6 +120,7 @@ pub(crate) fn read(path: &str, text: &str) -> Result<Mutant> {
         Some(field) => hunter(&field)?,
         None => Hunter::default(),
     };
+    let test = fields.next_if(|field| field.key == "test").map(|field| field.value.join(" "));
 
     let mut hunks = Vec::new();
     while let Some(file) = fields.next() {
@@ -135,7 +139,7 @@ pub(crate) fn read(path: &str, text: &str) -> Result<Mutant> {
     let selectable =
         hunks.iter().any(|hunk| hunk.kind != Kind::Raw || hunk.after.contains(CONDITION));
     ensure!(selectable, "a raw hunk must contain PLANTED, or the bug would always be on");
-    Ok(Mutant { name: name.to_owned(), what, source, hunter, hunks })
+    Ok(Mutant { name: name.to_owned(), what, source, hunter, test, hunks })
 }
 
 fn fields(text: &str) -> Result<Vec<Field>> {
@@ -240,6 +244,7 @@ after:
             what: "A majority is one voter short.".to_owned(),
             source: "paper §5.2".to_owned(),
             hunter: Hunter::Core,
+            test: None,
             hunks: vec![
                 Hunk {
                     file: "crates/raft/src/quorum.rs".to_owned(),
@@ -257,6 +262,13 @@ after:
             ],
         };
         assert_eq!(mutant, expected);
+    }
+
+    #[test]
+    fn planted_bug_may_name_its_test() {
+        let text = GOOD.replace("§5.2\n", "§5.2\ntest: auth::tests::one\n");
+        let mutant = read("a.mutant", &text).unwrap();
+        assert_eq!(mutant.test.as_deref(), Some("auth::tests::one"));
     }
 
     #[test]

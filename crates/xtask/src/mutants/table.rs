@@ -142,6 +142,7 @@ mod tests {
             what: "a || b is a.".to_owned(),
             source: "paper §5".to_owned(),
             hunter: if name == "three" { Hunter::Whole } else { Hunter::Core },
+            test: None,
             hunks: Vec::new(),
         }
     }
