@@ -41,7 +41,9 @@ pub use definition::{
 pub use follow::{
     FollowLogin, FollowSpec, FollowState, FollowStatus, FollowTls, SourcePasswordRef,
 };
-pub use raft_backup::{BackupCondition, RaftBackup, RaftBackupSpec, RaftBackupStatus};
+pub use raft_backup::{
+    BackupCondition, BackupReason, RaftBackup, RaftBackupSpec, RaftBackupStatus,
+};
 pub use recover::{EmptyVolume, ProposalStatus, RecoveryStatus};
 pub use serving::{AutoCompaction, CompactionMode, ServerSpec};
 pub use status::{

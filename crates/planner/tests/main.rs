@@ -2,6 +2,6 @@
 #![expect(clippy::unwrap_used, reason = "what a test does not expect, ends it")]
 
 mod definition;
-mod manual;
 mod model;
+mod reference;
 mod scripts;

@@ -18,7 +18,9 @@ use kube::runtime::controller::{Action, Controller};
 use kube::runtime::watcher::Event as Change;
 use kube::runtime::{WatchStreamExt as _, reflector, watcher};
 use kube::{Resource as _, ResourceExt as _};
-use planner::crd::{BackupCondition, ConditionStatus, RaftBackup, RaftBackupStatus, RaftCluster};
+use planner::crd::{
+    BackupCondition, BackupReason, ConditionStatus, RaftBackup, RaftBackupStatus, RaftCluster,
+};
 use planner::observed::reported_time;
 use tracing::{debug, info};
 
@@ -36,10 +38,6 @@ const CONFLICT_PAUSE: Duration = Duration::from_secs(1);
 
 /// Longest pause before a complete backup is checked again.
 const RECHECK_PAUSE_MAX: Duration = Duration::from_hours(24);
-
-const COMPLETE: &str = "Complete";
-const EXPIRED: &str = "Expired";
-const WAITING: &str = "Waiting";
 
 /// Makes backups on demand until the process ends.
 pub(super) async fn run(context: Arc<Context>, namespace: Option<&str>) {
@@ -76,19 +74,25 @@ async fn reconcile(backup: Arc<RaftBackup>, context: Arc<Context>) -> Result<Act
             }
             Ok(_) | Err(_) => {
                 let text = "spec.keepDays are over: spec.backup.keep of the cluster decides now";
-                (with_condition(&backup, before.clone(), EXPIRED, text), None)
+                (with_condition(&backup, before.clone(), BackupReason::Expired, text), None)
             }
         },
         None => match make(&context, &backup).await {
             Ok(made) => {
                 info!(namespace, name, "backup made");
                 // The watch shows the status next, which says until when the backup is kept.
-                (with_condition(&backup, made, COMPLETE, "the backup is stored"), None)
+                (
+                    with_condition(&backup, made, BackupReason::Complete, "the backup is stored"),
+                    None,
+                )
             }
             Err(error) => {
                 let text = one_line(&format!("{error:#}"));
                 debug!(namespace, name, error = text, "backup not made");
-                (with_condition(&backup, before.clone(), WAITING, &text), Some(RETRY_PAUSE))
+                (
+                    with_condition(&backup, before.clone(), BackupReason::Waiting, &text),
+                    Some(RETRY_PAUSE),
+                )
             }
         },
     };
@@ -165,22 +169,22 @@ fn stored_name(backup: &RaftBackup) -> String {
 fn with_condition(
     backup: &RaftBackup,
     status: RaftBackupStatus,
-    reason: &str,
+    reason: BackupReason,
     message: &str,
 ) -> RaftBackupStatus {
     let generation = backup.metadata.generation.unwrap_or_default();
-    let is_complete = reason == COMPLETE;
+    let is_complete = reason == BackupReason::Complete;
     let state = if is_complete { ConditionStatus::True } else { ConditionStatus::False };
     let before = backup.status.iter().flat_map(|status| &status.conditions);
     let same = before.into_iter().find(|found| found.status == state);
     let since =
         same.map_or_else(|| Time(Timestamp::now()), |same| same.last_transition_time.clone());
     let condition = BackupCondition {
-        r#type: COMPLETE.to_owned(),
+        r#type: "Complete".to_owned(),
         status: state,
         observed_generation: generation,
         last_transition_time: since,
-        reason: reason.to_owned(),
+        reason: format!("{reason:?}"),
         message: message.to_owned(),
     };
     RaftBackupStatus { observed_generation: generation, conditions: vec![condition], ..status }

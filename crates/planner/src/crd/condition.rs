@@ -104,7 +104,8 @@ pub enum Reason {
     Paused,
     /// The operator cannot reach the members or the API server.
     Unreachable,
-    /// The specification contradicts itself.
+    /// The specification is invalid, or contradicts the existing members. The operator changes
+    /// nothing.
     InvalidSpec,
     /// `spec.version` is not reachable in one step from the running version.
     UnsupportedVersion,
@@ -112,13 +113,13 @@ pub enum Reason {
     DowngradeForbidden,
     /// A quorum follows the leader.
     QuorumHealthy,
-    /// No member is the leader at the moment.
+    /// No leader answers at the moment.
     NoLeader,
-    /// The operator has nothing to do.
+    /// Nothing is left to do (`Progressing`), or nothing blocks the operator (`Stalled`).
     Reconciled,
     /// The operation takes longer than `progressDeadlineSeconds`.
     DeadlineExceeded,
-    /// A member does not answer.
+    /// A voter does not answer, or cannot start.
     MemberDown,
     /// A learner does not catch up.
     LearnerStuck,
@@ -128,7 +129,8 @@ pub enum Reason {
     AllMembersServe,
     /// All pods match the specification.
     AllUpdated,
-    /// A pod must be restarted, but the quorum needs its member.
+    /// A pod must be restarted, and the operator waits: for a quorum without its member, or for the
+    /// previous restart.
     WaitingForQuorum,
     /// The user must approve something, or restart a pod (`spec.update.strategy` is `Supervised`).
     WaitingForUser,
@@ -146,7 +148,7 @@ pub enum Reason {
     ResizeRefused,
     /// All certificates are valid.
     Valid,
-    /// A certificate has expired or expires soon.
+    /// A certificate has expired, or expires within a day.
     Expiring,
     /// A certificate does not exist yet.
     Missing,
@@ -158,7 +160,7 @@ pub enum Reason {
     Enabled,
     /// Clients need not authenticate.
     Disabled,
-    /// Authentication is being turned on or off.
+    /// Authentication is being turned on or off, or waits for the promotion of the cluster.
     Switching,
     /// The password of the user `root` is missing or cannot be applied.
     PasswordMissing,
@@ -168,7 +170,7 @@ pub enum Reason {
     NotFollowing,
     /// The first copy of the source is being made.
     Copying,
-    /// The cluster has what the source has.
+    /// The cluster is at most 10 seconds behind the source.
     InStep,
     /// The cluster follows the source, and has not caught up.
     Behind,
@@ -178,9 +180,10 @@ pub enum Reason {
     CopyingAgain,
     /// The histories of this cluster and the source differ, so following has stopped.
     Parted,
-    /// `spec.follow.promote` is `false`.
+    /// `spec.follow` does not ask for it: `promote` is `false`, or `spec.follow` was removed while
+    /// the members still follow.
     NotRequested,
-    /// The cluster is to be promoted.
+    /// The promotion is requested, and is in progress or waits. The message says for what.
     Promoting,
     /// The cluster takes writes, and follows no more.
     Promoted,
@@ -196,6 +199,6 @@ pub enum Reason {
     NotRestorable,
     /// All members and volumes belong to the same cluster.
     Consistent,
-    /// Some members or volumes belong to another cluster.
+    /// Some members or volumes belong to another cluster. The operator changes nothing.
     Mismatch,
 }

@@ -92,3 +92,15 @@ pub struct BackupCondition {
     /// Explanation of the status.
     pub message: String,
 }
+
+/// Reason of the condition `Complete`. The status holds its name, so that names of later versions
+/// can be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BackupReason {
+    /// The leader has stored the backup.
+    Complete,
+    /// The backup is not stored yet, and the operator retries. The message names the cause.
+    Waiting,
+    /// `spec.keepDays` have passed. `spec.backup.keep` of the cluster decides when it is deleted.
+    Expired,
+}

@@ -109,7 +109,7 @@ pub enum EventReason {
     BackupResumed,
     /// The keys that `spec.revert` changes are counted, and the user can approve it.
     RevertProposed,
-    /// The keys are put back.
+    /// `spec.revert` has written the earlier values.
     RevertFinished,
     /// Members share a topology domain although `antiAffinity` is `Required`.
     SpreadViolated,

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use planner::plan;
 
 use super::world::{Objects, World};
+use crate::reference::conditions::assert_documented;
 
 /// Number of observations that a cache may be behind.
 const HISTORY_MAX: usize = 8;
@@ -69,6 +70,7 @@ impl Operator {
         let Some(observed) = world.observe(&cache) else { return false };
         world.planned_pods.clone_from(&observed.wanted_pods);
         let made = plan(&world.spec, &observed);
+        assert_documented(&made.status);
         if self.trouble.is_none() || behind > 0 {
             assert_eq!(made, plan(&world.spec, &observed), "the same twice is decided differently");
         }

@@ -24,6 +24,7 @@ use planner::observed::{
 };
 use planner::plan;
 
+use crate::reference::conditions::assert_documented;
 use volumes::new_volume;
 
 /// An argument of a command: an optional key, and the value.
@@ -412,6 +413,7 @@ impl ScriptRunner {
             None => "step: none\n".to_owned(),
         };
         let status = &made.status;
+        assert_documented(status);
         let leader = status.leader.as_ref().map_or("-", |leader| &leader.name);
         writeln!(text, "ready {} leader {leader}", status.ready).unwrap();
         for found in &status.conditions {
