@@ -87,10 +87,8 @@
 //! References: etcd's documentation of its API guarantees; `mvccpb/kv.proto` for the message.
 
 mod changes;
-mod compaction;
 mod encoding;
 mod hash;
-mod hash_kv;
 mod key_range;
 mod key_set;
 mod range;
@@ -106,9 +104,7 @@ mod view;
 mod watch;
 
 pub use changes::Changes;
-pub use compaction::{CompactError, Progress};
 pub use hash::hash;
-pub use hash_kv::{CompactionHash, HashKv, Other};
 pub use key_range::KeyRange;
 pub use key_set::KeySet;
 pub use range::{Answer, Filter, RangeRequest, RangeResult, SortOrder, SortTarget};
@@ -116,7 +112,7 @@ pub use recent::RecentViews;
 pub use replay::{Difference, ReplayError, Replayed};
 pub use revision::{Change, Revision};
 pub use snapshot::{LoadError, Loader, Records, RecordsError, Snapshot};
-pub use store::{Commit, Store, Transaction};
+pub use store::{Commit, CompactError, Progress, Store, Transaction};
 pub use version::{Kind, ValueRef, Version};
-pub use view::{ReadError, Sizes, View};
+pub use view::{CompactionHash, HashKv, Other, ReadError, Sizes, View};
 pub use watch::{Event, EventFilter, EventLimits, Events, Previous};

@@ -1,6 +1,9 @@
 //! The store and its transactions.
 
-use crate::compaction::Compaction;
+mod compaction;
+
+use self::compaction::Compaction;
+pub use self::compaction::{CompactError, Progress};
 use crate::encoding::KeyValue;
 use crate::key_range::KeyRange;
 use crate::revision::{Change, Revision};
@@ -13,7 +16,7 @@ use crate::view::View;
 pub struct Store {
     pub(crate) now: View,
     /// The compaction in progress, if any.
-    pub(crate) compaction: Option<Compaction>,
+    compaction: Option<Compaction>,
     /// Number of versions that compactions have dropped since the store was created or loaded.
     pub(crate) dropped: u64,
     /// A buffer to encode versions in.

@@ -1,10 +1,12 @@
 //! Immutable views of the store at one moment.
 
+mod hash_kv;
+
 use std::fmt;
 
 use triomphe::Arc;
 
-use crate::hash_kv::CompactionHash;
+pub use self::hash_kv::{CompactionHash, HashKv, Other};
 use crate::key_range::KeyRange;
 use crate::revision::{Change, Revision};
 use crate::tree::{ByChange, ByKey, ByKeyAndChange, Probe, Tree};

@@ -2,10 +2,10 @@
 //! §5.2, thesis §9.6).
 
 use crate::core::Core;
+use crate::member::MemberId;
 use crate::membership::Ballots;
 use crate::message::{Body, Campaign};
 use crate::quorum::VoteResult;
-use crate::types::MemberId;
 
 /// A member that asks whether it could win an election. It stays in its current term, so that it
 /// disturbs no other member if it cannot win.

@@ -1,6 +1,6 @@
 //! Settings of a member.
 
-use crate::types::MemberId;
+use crate::member::MemberId;
 
 /// Settings of one member. Times are in ticks; the driver decides how long a tick is.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -7,9 +7,10 @@ use crate::effects::{
     DropReason, Dropped, Durable, Effects, Persist, ReadFailure, ReadId, ReadOutcome,
 };
 use crate::log::Log;
+use crate::member::MemberId;
 use crate::message::{Body, Message, Round};
 use crate::timer::{ElectionTimer, Random};
-use crate::types::{DurableState, Entry, HardState, MemberId, Term};
+use crate::types::{DurableState, Entry, HardState, Term};
 
 /// Maximum of `Core::disk_pace`, in election timeouts. Without a limit, one write that took an
 /// hour, on a full disk for example, would delay the next elections by as much.

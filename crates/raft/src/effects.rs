@@ -1,7 +1,8 @@
 //! Inputs and outputs of the core.
 
+use crate::member::MemberId;
 use crate::message::Message;
-use crate::types::{Entry, EntryId, HardState, Index, MemberId, Snapshot, Term};
+use crate::types::{Entry, EntryId, HardState, Index, Snapshot, Term};
 
 /// An event that the driver reports to the core.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

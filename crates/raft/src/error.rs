@@ -2,8 +2,9 @@
 
 use std::fmt;
 
+use crate::member::MemberId;
 use crate::membership::ChangeError;
-use crate::types::{EntryId, Index, MemberId};
+use crate::types::{EntryId, Index};
 
 /// Why a command was refused. A refused command is never executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use crate::core::Core;
 use crate::effects::{DropReason, ReadFailure, ReadId, ReadOutcome};
 use crate::log::Mismatch;
+use crate::member::MemberId;
 use crate::message::{AppendOutcome, Body, Round};
 use crate::read::READS_MAX;
-use crate::types::{Entry, EntryId, Index, MemberId, Snapshot};
+use crate::types::{Entry, EntryId, Index, Snapshot};
 
 /// The state of a member that neither leads nor campaigns.
 #[derive(Clone, Debug, Default, Hash)]

@@ -11,12 +11,13 @@ use bytes::Bytes;
 use crate::core::Core;
 use crate::effects::{DropReason, ReadFailure, ReadOutcome};
 use crate::error::{MembershipError, ProposeError, TransferError};
+use crate::member::MemberId;
 use crate::membership::{Change, ChangeError, Membership};
 use crate::message::{AppendOutcome, Body, Round};
 use crate::progress::Progress;
 use crate::read::{Reader, Reads};
 use crate::status::ProgressKind;
-use crate::types::{Entry, EntryId, Index, MemberId, MembershipChange, Payload};
+use crate::types::{Entry, EntryId, Index, MembershipChange, Payload};
 
 pub(crate) use self::clock::StepDown;
 

@@ -152,6 +152,7 @@ mod error;
 mod follower;
 mod leader;
 mod log;
+mod member;
 pub mod membership;
 mod message;
 mod node;
@@ -168,11 +169,12 @@ pub use effects::{
     SnapshotRequest,
 };
 pub use error::{MembershipError, ProposeError, ReadError, RestoreError, TransferError};
+pub use member::MemberId;
 pub use membership::Membership;
 pub use message::{AppendOutcome, Ballot, Body, Campaign, Message, Round};
 pub use node::Raft;
 pub use status::{MemberStatus, ProgressKind, RoleKind, Status};
 pub use types::{
-    DurableState, Entry, EntryId, HardState, Index, MemberId, MembershipChange, Payload, Snapshot,
+    DurableState, Entry, EntryId, HardState, Index, MembershipChange, Payload, Snapshot,
     SnapshotMeta, Term,
 };

@@ -3,10 +3,9 @@
 
 use std::collections::VecDeque;
 
+use crate::member::MemberId;
 use crate::membership::Membership;
-use crate::types::{
-    DurableState, Entry, EntryId, Index, MemberId, Payload, Snapshot, SnapshotMeta, Term,
-};
+use crate::types::{DurableState, Entry, EntryId, Index, Payload, Snapshot, SnapshotMeta, Term};
 
 #[cfg(test)]
 mod tests;

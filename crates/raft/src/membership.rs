@@ -15,8 +15,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use crate::member::MemberId;
 use crate::quorum::{Joint, Majority};
-use crate::types::MemberId;
 
 #[cfg(test)]
 mod tests;

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use crate::types::{Entry, EntryId, Index, MemberId, Snapshot, Term};
+use crate::member::MemberId;
+use crate::types::{Entry, EntryId, Index, Snapshot, Term};
 
 /// One message between two members.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -15,10 +15,11 @@ use crate::effects::{DropReason, Effects, Input, ReadId};
 use crate::error::{MembershipError, ProposeError, ReadError, RestoreError, TransferError};
 use crate::follower::Follower;
 use crate::leader::{Leader, StepDown};
+use crate::member::MemberId;
 use crate::membership::Change;
 use crate::message::{AppendOutcome, Ballot, Body, Campaign, Message, Round};
 use crate::read::Reader;
-use crate::types::{DurableState, EntryId, Index, MemberId, Term};
+use crate::types::{DurableState, EntryId, Index, Term};
 
 /// Upper limit for terms and indexes in messages, so that counting on from them cannot overflow.
 const NUMBER_MAX: u64 = 1 << 62;

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use crate::types::MemberId;
+use crate::member::MemberId;
 
 #[cfg(test)]
 mod tests;

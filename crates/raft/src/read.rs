@@ -19,8 +19,9 @@ use std::collections::VecDeque;
 
 use crate::config::ReadConfirmation;
 use crate::effects::ReadId;
+use crate::member::MemberId;
 use crate::message::Round;
-use crate::types::{Index, MemberId};
+use crate::types::Index;
 
 /// Maximum number of reads that wait at one member. Drivers batch their reads, so more than this
 /// means overload.

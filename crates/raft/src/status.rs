@@ -2,8 +2,9 @@
 
 use std::fmt;
 
+use crate::member::MemberId;
 use crate::membership::Membership;
-use crate::types::{EntryId, Index, MemberId, Term};
+use crate::types::{EntryId, Index, Term};
 
 /// Status of one member. A leader also reports what it knows about its followers.
 #[derive(Clone, Debug, PartialEq, Eq)]

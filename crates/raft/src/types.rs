@@ -1,20 +1,11 @@
-//! Basic types: member IDs, terms, indexes, entries, and the state that must survive a crash.
+//! Basic types: terms, indexes, entries, and the state that must survive a crash.
 
 use std::fmt;
 
 use bytes::Bytes;
 
+use crate::member::MemberId;
 use crate::membership::Membership;
-
-/// ID of a member. The ID of a removed member is never reused (thesis §4.4).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct MemberId(pub u64);
-
-impl fmt::Display for MemberId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "m{}", self.0)
-    }
-}
 
 /// Number of an election term, Raft's logical clock: each term has at most one leader (paper §5.1).
 /// Zero is the time before the first election.

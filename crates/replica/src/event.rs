@@ -1,11 +1,11 @@
-//! The events that a replica handles, and the messages between members.
+//! The events that a replica handles.
 
-use bytes::Bytes;
 use raft::membership::Change;
-use raft::{MemberId, Message, Term};
-use store::{MembershipContext, RequestId};
+use raft::{MemberId, Message};
+use store::MembershipContext;
 
 use crate::job::Finished;
+use crate::message::PeerMessage;
 
 /// The driver's ID of a request, under which the reply comes back. It must not be reused while a
 /// reply is outstanding.
@@ -87,95 +87,4 @@ pub enum Event {
     },
     /// A snapshot could not be delivered to this member.
     SnapshotFailed(MemberId),
-}
-
-/// A message between members. The driver sends each once over an ordered connection, so messages
-/// may be lost, but are never delivered twice.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum PeerMessage {
-    /// A message of the Raft core.
-    Raft(Message),
-    /// Asks the leader to propose commands. Refused unless the receiver leads in exactly this term.
-    Forward {
-        /// The term in which the sender considers the receiver the leader.
-        term: Term,
-        /// The encoded commands, each with its request ID.
-        commands: Vec<Bytes>,
-    },
-    /// Asks the leader to change the configuration. Refused like [`PeerMessage::Forward`].
-    ForwardChange {
-        /// As in [`PeerMessage::Forward`].
-        term: Term,
-        /// The ID of the request, which the log entry repeats.
-        id: RequestId,
-        /// The changes, which take effect together.
-        changes: Vec<Change>,
-        /// The data about the change that every member stores.
-        context: MembershipContext,
-    },
-    /// Tells that commands were not proposed by the receiver, and never will be.
-    ForwardRefused {
-        /// The term in the refused message.
-        term: Term,
-        /// The sequence numbers of the refused commands.
-        sequences: Vec<u64>,
-        /// The reason.
-        reason: ForwardRefusal,
-    },
-    /// Asks the leader to renew leases, or for their remaining time.
-    LeaseRequest {
-        /// A number that the response repeats.
-        nonce: u64,
-        /// The IDs of the leases.
-        ids: Vec<i64>,
-        /// The kind of request.
-        kind: LeaseRequestKind,
-    },
-    /// The response to a [`PeerMessage::LeaseRequest`].
-    LeaseResponse {
-        /// The number from the request.
-        nonce: u64,
-        /// The leader's view of each lease in the request.
-        leases: Vec<LeaseTtl>,
-        /// The leader's last applied entry. The receiver replies to its client once it has applied
-        /// it, too.
-        applied: raft::Index,
-    },
-    /// Refuses a [`PeerMessage::LeaseRequest`]: the sender does not lead, or cannot tell now. Ask
-    /// again.
-    LeaseRefused {
-        /// The number from the request.
-        nonce: u64,
-    },
-}
-
-/// Why a forwarded command was not proposed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ForwardRefusal {
-    /// The receiver does not lead in that term: ask the current leader.
-    NotLeader,
-    /// The leader is overloaded.
-    Busy,
-    /// The change does not fit the configuration, or another is in progress.
-    Membership(crate::MembershipRefusal),
-}
-
-/// The kind of a request about leases.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LeaseRequestKind {
-    /// Renew the leases to their full time.
-    Renew,
-    /// Only tell the remaining time.
-    Query,
-}
-
-/// The leader's view of a lease.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LeaseTtl {
-    /// The ID of the lease.
-    pub id: i64,
-    /// The granted time in seconds; `None` if the lease does not exist or is expiring.
-    pub granted: Option<i64>,
-    /// The remaining time in seconds, rounded down.
-    pub remaining: i64,
 }

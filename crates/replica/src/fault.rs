@@ -7,8 +7,6 @@ use raft::{EntryId, RestoreError};
 use thiserror::Error;
 use wal::WalError;
 
-use crate::snapshot_file::chain_of;
-
 /// Why a replica stopped, or cannot start. After the first fault it refuses every call.
 #[derive(Debug, Error)]
 pub enum Fault {
@@ -166,4 +164,15 @@ impl Fault {
             | Fault::Stopped => None,
         }
     }
+}
+
+/// Returns the texts of an error and of its sources.
+pub(crate) fn chain_of(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    let mut source = error.source();
+    while let Some(error) = source {
+        text = format!("{text}: {error}");
+        source = error.source();
+    }
+    text
 }

@@ -1,10 +1,10 @@
 //! Long work that runs in the background, beside the replica.
 
 use mvcc::CompactionHash;
-use store::StateMachine;
+use raft::EntryId;
+use store::{Applied, LargeCommand, RequestId, StateMachine};
 
 use crate::fault::Fault;
-use crate::replica::{ExecutionJob, ExecutionOutcome};
 use crate::snapshot_file::{SnapshotJob, SnapshotOutcome};
 use crate::snapshot_store::SnapshotStore;
 
@@ -60,5 +60,32 @@ impl Job {
                 Finished::Discard
             }
         }
+    }
+}
+
+/// Executes one command on a clone of the state machine.
+#[derive(Debug)]
+pub struct ExecutionJob {
+    pub(crate) at: EntryId,
+    /// This member's ID. Only answers for its own clients are kept.
+    pub(crate) member: u64,
+    pub(crate) command: Box<LargeCommand>,
+}
+
+/// The result of an [`ExecutionJob`].
+#[derive(Debug)]
+pub struct ExecutionOutcome {
+    pub(crate) at: EntryId,
+    pub(crate) state_machine: Box<StateMachine>,
+    /// The answer, if a client of this member may wait for it.
+    pub(crate) answer: Option<(RequestId, Applied)>,
+}
+
+impl ExecutionJob {
+    fn run(self) -> ExecutionOutcome {
+        let id = self.command.id();
+        let (state_machine, applied) = self.command.run();
+        let answer = (id.origin == self.member).then_some((id, applied));
+        ExecutionOutcome { at: self.at, state_machine: Box::new(state_machine), answer }
     }
 }

@@ -126,6 +126,7 @@ mod fault;
 mod job;
 mod journal;
 mod lease;
+mod message;
 mod options;
 mod output;
 mod promise;
@@ -136,14 +137,13 @@ mod snapshot_store;
 mod status;
 mod verify;
 
-pub use event::{Event, ForwardRefusal, LeaseRequestKind, LeaseTtl, PeerMessage, Ticket};
+pub use event::{Event, Ticket};
 pub use fault::{DamagedSnapshot, Fault};
-pub use job::{Finished, Job};
+pub use job::{ExecutionJob, ExecutionOutcome, Finished, Job};
+pub use message::{ForwardRefusal, LeaseRequestKind, LeaseTtl, MembershipRefusal, PeerMessage};
 pub use options::{Bootstrap, EXECUTED_KEYS_MAX, Options};
-pub use output::{
-    MembershipRefusal, Outgoing, Output, Published, Reply, TransferRefusal, Unavailable,
-};
-pub use replica::{ExecutionJob, ExecutionOutcome, Identity, Replica, SoleMember};
+pub use output::{Outgoing, Output, Published, Reply, TransferRefusal, Unavailable};
+pub use replica::{Identity, Replica, SoleMember};
 pub use snapshot_file::{SnapshotJob, SnapshotOutcome, SnapshotReader};
 pub use snapshot_store::{SnapshotReceiver, SnapshotStore};
 pub use status::{Resource, Shortage, Status, Unsynced};

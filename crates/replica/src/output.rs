@@ -8,8 +8,9 @@ use raft::{EntryId, MemberId, Membership, RoleKind, Term};
 use store::{AlarmKind, Applied, Auth, Follow, MemberAttributes, Tally};
 use thiserror::Error;
 
-use crate::event::{LeaseTtl, PeerMessage, Ticket};
+use crate::event::Ticket;
 use crate::job::Job;
+use crate::message::{LeaseTtl, MembershipRefusal, PeerMessage};
 
 /// The effects that are due. The driver first publishes, then sends, then replies, then starts
 /// jobs.
@@ -136,44 +137,6 @@ pub enum Unavailable {
     /// The member is stopping. The command may still be executed.
     #[error("the member is stopping")]
     Stopped,
-}
-
-/// Why the configuration was not changed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum MembershipRefusal {
-    /// The member exists already.
-    #[error("the member exists already")]
-    Exists,
-    /// The member does not exist.
-    #[error("the member does not exist")]
-    NotFound,
-    /// The member was removed, and its ID cannot be used again.
-    #[error("the member was removed, and its ID cannot be used again")]
-    Removed,
-    /// Only a learner can be promoted.
-    #[error("only a learner can be promoted")]
-    NotLearner,
-    /// The learner's log is too far behind.
-    #[error("the learner is too far behind the leader")]
-    LearnerNotReady,
-    /// The last voter cannot be removed.
-    #[error("the last voter cannot be removed")]
-    LastVoter,
-    /// Too few voters respond for the cluster to keep its quorum after the change.
-    #[error("too few voters respond for the cluster to keep its quorum after the change")]
-    Unhealthy,
-    /// Another change is still in progress.
-    #[error("another membership change is in progress")]
-    Pending,
-    /// The number of learners is at its limit.
-    #[error("the number of learners is at its limit")]
-    TooManyLearners,
-    /// Another member has one of the peer URLs.
-    #[error("another member has one of these peer URLs")]
-    PeerUrlExists,
-    /// The list of changes is empty, or the changes contradict each other.
-    #[error("the list of changes is empty, or the changes contradict each other")]
-    Contradictory,
 }
 
 /// Why leadership was not transferred.

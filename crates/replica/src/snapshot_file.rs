@@ -26,7 +26,7 @@ pub(crate) use format::{Damage, Framer, HEAD_SNAPSHOT, Head, Piece, Scan};
 pub use job::{SnapshotJob, SnapshotOutcome};
 pub use reader::SnapshotReader;
 
-use crate::fault::{DamagedSnapshot, Fault};
+use crate::fault::{DamagedSnapshot, Fault, chain_of};
 
 /// The number of bytes that one call reads.
 const BLOCK_BYTES: usize = 1 << 20;
@@ -170,15 +170,4 @@ impl Damage {
         let Damage { offset, expected, found } = self;
         Box::new(DamagedSnapshot { file: file.to_owned(), offset, expected, found }).into()
     }
-}
-
-/// Returns the texts of an error and of its sources.
-pub(crate) fn chain_of(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(error) = source {
-        text = format!("{text}: {error}");
-        source = error.source();
-    }
-    text
 }

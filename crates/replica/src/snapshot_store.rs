@@ -10,10 +10,8 @@ use disk::{Cause, Disk, DiskError};
 use raft::{Body, MemberId, Message, SnapshotMeta};
 use store::{SnapshotLoader, StateMachine};
 
-use crate::fault::Fault;
-use crate::snapshot_file::{
-    BlockFile, Damage, Framer, Head, Piece, Scan, SnapshotReader, chain_of,
-};
+use crate::fault::{Fault, chain_of};
+use crate::snapshot_file::{BlockFile, Damage, Framer, Head, Piece, Scan, SnapshotReader};
 
 /// The time after which a snapshot is dropped that nobody has begun to send, in ticks.
 const OFFER_TICKS: u32 = 20;

@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use raft::{Index, Status as CoreStatus};
 
-use crate::fault::Fault;
-use crate::snapshot_file::chain_of;
+use crate::fault::{Fault, chain_of};
 
 /// A replica's view of itself and, if it leads, of the others.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,8 +6,9 @@
 //!   user root  ────► role root     everything, and all administration
 //! ```
 //!
-//! A command carries its [`Caller`]. Whether the caller may execute it is decided when the command
-//! is applied, with the permissions at that position of the log, so all members decide alike.
+//! A command carries its [`Caller`](crate::Caller). Whether the caller may execute it is decided
+//! when the command is applied, with the permissions at that position of the log, so all members
+//! decide alike.
 //!
 //! # Decisions
 //!
@@ -32,10 +33,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-pub use self::access::{Access, Caller, CallerRef};
-pub use self::change::AuthChange;
-pub(crate) use self::encoding::permission_kind;
+pub use self::access::Access;
 use self::ranges::Ranges;
+use crate::command::{Permission, PermissionKind};
 use crate::response::Rejection;
 
 /// A user that was read from a file of etcd: name, hash of the password, and roles.
@@ -80,28 +80,6 @@ pub struct User {
 pub struct Role {
     /// The permissions, sorted by key.
     pub permissions: Vec<Permission>,
-}
-
-/// What a role allows.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Permission {
-    /// Whether to read, write or both.
-    pub kind: PermissionKind,
-    /// First key.
-    pub key: Bytes,
-    /// End of the range: empty for a single key, `\0` for all keys from `key` on.
-    pub range_end: Bytes,
-}
-
-/// The kind of a permission.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PermissionKind {
-    /// Only to read.
-    Read,
-    /// Only to write.
-    Write,
-    /// To read and to write.
-    ReadWrite,
 }
 
 impl Default for Auth {

@@ -34,7 +34,7 @@ use thiserror::Error;
 
 use crate::auth::Auth;
 use crate::codec::{Reader, bytes, length};
-use crate::follow::FollowChange;
+use crate::command::FollowChange;
 use crate::leases::{Lease, LeaseTable};
 use crate::record::Record;
 use crate::state_machine::StateMachine;

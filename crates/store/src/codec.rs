@@ -79,10 +79,8 @@ use thiserror::Error;
 
 use self::read::Envelope;
 pub(crate) use self::read::{PutRef, Reader};
-pub(crate) use self::write::{alarm_kind, attributes, bytes, length, permission};
-use crate::auth::CallerRef;
-use crate::command::{Command, MembershipContext, RequestId};
-use crate::follow::FollowChange;
+pub(crate) use self::write::{alarm_kind, attributes, bytes, length, permission, permission_kind};
+use crate::command::{CallerRef, Command, FollowChange, MembershipContext, RequestId};
 
 /// Format of commands. No other format is supported.
 const COMMAND_FORMAT: u8 = 2;

@@ -1,9 +1,12 @@
 //! The commands that the state machine applies from the log.
 
+mod auth;
+mod follow;
+
 use bytes::Bytes;
 
-use crate::auth::{AuthChange, Caller};
-use crate::follow::FollowChange;
+pub use self::auth::{AuthChange, Caller, CallerRef, Permission, PermissionKind};
+pub use self::follow::FollowChange;
 use crate::members::MemberAttributes;
 
 /// Unique ID of a command: the member that proposed it, and a sequence number there.

@@ -1,5 +1,5 @@
-//! etcd's database file, which etcd's tools and servers read: written from a snapshot, and read
-//! into a state machine.
+//! etcd's database file, which etcd's tools and servers read. The module `import_export`
+//! converts between it and a state machine.
 //!
 //! ```text
 //! bucket            key                         value
@@ -33,7 +33,8 @@ mod tests;
 mod write;
 
 pub use self::pages::{DatabaseError, ReadAt};
-pub use self::read::{EtcdDatabase, Imported};
+pub(crate) use self::read::Contents;
+pub use self::read::EtcdDatabase;
 pub use self::write::EtcdFile;
 
 const KEY: &[u8] = b"key";

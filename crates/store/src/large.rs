@@ -4,8 +4,9 @@ use bytes::Bytes;
 use mvcc::{KeyRange, View};
 
 use crate::codec::{DecodeError, decode_put};
-use crate::command::{Command, Compare, DeleteRange, Operation, Range, RequestId, Txn};
-use crate::follow::FollowChange;
+use crate::command::{
+    Command, Compare, DeleteRange, FollowChange, Operation, Range, RequestId, Txn,
+};
 use crate::range::positive;
 use crate::response::Applied;
 use crate::state_machine::StateMachine;

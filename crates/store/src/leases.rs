@@ -3,6 +3,7 @@
 //! This module does not measure time. The leader does, and reports expired leases through the log.
 
 mod attached;
+mod rebuild;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -10,6 +11,7 @@ mod tests;
 use std::mem;
 
 pub use self::attached::{Attached, LeaseKeys};
+pub(crate) use self::rebuild::{attached_in, attached_of};
 pub use self::table::{Lease, LeaseTable};
 
 /// A granted or revoked lease. Reported to the component that measures the time of leases.

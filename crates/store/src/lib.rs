@@ -99,6 +99,7 @@ mod command;
 mod deleted;
 mod etcd_db;
 mod follow;
+mod import_export;
 mod large;
 mod leases;
 mod members;
@@ -111,19 +112,19 @@ mod state_machine;
 mod tally;
 mod txn;
 
-pub use auth::{
-    Access, Auth, AuthChange, Caller, CallerRef, Permission, PermissionKind, ROOT, Role, User,
-};
+pub use auth::{Access, Auth, ROOT, Role, User};
 pub use backup::History;
 pub use change_file::{CaughtUp, ChangeFile, ChangeFileError, Moment, Until};
 pub use check::{check_delete_range, check_put, check_range, check_txn};
 pub use codec::{DecodeError, TXN_DEPTH_FIRST_RELEASE, TXN_DEPTH_MAX};
 pub use command::{
-    AlarmAction, AlarmKind, Command, Compare, CompareResult, CompareWith, DeleteRange,
-    MembershipContext, Operation, Order, Put, Range, RequestId, Target, Txn,
+    AlarmAction, AlarmKind, AuthChange, Caller, CallerRef, Command, Compare, CompareResult,
+    CompareWith, DeleteRange, FollowChange, MembershipContext, Operation, Order, Permission,
+    PermissionKind, Put, Range, RequestId, Target, Txn,
 };
-pub use etcd_db::{DatabaseError, EtcdDatabase, EtcdFile, Imported, ReadAt};
-pub use follow::{Follow, FollowChange, FollowStage};
+pub use etcd_db::{DatabaseError, EtcdDatabase, EtcdFile, ReadAt};
+pub use follow::{Follow, FollowStage};
+pub use import_export::Imported;
 pub use large::{Execution, LargeCommand};
 pub use leases::{Attached, Lease, LeaseChange, LeaseKeys, LeaseTable};
 pub use members::MemberAttributes;

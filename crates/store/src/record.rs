@@ -2,9 +2,9 @@
 //! these records, and a cluster that follows another one gets them.
 //!
 //! ```text
-//! key      0                8     9            17 revision (u64)   '_'   sub (u64)    't' if it is
-//! a deletion, otherwise the key ends here message  mvccpb.KeyValue; for a deletion with only the
-//! key
+//! key      0                8     9           17
+//!          revision (u64)   '_'   sub (u64)   't' for a deletion; otherwise the key ends here
+//! message  mvccpb.KeyValue; for a deletion with only the key
 //! ```
 //!
 //! Numbers are big-endian.

@@ -41,7 +41,6 @@ mod tests;
 
 use mvcc::{Revision, View, hash};
 
-pub(crate) use self::load::attached_in;
 pub use self::load::{LoadError, SnapshotLoader};
 use crate::auth::Auth;
 use crate::cluster::Cluster;

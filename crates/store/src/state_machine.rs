@@ -1,5 +1,7 @@
 //! The state machine: applies commands one after the other, with the same results on every member.
 
+mod follow;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
@@ -10,10 +12,12 @@ use mvcc::{
     hash,
 };
 
-use crate::auth::{Auth, CallerRef};
+use crate::auth::Auth;
 use crate::cluster::Cluster;
 use crate::codec::{DecodeError, PutRef, decode_put};
-use crate::command::{AlarmKind, Command, DeleteRange, MembershipContext, Put, RequestId, Txn};
+use crate::command::{
+    AlarmKind, CallerRef, Command, DeleteRange, MembershipContext, Put, RequestId, Txn,
+};
 use crate::follow::Follow;
 use crate::leases::{Attached, Lease, LeaseChange, LeaseKeys, LeaseTable, Leases};
 use crate::members::MemberAttributes;

@@ -3,8 +3,8 @@
 
 use crate::core::Core;
 use crate::leader::Leader;
+use crate::member::MemberId;
 use crate::quorum::VoteResult;
-use crate::types::MemberId;
 
 /// A leader with a stalled disk steps down when the entries that wait for the disk exceed this many
 /// times `uncommitted_bytes_max`, because they all take memory.

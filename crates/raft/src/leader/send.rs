@@ -4,10 +4,11 @@
 use crate::core::Core;
 use crate::effects::SnapshotRequest;
 use crate::leader::{Leader, Peer};
+use crate::member::MemberId;
 use crate::message::{Body, Round};
 use crate::progress::Window;
 use crate::status::ProgressKind;
-use crate::types::{Entry, EntryId, Index, MemberId, Snapshot};
+use crate::types::{Entry, EntryId, Index, Snapshot};
 
 impl Leader {
     // === Snapshots ===

@@ -4,10 +4,11 @@ use crate::candidate::{Candidate, PreCandidate};
 use crate::effects::DropReason;
 use crate::follower::Follower;
 use crate::leader::Leader;
+use crate::member::MemberId;
 use crate::message::{Ballot, Body, Campaign};
 use crate::node::{Raft, Role};
 use crate::quorum::VoteResult;
-use crate::types::{EntryId, MemberId, Term};
+use crate::types::{EntryId, Term};
 
 impl Raft {
     /// Returns whether this member hears from a leader, and so must not help to replace it.

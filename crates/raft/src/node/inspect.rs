@@ -1,9 +1,10 @@
 //! Read access to a member's state.
 
+use crate::member::MemberId;
 use crate::membership::Membership;
 use crate::node::{Raft, Role};
 use crate::status::{MemberStatus, RoleKind, Status};
-use crate::types::{Entry, EntryId, Index, MemberId, SnapshotMeta, Term};
+use crate::types::{Entry, EntryId, Index, SnapshotMeta, Term};
 
 impl Raft {
     /// Returns this member's ID.

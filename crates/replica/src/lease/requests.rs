@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raft::{Index, MemberId, Term};
 
-use crate::event::{LeaseRequestKind, LeaseTtl, Ticket};
+use crate::event::Ticket;
+use crate::message::{LeaseRequestKind, LeaseTtl};
 
 /// A request is repeated if there is no answer for this many ticks.
 pub(crate) const PATIENCE_TICKS: u64 = 10;

@@ -10,13 +10,13 @@
 use std::collections::VecDeque;
 use std::mem;
 
-use raft::{Entry, EntryId, Index, Input, MembershipChange, Payload, Snapshot};
-use store::{Applied, Execution, LargeCommand, LeaseChange, RequestId, StateMachine};
+use raft::{Entry, Index, Input, MembershipChange, Payload, Snapshot};
+use store::{Execution, LeaseChange, StateMachine};
 
 use super::Replica;
 use super::change::decode_context;
 use crate::fault::Fault;
-use crate::job::Job;
+use crate::job::{ExecutionJob, ExecutionOutcome, Job};
 use crate::lease::LeaseClock;
 
 /// Committed entries that are not executed yet.
@@ -35,33 +35,6 @@ struct Executing {
     entry: Entry,
     /// The tick at which the job began.
     since: u64,
-}
-
-/// Executes one command on a clone of the state machine.
-#[derive(Debug)]
-pub struct ExecutionJob {
-    at: EntryId,
-    /// This member's ID. Only answers for its own clients are kept.
-    member: u64,
-    command: Box<LargeCommand>,
-}
-
-/// The result of an [`ExecutionJob`].
-#[derive(Debug)]
-pub struct ExecutionOutcome {
-    at: EntryId,
-    state_machine: Box<StateMachine>,
-    /// The answer, if a client of this member may wait for it.
-    answer: Option<(RequestId, Applied)>,
-}
-
-impl ExecutionJob {
-    pub(crate) fn run(self) -> ExecutionOutcome {
-        let id = self.command.id();
-        let (state_machine, applied) = self.command.run();
-        let answer = (id.origin == self.member).then_some((id, applied));
-        ExecutionOutcome { at: self.at, state_machine: Box::new(state_machine), answer }
-    }
 }
 
 impl Backlog {

@@ -10,8 +10,9 @@ use store::{MembershipContext, Rejection, RequestId};
 use super::Replica;
 use super::lead::NO_CLIENT;
 use crate::clients::Waiting;
-use crate::event::{ForwardRefusal, Ticket};
-use crate::output::{MembershipRefusal, Reply, TransferRefusal};
+use crate::event::Ticket;
+use crate::message::{ForwardRefusal, MembershipRefusal};
+use crate::output::{Reply, TransferRefusal};
 use crate::proposals::Content;
 
 /// The part of the leader's log that a learner must hold to be promoted, in percent, as in etcd.

@@ -5,8 +5,8 @@ use store::{AlarmAction, AlarmKind, Command, RequestId, SpaceVerdict};
 
 use super::Replica;
 use super::change::RemoteChange;
-use crate::event::{ForwardRefusal, LeaseRequestKind, PeerMessage};
 use crate::lease::LeaseClock;
+use crate::message::{ForwardRefusal, LeaseRequestKind, PeerMessage};
 
 /// The state that only a leader has. It ends with the term.
 #[derive(Debug)]

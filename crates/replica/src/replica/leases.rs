@@ -5,8 +5,9 @@ use raft::{MemberId, Term};
 use super::Replica;
 use super::lead::PeerRequest;
 use crate::clients::Waiting;
-use crate::event::{LeaseRequestKind, LeaseTtl, PeerMessage, Ticket};
+use crate::event::Ticket;
 use crate::lease::ClientRequest;
+use crate::message::{LeaseRequestKind, LeaseTtl, PeerMessage};
 use crate::output::Reply;
 
 /// The maximum number of leases in one message.

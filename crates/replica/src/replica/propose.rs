@@ -9,7 +9,8 @@ use store::{Applied, Command, Rejection, RequestId};
 use super::Replica;
 use super::change::Attempt;
 use crate::clients::Waiting;
-use crate::event::{ForwardRefusal, PeerMessage, Ticket};
+use crate::event::Ticket;
+use crate::message::{ForwardRefusal, PeerMessage};
 use crate::output::{Reply, Unavailable};
 use crate::proposals::Content;
 

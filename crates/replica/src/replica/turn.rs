@@ -9,10 +9,11 @@ use wal::Written;
 
 use super::Replica;
 use crate::clients::Waiting;
-use crate::event::{PeerMessage, Ticket};
+use crate::event::Ticket;
 use crate::fault::Fault;
 use crate::journal::Synced;
-use crate::output::{MembershipRefusal, Reply, TransferRefusal, Unavailable};
+use crate::message::{MembershipRefusal, PeerMessage};
+use crate::output::{Reply, TransferRefusal, Unavailable};
 
 /// How many changes of the history a compaction looks at in a turn while requests may wait: it
 /// takes some ten microseconds.

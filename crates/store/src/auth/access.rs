@@ -1,40 +1,10 @@
 //! Who may do what.
 
-use std::sync::Arc;
-
 use super::{Auth, Ranges, User};
 use crate::codec::PutRef;
-use crate::command::{Command, DeleteRange, Operation, Txn};
+use crate::command::{CallerRef, Command, DeleteRange, Operation, Txn};
 use crate::leases::{Attached, LeaseKeys};
 use crate::response::Rejection;
-
-/// The identity of the client that sent a command.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Caller {
-    /// A user.
-    User {
-        /// Name of the user.
-        name: Arc<str>,
-        /// The auth revision at which the identity was proven.
-        revision: u64,
-    },
-    /// The program that runs the cluster. It may do everything, whatever users there are.
-    Operator,
-}
-
-/// A [`Caller`] that borrows its name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CallerRef<'a> {
-    /// A user.
-    User {
-        /// Name of the user.
-        name: &'a str,
-        /// The auth revision at which the identity was proven.
-        revision: u64,
-    },
-    /// The program that runs the cluster.
-    Operator,
-}
 
 /// What a client wants to do with keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,16 +20,6 @@ pub enum Access {
 enum Rights<'a> {
     Everything,
     OfUser(&'a User),
-}
-
-impl Caller {
-    /// Returns the caller with its name borrowed.
-    pub fn as_ref(&self) -> CallerRef<'_> {
-        match self {
-            Caller::User { name, revision } => CallerRef::User { name, revision: *revision },
-            Caller::Operator => CallerRef::Operator,
-        }
-    }
 }
 
 impl Auth {

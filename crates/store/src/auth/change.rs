@@ -7,79 +7,9 @@ use bytes::Bytes;
 use mvcc::KeyRange;
 
 use super::ranges::Ranges;
-use super::{Auth, Permission, ROOT, Role, State, User};
+use super::{Auth, ROOT, Role, State, User};
+use crate::command::{AuthChange, Permission};
 use crate::response::Rejection;
-
-/// A change to users or roles.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum AuthChange {
-    /// Turns authentication on.
-    Enable {
-        /// The secret for tokens, if there is none yet.
-        secret: Bytes,
-    },
-    /// Turns authentication off.
-    Disable,
-    /// Adds a user.
-    UserAdd {
-        /// Name.
-        name: String,
-        /// Hash of the password. `None` for a user without password.
-        password_hash: Option<String>,
-    },
-    /// Deletes a user.
-    UserDelete {
-        /// Name.
-        name: String,
-    },
-    /// Changes a password. Users without password keep having none.
-    UserChangePassword {
-        /// Name.
-        name: String,
-        /// Hash of the password.
-        password_hash: String,
-    },
-    /// Grants a role to a user.
-    UserGrantRole {
-        /// Name of the user.
-        user: String,
-        /// Name of the role.
-        role: String,
-    },
-    /// Takes a role from a user.
-    UserRevokeRole {
-        /// Name of the user.
-        user: String,
-        /// Name of the role.
-        role: String,
-    },
-    /// Adds a role without permissions.
-    RoleAdd {
-        /// Name.
-        name: String,
-    },
-    /// Deletes a role, and takes it from all users.
-    RoleDelete {
-        /// Name.
-        name: String,
-    },
-    /// Gives a permission to a role.
-    RoleGrantPermission {
-        /// Name of the role.
-        role: String,
-        /// The permission. A request without one is refused.
-        permission: Option<Permission>,
-    },
-    /// Takes a permission from a role, whatever its kind.
-    RoleRevokePermission {
-        /// Name of the role.
-        role: String,
-        /// First key, as it was granted.
-        key: Bytes,
-        /// End of the range, as it was granted.
-        range_end: Bytes,
-    },
-}
 
 impl Auth {
     /// Makes a change. A refused change has no effect.

@@ -13,17 +13,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::ranges::Ranges;
-use super::{Auth, Permission, PermissionKind, Role, State, User};
+use super::{Auth, Role, State, User};
 use crate::codec::{DecodeError, Reader, bytes, length, permission};
-
-/// Returns the number of a kind of permission. Also used in commands.
-pub(crate) fn permission_kind(kind: PermissionKind) -> u8 {
-    match kind {
-        PermissionKind::Read => 0,
-        PermissionKind::Write => 1,
-        PermissionKind::ReadWrite => 2,
-    }
-}
 
 impl Auth {
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
@@ -79,17 +70,5 @@ impl Auth {
             state.users.insert(name, Arc::new(user));
         }
         Ok(Auth(Arc::new(state)))
-    }
-}
-
-impl Reader<'_> {
-    pub(crate) fn permission(&mut self) -> Result<Permission, DecodeError> {
-        let kind = match self.byte()? {
-            0 => PermissionKind::Read,
-            1 => PermissionKind::Write,
-            2 => PermissionKind::ReadWrite,
-            other => return Err(self.unknown("kind of a permission", other)),
-        };
-        Ok(Permission { kind, key: self.blob()?, range_end: self.blob()? })
     }
 }

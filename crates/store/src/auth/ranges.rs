@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use mvcc::KeyRange;
 
-use super::Permission;
+use crate::command::Permission;
 
 /// A set of keys, as sorted ranges with gaps between them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

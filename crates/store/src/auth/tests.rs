@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{Access, Auth, AuthChange, Caller, Permission, PermissionKind, ROOT};
+use super::{Access, Auth, ROOT};
 use crate::{
-    Command, Compare, CompareResult, CompareWith, DeleteRange, History, Operation, Put, Range,
-    Rejection, Response, SnapshotLoader, StateMachine, Txn,
+    AuthChange, Caller, Command, Compare, CompareResult, CompareWith, DeleteRange, History,
+    Operation, Permission, PermissionKind, Put, Range, Rejection, Response, SnapshotLoader,
+    StateMachine, Txn,
 };
 
 fn user_add(name: &str) -> AuthChange {

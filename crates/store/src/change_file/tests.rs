@@ -1,7 +1,7 @@
 //! Collecting, storing and replaying changes.
 
 use super::*;
-use crate::auth::AuthChange;
+use crate::command::AuthChange;
 use crate::{Command, DeleteRange, Put};
 
 const END: CaughtUp = CaughtUp { millis: Some(2_000), is_end: true };

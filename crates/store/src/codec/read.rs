@@ -11,10 +11,9 @@ use super::{
     COMMAND_FORMAT, CONTEXT_FORMAT, DecodeError, GROUP_BITS, MORE, TXN_DEPTH_MAX, change, kind,
     operation, put_flag, range_flag,
 };
-use crate::auth::{Caller, CallerRef};
 use crate::command::{
-    AlarmAction, AlarmKind, Command, Compare, CompareResult, CompareWith, DeleteRange,
-    MembershipContext, Operation, Order, Put, Range, RequestId, Target, Txn,
+    AlarmAction, AlarmKind, Caller, CallerRef, Command, Compare, CompareResult, CompareWith,
+    DeleteRange, MembershipContext, Operation, Order, Put, Range, RequestId, Target, Txn,
 };
 use crate::members::MemberAttributes;
 

@@ -1,12 +1,10 @@
 //! The encodings byte by byte, and the rejection of invalid ones.
 
 use super::*;
-use crate::auth::{AuthChange, Caller, Permission, PermissionKind};
 use crate::command::{
-    AlarmAction, AlarmKind, Compare, CompareResult, CompareWith, DeleteRange, Operation, Order,
-    Put, Range, Target, Txn,
+    AlarmAction, AlarmKind, AuthChange, Caller, Compare, CompareResult, CompareWith, DeleteRange,
+    FollowChange, Operation, Order, Permission, PermissionKind, Put, Range, Target, Txn,
 };
-use crate::follow::FollowChange;
 use crate::members::MemberAttributes;
 use crate::record::Record;
 use crate::state_machine::StateMachine;

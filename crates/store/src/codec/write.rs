@@ -7,10 +7,10 @@ use super::{
     COMMAND_FORMAT, CONTEXT_FORMAT, GROUP_BITS, MORE, auth_change, caller, change, kind, operation,
     put_flag, range_flag,
 };
-use crate::auth::{AuthChange, Caller, Permission, permission_kind};
 use crate::command::{
-    AlarmAction, AlarmKind, Command, Compare, CompareResult, CompareWith, DeleteRange,
-    MembershipContext, Operation, Order, Put, Range, RequestId, Target, Txn,
+    AlarmAction, AlarmKind, AuthChange, Caller, Command, Compare, CompareResult, CompareWith,
+    DeleteRange, MembershipContext, Operation, Order, Permission, PermissionKind, Put, Range,
+    RequestId, Target, Txn,
 };
 use crate::members::MemberAttributes;
 
@@ -188,6 +188,15 @@ fn named<const N: usize>(out: &mut Vec<u8>, change: u8, texts: [&String; N]) {
     out.push(change);
     for text in texts {
         bytes(out, text.as_bytes());
+    }
+}
+
+/// Returns the number of a kind of permission. etcd's database has the same numbers.
+pub(crate) fn permission_kind(kind: PermissionKind) -> u8 {
+    match kind {
+        PermissionKind::Read => 0,
+        PermissionKind::Write => 1,
+        PermissionKind::ReadWrite => 2,
     }
 }
 

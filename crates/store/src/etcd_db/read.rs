@@ -1,9 +1,9 @@
-//! Reading etcd's database into a state machine.
+//! Reading etcd's database.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mvcc::{Records, Revision};
+use mvcc::{Records, Revision, Store};
 
 use super::message::{Field, fields};
 use super::pages::{DatabaseError, Reached, ReadAt, Tree};
@@ -11,12 +11,10 @@ use super::{
     AUTH, ENABLED, FINISHED, INDEX, KEY, LEASE, META, REVISION, ROLES, SCHEDULED, SECRET,
     STORAGE_VERSION, TERM, USERS,
 };
-use crate::auth::{Auth, Permission, PermissionKind};
-use crate::cluster::Cluster;
-use crate::leases::{Lease, LeaseTable, Leases};
+use crate::auth::Auth;
+use crate::command::{Permission, PermissionKind};
+use crate::leases::{Lease, LeaseTable, Leases, attached_in};
 use crate::record::{read_key, read_number};
-use crate::snapshot::attached_in;
-use crate::state_machine::StateMachine;
 
 const MEMBERS: &[u8] = b"members";
 
@@ -39,15 +37,15 @@ struct Meta {
     compacted: Option<u64>,
 }
 
-/// What was read from a database.
-#[derive(Debug)]
-pub struct Imported {
-    /// Keys with their history, leases, users and roles. There are no members and no alarms.
-    pub state_machine: StateMachine,
+/// The contents of a database, without members and alarms.
+pub(crate) struct Contents {
+    pub(crate) store: Store,
+    pub(crate) leases: Leases,
+    pub(crate) auth: Auth,
     /// Number of keys whose lease does not exist. They are no longer attached to it.
-    pub detached: usize,
+    pub(crate) detached: usize,
     /// The revisions at which a restore of etcd skipped others, ascending.
-    pub skips: Vec<Revision>,
+    pub(crate) skips: Vec<Revision>,
 }
 
 impl<'f> EtcdDatabase<'f> {
@@ -117,12 +115,8 @@ impl<'f> EtcdDatabase<'f> {
         self.tree.check_meta()
     }
 
-    /// Reads everything.
-    ///
-    /// # Errors
-    ///
-    /// The file is damaged, and the error says where.
-    pub fn import(&self) -> Result<Imported, DatabaseError> {
+    /// Reads and checks the whole file.
+    pub(crate) fn contents(&self) -> Result<Contents, DatabaseError> {
         let mut reached = Reached::default();
         let leases = self.leases(&mut reached)?;
         let mut records = Records::default();
@@ -157,8 +151,7 @@ impl<'f> EtcdDatabase<'f> {
             .map_err(|error| invalid(KEY, &error.to_string()))?;
         let attached = attached_in(&store, &leases).map_err(|what| invalid(KEY, what))?;
         let leases = Leases::of(leases, attached);
-        let state_machine = StateMachine::of(store, leases, Cluster::default(), auth);
-        Ok(Imported { state_machine, detached, skips })
+        Ok(Contents { store, leases, auth, detached, skips })
     }
 
     fn leases(&self, reached: &mut Reached) -> Result<LeaseTable, DatabaseError> {

@@ -9,7 +9,9 @@ use super::pages::{
     CHECKSUM_AT, LEAF, LEAF_ELEMENT_BYTES, META as META_PAGE, PAGE_BYTES, PAGE_HEAD_BYTES, checksum,
 };
 use super::*;
-use crate::{AuthChange, Command, DeleteRange, Permission, PermissionKind, Put, StateMachine};
+use crate::{
+    AuthChange, Command, DeleteRange, Imported, Permission, PermissionKind, Put, StateMachine,
+};
 
 impl ReadAt for Vec<u8> {
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {

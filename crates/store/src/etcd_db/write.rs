@@ -1,7 +1,7 @@
 //! Writing the file from front to back. The first page contains the number of pages, so the layout
 //! is planned first, from the lengths of all records.
 
-use mvcc::{Change, Changes, Kind, Revision, Version};
+use mvcc::{Change, Changes, Kind, Revision, Version, View};
 
 use super::message::{put_bytes, put_message, put_number};
 use super::pages::{
@@ -12,10 +12,10 @@ use super::{
     AUTH, ENABLED, FINISHED, INDEX, KEY, LEASE, META as META_BUCKET, REVISION, ROLES, SCHEDULED,
     SECRET, STORAGE_VERSION, TERM, USERS, VERSION,
 };
-use crate::auth::{Auth, permission_kind};
+use crate::auth::Auth;
+use crate::codec::permission_kind;
 use crate::leases::LeaseTable;
 use crate::record::{KEY_BYTES, key_of, number};
-use crate::snapshot::Snapshot;
 
 /// Pages before the first bucket: two meta pages and the free list.
 const FIRST_PAGES: u64 = 3;
@@ -72,8 +72,13 @@ struct Group {
 
 impl EtcdFile {
     /// Plans the file. `index` and `term` are those of the last applied log entry.
-    pub fn new(snapshot: &Snapshot, index: u64, term: u64) -> EtcdFile {
-        let (view, auth) = (snapshot.view(), snapshot.auth());
+    pub(crate) fn plan(
+        view: &View,
+        leases: &LeaseTable,
+        auth: &Auth,
+        index: u64,
+        term: u64,
+    ) -> EtcdFile {
         let compacted = view.compacted().map(first_key);
         let changes = Changes::of(view.clone());
         let last = changes.last().max(view.compacted());
@@ -95,7 +100,7 @@ impl EtcdFile {
             (USERS, Content::Records(user_records(auth))),
             (b"cluster", Content::Records(Vec::new())),
             (KEY, Content::Changes(changes, skipped)),
-            (LEASE, Content::Records(lease_records(snapshot.leases()))),
+            (LEASE, Content::Records(lease_records(leases))),
             (b"members", Content::Records(Vec::new())),
             (b"members_removed", Content::Records(Vec::new())),
             (META_BUCKET, Content::Records(meta)),

@@ -10,7 +10,7 @@ use crate::etcd_db::ReadAt;
 
 /// The beginning of a file. Clones share the pieces.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Pieces {
+pub(crate) struct Pieces {
     /// Each piece with its position.
     pieces: Arc<Vec<(u64, Bytes)>>,
     len: u64,
@@ -20,16 +20,16 @@ pub(super) struct Pieces {
 
 impl Pieces {
     /// Returns the length of all pieces in bytes.
-    pub(super) fn len(&self) -> u64 {
+    pub(crate) fn len(&self) -> u64 {
         self.len
     }
 
-    pub(super) fn digest(&self) -> u64 {
+    pub(crate) fn digest(&self) -> u64 {
         self.digest
     }
 
     /// Returns the whole file.
-    pub(super) fn joined(&self) -> Bytes {
+    pub(crate) fn joined(&self) -> Bytes {
         match self.pieces.as_slice() {
             [(_, only)] => only.clone(),
             pieces => pieces.iter().flat_map(|(_, bytes)| bytes).copied().collect(),
@@ -38,7 +38,7 @@ impl Pieces {
 
     /// Adds the next piece. The first one of a file replaces all others. Returns false if it is
     /// neither.
-    pub(super) fn add(&mut self, at: u64, bytes: &Bytes) -> bool {
+    pub(crate) fn add(&mut self, at: u64, bytes: &Bytes) -> bool {
         if at == 0 {
             *self = Pieces::default();
         }
@@ -52,7 +52,7 @@ impl Pieces {
     }
 
     /// Returns the piece that begins at a position.
-    pub(super) fn at(&self, position: u64) -> Option<&Bytes> {
+    pub(crate) fn at(&self, position: u64) -> Option<&Bytes> {
         let found = self.pieces.binary_search_by_key(&position, |(at, _)| *at).ok()?;
         Some(&self.pieces[found].1)
     }

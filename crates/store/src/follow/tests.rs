@@ -4,7 +4,10 @@ use bytes::Bytes;
 use mvcc::{Changes, Revision};
 
 use super::*;
-use crate::{DeleteRange, EtcdFile, LeaseChange, Operation, Put, SnapshotLoader, Txn};
+use crate::{
+    AuthChange, Command, DeleteRange, EtcdFile, FollowChange, LeaseChange, Operation, Put, Record,
+    Rejection, Response, SnapshotLoader, StateMachine, Txn,
+};
 
 const SOURCE: u64 = 5;
 

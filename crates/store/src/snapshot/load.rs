@@ -1,7 +1,7 @@
 //! Loading snapshots. Streams are untrusted input, so everything in them is checked.
 
 use bytes::Bytes;
-use mvcc::{Answer, Filter, KeyRange, RangeRequest, SortTarget, Store, Version, hash};
+use mvcc::{Store, hash};
 use thiserror::Error;
 
 use super::{
@@ -11,7 +11,7 @@ use crate::auth::Auth;
 use crate::cluster::Cluster;
 use crate::codec::Reader;
 use crate::follow::Incomplete;
-use crate::leases::{Attached, Lease, LeaseTable, Leases};
+use crate::leases::{Lease, LeaseTable, Leases, attached_in, attached_of};
 use crate::state_machine::StateMachine;
 
 /// Reasons to reject a stream. Chunks are numbered from 0.
@@ -192,37 +192,4 @@ impl SnapshotLoader {
         }
         Ok(())
     }
-}
-
-/// Builds the index of attached keys of a store.
-pub(crate) fn attached_in(store: &Store, leases: &LeaseTable) -> Result<Attached, &'static str> {
-    attached_of(all_of(store), leases)
-}
-
-/// Builds the index of attached keys from the versions that name a lease.
-fn attached_of<'v>(
-    leased: impl IntoIterator<Item = &'v Version>,
-    leases: &LeaseTable,
-) -> Result<Attached, &'static str> {
-    let mut pairs = Vec::new();
-    for version in leased {
-        let Some(lease) = version.lease() else { continue };
-        leases.get(lease).ok_or("a key is attached to a lease that does not exist")?;
-        pairs.push((lease, version.key()));
-    }
-    Ok(Attached::of(pairs))
-}
-
-/// Returns the latest versions of all keys.
-fn all_of(store: &Store) -> Vec<&Version> {
-    let all = RangeRequest {
-        keys: KeyRange::all(),
-        revision: None,
-        limit: None,
-        answer: Answer::Versions,
-        target: SortTarget::Key,
-        order: None,
-        filter: Filter::default(),
-    };
-    store.now().range(&all).expect("the current revision can be read").versions
 }

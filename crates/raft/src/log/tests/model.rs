@@ -5,10 +5,11 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use crate::log::{Log, Mismatch};
+use crate::member::MemberId;
 use crate::membership::Membership;
 use crate::timer::Random;
 use crate::types::{
-    DurableState, Entry, EntryId, HardState, Index, MemberId, MembershipChange, Payload, Snapshot,
+    DurableState, Entry, EntryId, HardState, Index, MembershipChange, Payload, Snapshot,
     SnapshotMeta, Term,
 };
 

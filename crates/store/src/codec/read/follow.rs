@@ -2,7 +2,7 @@
 
 use super::super::{DecodeError, follow_change};
 use super::Reader;
-use crate::follow::FollowChange;
+use crate::command::FollowChange;
 use crate::record::{KEY_BYTES, Record, read_key};
 
 /// Size of an encoded lease in bytes.

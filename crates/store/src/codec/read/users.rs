@@ -2,7 +2,7 @@
 
 use super::super::{DecodeError, auth_change, caller};
 use super::Reader;
-use crate::auth::{AuthChange, CallerRef};
+use crate::command::{AuthChange, CallerRef, Permission, PermissionKind};
 
 impl<'a> Reader<'a> {
     pub(crate) fn caller(&mut self) -> Result<CallerRef<'a>, DecodeError> {
@@ -50,5 +50,15 @@ impl<'a> Reader<'a> {
             },
             other => return Err(self.unknown("change to users or roles", other)),
         })
+    }
+
+    pub(crate) fn permission(&mut self) -> Result<Permission, DecodeError> {
+        let kind = match self.byte()? {
+            0 => PermissionKind::Read,
+            1 => PermissionKind::Write,
+            2 => PermissionKind::ReadWrite,
+            other => return Err(self.unknown("kind of a permission", other)),
+        };
+        Ok(Permission { kind, key: self.blob()?, range_end: self.blob()? })
     }
 }

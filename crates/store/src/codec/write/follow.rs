@@ -2,7 +2,7 @@
 
 use super::super::follow_change;
 use super::{bytes, counted, list, signed, unsigned};
-use crate::follow::FollowChange;
+use crate::command::FollowChange;
 use crate::record::key_of;
 
 /// Returns about how many bytes `write` adds.

@@ -12,15 +12,15 @@ use std::fmt;
 use std::num::NonZeroUsize;
 use std::ops::Range;
 
+use super::Store;
 use crate::retained::is_kept;
 use crate::revision::{Change, Revision};
-use crate::store::Store;
 use crate::tree::{ByKeyAndChange, Entry, Probe, Tree};
 use crate::version::Version;
 
 /// A pass over the history.
 #[derive(Clone, Debug)]
-pub(crate) struct Compaction {
+pub(super) struct Compaction {
     /// The compacted revision when the pass began. It must not change in the middle of a key.
     target: Revision,
     /// The version in the past at which to continue; `None` for the first.

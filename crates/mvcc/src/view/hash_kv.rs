@@ -22,11 +22,11 @@ use std::sync::{Mutex, OnceLock};
 
 use triomphe::Arc;
 
+use super::{ReadError, View};
 use crate::key_range::KeyRange;
 use crate::revision::{Change, Revision};
 use crate::tree::Probe;
 use crate::version::Version;
-use crate::view::{ReadError, View};
 
 /// Number of compactions whose hashes are remembered, as in etcd.
 const REMEMBERED_MAX: usize = 10;
@@ -250,7 +250,7 @@ mod tests {
     use std::num::NonZeroUsize;
 
     use super::*;
-    use crate::compaction::Progress;
+    use crate::store::Progress;
     use crate::store::Store;
 
     /// Returns a store with `a`=1, `a`=2, `b`=x and the deletion of `a`, at revisions 2 to 5.
