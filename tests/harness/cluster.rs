@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
 
 use crate::address::{CLIENT_PORT, Loopback, METRICS_PORT, PEER_PORT};
-use crate::options::{Place, Wires};
+use crate::options::{Storage, Wires};
 use crate::process::Process;
 use crate::{Client, Network, Options, programs, wait};
 
@@ -66,7 +66,7 @@ impl Cluster {
     /// If the program is missing, or there is no free address or directory.
     pub fn prepare(options: Options) -> Result<Cluster> {
         let program = options.server.program()?;
-        let directory = directory(options.place)?;
+        let directory = directory(options.storage)?;
         let (loopback, network) = match options.wires {
             Wires::Loopback => (Some(Loopback::claim()?), None),
             Wires::Namespaces | Wires::Names => (None, Some(Network::new(options.members)?)),
@@ -428,11 +428,11 @@ async fn agreed_leader(clients: &[(usize, Client)]) -> Option<usize> {
     identities.iter().find(|(_, identity)| *identity == first).map(|(at, _)| *at)
 }
 
-fn directory(place: Place) -> Result<TempDir> {
+fn directory(storage: Storage) -> Result<TempDir> {
     let memory = Path::new("/dev/shm");
-    let made = match place {
-        Place::Memory if memory.is_dir() => TempDir::with_prefix_in("holdfast-", memory),
-        Place::Memory | Place::Disk => TempDir::with_prefix("holdfast-"),
+    let made = match storage {
+        Storage::Memory if memory.is_dir() => TempDir::with_prefix_in("holdfast-", memory),
+        Storage::Memory | Storage::Disk => TempDir::with_prefix("holdfast-"),
     };
     made.context("cannot create a directory for the cluster")
 }

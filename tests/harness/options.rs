@@ -4,7 +4,7 @@ use crate::programs::Server;
 
 /// Where the data is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum Storage {
     /// On a disk.
     Disk,
     /// In memory, for tests that do not depend on disks.
@@ -34,7 +34,7 @@ pub struct Options {
     /// Environment variables for every member.
     pub variables: Vec<(String, String)>,
     /// Where the data is stored.
-    pub place: Place,
+    pub storage: Storage,
     /// Network between the members.
     pub wires: Wires,
 }
@@ -49,7 +49,7 @@ impl Options {
             members,
             flags: Vec::new(),
             variables: Vec::new(),
-            place: Place::Disk,
+            storage: Storage::Disk,
             wires: Wires::Loopback,
         }
     }
@@ -64,7 +64,7 @@ impl Options {
     /// Stores the data in memory.
     #[must_use]
     pub fn in_memory(mut self) -> Options {
-        self.place = Place::Memory;
+        self.storage = Storage::Memory;
         self
     }
 

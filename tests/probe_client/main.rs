@@ -120,7 +120,7 @@ impl Members {
 
     /// Returns a client of a member. If new certificates cannot be used, keeps the old ones.
     fn at(&mut self, at: usize) -> Client {
-        if self.certificates.is_some() && CONNECTION_LIFE < self.connected.elapsed() {
+        if self.certificates.is_some() && self.connected.elapsed() > CONNECTION_LIFE {
             self.connected = Instant::now();
             match connect(&self.urls, self.certificates.as_deref()) {
                 Ok(clients) => self.clients = clients,

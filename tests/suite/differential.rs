@@ -2,8 +2,8 @@
 //! errors and watch events must be equal. `known` lists the permitted differences.
 //!
 //! ```text
-//!  seed ─► generate ─► operations ─┬─► Side (etcd)     ─► text ─┐
-//!                                  └─► Side (holdfast) ─► text ─┴─ equal? ── no ─► shrink, print
+//!  seed ─► generate ─► operations ─┬─► Driver (etcd) ────► text ─┐
+//!                                  └─► Driver (holdfast) ► text ─┴─ equal? ─ no ─► shrink, print
 //! ```
 //!
 //! Each sequence begins with new processes, so that the seed determines a run. Most tests compare
@@ -25,14 +25,14 @@ use tests::programs::or_skip;
 use tests::{Cluster, Options, Server};
 
 mod call;
+mod driver;
 mod generate;
 mod known;
 mod op;
 mod shrink;
-mod side;
 
+use driver::Driver;
 use op::Op;
-use side::Side;
 
 /// Default number of operations in a run.
 const OPS_MIN: u64 = 100_000;
@@ -120,7 +120,7 @@ impl Pair {
         let right = Cluster::start(self.right.clone())?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {
-            let (mut left, mut right) = (Side::new(&left)?, Side::new(&right)?);
+            let (mut left, mut right) = (Driver::new(&left)?, Driver::new(&right)?);
             for (at, op) in ops.iter().enumerate() {
                 let (left, right) = tokio::join!(left.execute(op), right.execute(op));
                 if let Some(difference) = difference(at, Some(op), left, right) {

@@ -69,7 +69,7 @@ fn scripts_are_short_and_refuse_at_least_forty_specifications() {
         refused += text.lines().filter(is_refusal).count();
     }
     assert!(
-        REFUSED_MIN <= refused,
+        refused >= REFUSED_MIN,
         "only {refused} specifications are refused; there must be {REFUSED_MIN}"
     );
 }

@@ -151,7 +151,7 @@ pub trait DiskFile: fmt::Debug + Send + Sync {
         let mut done = 0;
         while done < bytes.len() {
             let written = self.write_at(offset + done as u64, &bytes[done..])?;
-            assert!(0 < written, "a write of {} bytes wrote none", bytes.len() - done);
+            assert!(written > 0, "a write of {} bytes wrote none", bytes.len() - done);
             done += written;
         }
         Ok(())

@@ -124,7 +124,7 @@ impl SimDisk {
 
     /// Injects a fault into the `nth` call of this kind from now on, counted from one.
     pub fn plan(&self, call: Call, nth: u64, fault: Fault) {
-        assert!(0 < nth, "calls are counted from one");
+        assert!(nth > 0, "calls are counted from one");
         self.state().faults.plan(call, nth, fault);
     }
 
@@ -175,7 +175,7 @@ impl SimDisk {
         let mut state = self.state();
         let State { files, rng, .. } = &mut *state;
         let bits: u64 = files.paths().iter().map(|path| files.bits(path)).sum();
-        let mut bit = (0 < bits).then(|| rng.below(bits))?;
+        let mut bit = (bits > 0).then(|| rng.below(bits))?;
         let path = files.paths().into_iter().find(|path| {
             let here = files.bits(path);
             if here <= bit {
@@ -323,7 +323,7 @@ fn cut_short(offset: u64, bytes: usize) -> usize {
     let end = (offset + bytes.div_ceil(2) as u64) / sector * sector;
     end.checked_sub(offset)
         .and_then(|cut| usize::try_from(cut).ok())
-        .filter(|cut| 0 < *cut)
+        .filter(|cut| *cut > 0)
         .unwrap_or(bytes)
 }
 

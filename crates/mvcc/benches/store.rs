@@ -288,7 +288,7 @@ fn snapshot(store: &Store, keys: u64) {
 fn main() {
     let given = std::env::args().find_map(|argument| argument.parse().ok());
     let keys = given.unwrap_or(KEYS_LEN);
-    assert!(10_000 <= keys, "{keys} keys are too few: the benchmark needs at least 10000");
+    assert!(keys >= 10_000, "{keys} keys are too few: the benchmark needs at least 10000");
     standard_map(keys);
     let mut store = Store::new();
     writes(&mut store, keys);

@@ -34,7 +34,7 @@ impl RecentViews {
     pub fn trim(&mut self, first: Revision, len_max: usize) -> Option<RecentViews> {
         let old = self.roots.partition_point(|(revision, _)| *revision < first);
         let old = old.max(self.roots.len().saturating_sub(len_max));
-        (0 < old).then(|| RecentViews { roots: self.roots.drain(..old).collect() })
+        (old > 0).then(|| RecentViews { roots: self.roots.drain(..old).collect() })
     }
 
     /// Returns a copy with only this revision, so that its reader need not block others.

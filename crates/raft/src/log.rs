@@ -186,7 +186,7 @@ impl Log {
     }
 
     /// Returns the latest entry at or before `at.index` whose term is not higher than `at.term`. If
-    /// two logs differ at `at`, this is the last place where they may still match.
+    /// two logs differ at `at`, this is the last index where they may still match.
     ///
     /// This skips whole terms instead of single entries (paper §5.3, last paragraph).
     pub(crate) fn agreement_hint(&self, at: EntryId) -> EntryId {

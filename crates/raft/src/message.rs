@@ -161,7 +161,7 @@ pub enum AppendOutcome {
 ///
 /// The leader sends its election timeout, and so asks for a promise: to vote for no other candidate
 /// for this time. A follower that gives it sets the highest bit of its response. A follower without
-/// leases, with another election timeout, or of a release that does not know these bits repeats
+/// leases, with another election timeout, or without support for these bits repeats
 /// what it received. Its response confirms the round, but no lease.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Round(pub u64);

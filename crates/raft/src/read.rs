@@ -163,7 +163,7 @@ impl Reads {
 /// Followers that gave their promise in a round refuse to vote for an election timeout after they
 /// received it. They received it after the leader sent it, so the lease starts when the round
 /// starts. A follower that answers without a promise does not count: it may have other settings, or
-/// be of an earlier release.
+/// not support leases.
 #[derive(Clone, Debug, Hash)]
 struct Lease {
     /// Duration of a lease in ticks: an election timeout less the margin for clock drift. `None` if

@@ -50,7 +50,7 @@ impl Clients {
         self.deadlines.push_back((deadline.max(last), ticket));
     }
 
-    /// Tells whether the client still waits.
+    /// Returns whether the client still waits.
     pub(crate) fn contains(&self, ticket: Ticket) -> bool {
         self.waiting.contains_key(&ticket)
     }

@@ -82,7 +82,7 @@ pub enum Fault {
 pub struct DamagedSnapshot {
     /// The path of the file.
     pub file: PathBuf,
-    /// The place of the damage, in bytes from the beginning of the file.
+    /// The offset of the damage, in bytes from the beginning of the file.
     pub offset: u64,
     /// The expected contents.
     pub expected: String,
@@ -117,7 +117,7 @@ impl Fault {
         }
     }
 
-    /// Tells whether a snapshot file is missing or damaged.
+    /// Returns whether a snapshot file is missing or damaged.
     pub(crate) fn is_damage(&self) -> bool {
         match self {
             Fault::DamagedSnapshot(_) | Fault::Incomplete { .. } => true,
@@ -135,13 +135,13 @@ impl Fault {
         }
     }
 
-    /// Tells whether the disk is full. Implies [`Fault::is_temporary`].
+    /// Returns whether the disk is full. Implies [`Fault::is_temporary`].
     #[must_use]
     pub fn is_full(&self) -> bool {
         self.disk().is_some_and(DiskError::is_full)
     }
 
-    /// Tells whether the call may be repeated because the disk is sound and nothing is lost: the
+    /// Returns whether the call may be repeated because the disk is sound and nothing is lost: the
     /// disk is full, or the kernel lacks another resource.
     #[must_use]
     pub fn is_temporary(&self) -> bool {

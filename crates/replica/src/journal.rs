@@ -154,17 +154,17 @@ impl Journal {
         self.waiting.push_back(Waiting { batch, due });
     }
 
-    /// Tells whether data waits for a sync that may be tried now.
+    /// Returns whether data waits for a sync that may be tried now.
     pub(crate) fn needs_sync(&self) -> bool {
         !self.waiting.is_empty() && self.space != Space::Full && !self.wal.is_writing()
     }
 
-    /// Tells whether a write is in progress.
+    /// Returns whether a write is in progress.
     pub(crate) fn is_writing(&self) -> bool {
         self.wal.is_writing()
     }
 
-    /// Tells whether the log waits for space or another resource.
+    /// Returns whether the log waits for space or another resource.
     pub(crate) fn is_full(&self) -> bool {
         self.space != Space::Free
     }
@@ -174,7 +174,7 @@ impl Journal {
         self.shortage.as_ref()
     }
 
-    /// Tells whether the next segment is prepared.
+    /// Returns whether the next segment is prepared.
     pub(crate) fn has_spare(&self) -> bool {
         self.wal.has_spare()
     }

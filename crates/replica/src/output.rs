@@ -72,14 +72,14 @@ pub struct Published {
 }
 
 impl Published {
-    /// Tells whether clients see this member as a learner. A learner that will be promoted
+    /// Returns whether clients see this member as a learner. A learner that will be promoted
     /// automatically is a voter to them from the beginning, as in etcd.
     #[must_use]
     pub fn is_learner(&self, member: u64) -> bool {
         self.membership.learners().contains(&MemberId(member)) && !self.becomes_voter(member)
     }
 
-    /// Tells whether a member was added as a voter and still is a learner.
+    /// Returns whether a member was added as a voter and still is a learner.
     #[must_use]
     pub fn becomes_voter(&self, member: u64) -> bool {
         self.members.get(&member).is_some_and(|known| known.becomes_voter)

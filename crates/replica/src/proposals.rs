@@ -93,7 +93,7 @@ enum Link {
 }
 
 impl Proposals {
-    /// Returns an empty table. The sequence numbers start at a random place among 2^64, which
+    /// Returns an empty table. The sequence numbers start at a random value among 2^64, which
     /// follows from the seed, so that they differ from those before a restart.
     pub(crate) fn new(member: MemberId, seed: u64) -> Proposals {
         let (table, due) = (BTreeMap::new(), VecDeque::new());
@@ -153,7 +153,7 @@ impl Proposals {
         std::mem::take(&mut self.due)
     }
 
-    /// Tells whether there may be commands to send.
+    /// Returns whether there may be commands to send.
     pub(crate) fn has_due(&self) -> bool {
         !self.due.is_empty()
     }
@@ -223,7 +223,7 @@ impl Proposals {
         }
     }
 
-    /// Tells whether a refusal from this member and term is for the command's last sending. Only
+    /// Returns whether a refusal from this member and term is for the command's last sending. Only
     /// then is it certain that the command will not be executed.
     pub(crate) fn is_refused(&self, sequence: u64, refused_in: Term, by: MemberId) -> bool {
         self.table.get(&sequence).is_some_and(|proposal| match proposal.fate {
@@ -268,7 +268,7 @@ impl Proposal {
         }
     }
 
-    /// Tells whether the command was not executed, and cannot be unless it is sent again.
+    /// Returns whether the command was not executed, and cannot be unless it is sent again.
     pub(crate) fn is_certain(&self) -> bool {
         self.fate == Fate::Due
     }

@@ -110,7 +110,7 @@ pub struct Replica {
 impl Replica {
     // === Start ===
 
-    /// Tells whether a member was created in this directory.
+    /// Returns whether a member was created in this directory.
     ///
     /// # Errors
     ///
@@ -212,7 +212,7 @@ impl Replica {
         }
     }
 
-    /// Tells whether compacted history is still to be dropped. Each flush drops only a little, to
+    /// Returns whether compacted history is still to be dropped. Each flush drops only a little, to
     /// avoid delays: call it again soon, even without events.
     #[must_use]
     pub fn is_compacting(&self) -> bool {
@@ -222,7 +222,7 @@ impl Replica {
             && !self.backlog.is_executing()
     }
 
-    /// Tells whether data waits for a sync that may be tried now: never while a write is in
+    /// Returns whether data waits for a sync that may be tried now: never while a write is in
     /// progress, and only once for each tick while the disk is full (see [`Status::disk_full`]).
     #[must_use]
     pub fn needs_sync(&self) -> bool {
@@ -268,7 +268,7 @@ impl Replica {
         begun.map_err(|fault| self.run_state.stop(fault))
     }
 
-    /// Tells whether a write is in progress. The replica must not be closed before it has ended.
+    /// Returns whether a write is in progress. The replica must not be closed before it has ended.
     #[must_use]
     pub fn is_writing(&self) -> bool {
         self.journal.is_writing()

@@ -120,8 +120,8 @@ impl SnapshotStore {
         let offers = &mut self.lock().offers;
         offers.retain(|_, offer| {
             offer.ticks = offer.ticks.saturating_add(1);
-            offer.reader.take_if(|_| OFFER_TICKS < offer.ticks);
-            0 < offer.liveness.strong_count()
+            offer.reader.take_if(|_| offer.ticks > OFFER_TICKS);
+            offer.liveness.strong_count() > 0
         });
         offers.iter().filter(|(_, offer)| offer.reader.is_none()).map(|(to, _)| *to).collect()
     }

@@ -85,7 +85,7 @@ fn gap(mut sound: impl Iterator<Item = EntryId>, base: EntryId, last: EntryId) -
 }
 
 impl VerifyReport {
-    /// Tells whether a member could start here and has lost nothing.
+    /// Returns whether a member could start here and has lost nothing.
     #[must_use]
     pub fn is_sound(&self) -> bool {
         self.wal.verdict.is_ok()

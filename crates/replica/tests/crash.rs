@@ -241,7 +241,7 @@ fn power_may_fail_at_every_call_of_a_members_life() {
             next.check_contents();
         }
     }
-    assert!(200 < calls, "only {calls} calls were made");
+    assert!(calls > 200, "only {calls} calls were made");
 }
 
 #[test]
@@ -265,7 +265,7 @@ fn power_may_fail_again_at_every_call_of_a_recovery() {
             recoveries += 1;
         }
     }
-    assert!(500 < recoveries, "the power failed only {recoveries} times in a recovery");
+    assert!(recoveries > 500, "the power failed only {recoveries} times in a recovery");
 }
 
 /// Runs a cluster in which member 3 falls behind, receives a snapshot, and catches up.

@@ -259,7 +259,7 @@ fn call_that_fails_stops_the_member_and_loses_nothing() {
             last.check_contents();
         }
     }
-    assert!(100 < stops, "only {stops} calls failed");
+    assert!(stops > 100, "only {stops} calls failed");
 }
 
 #[test]

@@ -409,7 +409,7 @@ fn status(cluster: &TestCluster, member: u64) -> String {
     if status.snapshot_under_way {
         line.push_str(" writes-checkpoint");
     }
-    if 0 < status.proposals_len {
+    if status.proposals_len > 0 {
         line.push_str(&format!(" waiting={}", status.proposals_len));
     }
     if !published.alarms.is_empty() {

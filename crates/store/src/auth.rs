@@ -135,7 +135,7 @@ impl Auth {
         self.0.roles.keys().map(AsRef::as_ref)
     }
 
-    /// Returns whether nothing was ever changed, as in all clusters of earlier releases.
+    /// Returns whether nothing was ever changed, as snapshot format 1 requires.
     pub(crate) fn is_new(&self) -> bool {
         *self == Auth::default()
     }

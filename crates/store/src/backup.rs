@@ -39,7 +39,7 @@ impl StateMachine {
 
     /// Compacts all history and frees its memory now.
     pub fn drop_history(&mut self) {
-        if Revision::FIRST < self.store.now().revision() {
+        if self.store.now().revision() > Revision::FIRST {
             self.store.drop_history();
         }
     }
@@ -47,7 +47,7 @@ impl StateMachine {
     fn forget_history(&mut self) {
         let now = self.store.now();
         // An empty store has no history to compact.
-        if now.compacted() < Some(now.revision()) && Revision::FIRST < now.revision() {
+        if now.compacted() < Some(now.revision()) && now.revision() > Revision::FIRST {
             let revision = now.revision();
             self.store.compact(revision).expect("the current revision is not compacted yet");
             self.compacting = true;

@@ -99,8 +99,8 @@ const MORE: u8 = 1 << GROUP_BITS;
 /// executes commands must have enough stack for this depth.
 pub const TXN_DEPTH_MAX: usize = 200;
 
-/// Maximum depth that members of the first release can decode. They stop at a command with deeper
-/// nesting.
+/// Maximum depth that members without support for deep transactions can decode. They stop at a
+/// command with deeper nesting.
 pub const TXN_DEPTH_FIRST_RELEASE: usize = 64;
 
 /// Numbers of the kinds of commands. They are stored in logs and must never change.

@@ -110,7 +110,7 @@ impl Follow {
         }
     }
 
-    /// Returns whether nothing was ever followed, as in all clusters of earlier releases.
+    /// Returns whether the cluster has never followed one, as snapshot format 1 requires.
     pub(crate) fn is_new(&self) -> bool {
         *self == Follow::default()
     }

@@ -40,7 +40,7 @@ impl StateMachine {
         bytes: &Bytes,
         keys_left: &mut usize,
     ) -> Result<Execution, DecodeError> {
-        if 0 < *keys_left
+        if *keys_left > 0
             && let Some((id, caller, put)) = decode_put(bytes)?
         {
             *keys_left -= 1;

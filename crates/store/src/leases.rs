@@ -69,7 +69,7 @@ impl Leases {
     /// Has no effect if the lease does not exist.
     pub(crate) fn checkpoint(&mut self, id: i64, seconds: i64) {
         if let Some(lease) = self.table.get(id) {
-            let remaining = Some(seconds).filter(|seconds| 0 < *seconds);
+            let remaining = Some(seconds).filter(|seconds| *seconds > 0);
             self.table.insert(Lease { remaining, ..lease });
         }
     }

@@ -52,8 +52,8 @@ use crate::state_machine::StateMachine;
 const MAGIC: [u8; 4] = *b"HFIM";
 /// The first bytes of chunks with keys.
 const KEYS_MAGIC: [u8; 4] = *b"HFCK";
-/// Format without users, roles and following. Written as long as there are none, so that earlier
-/// releases can read it.
+/// Format without users, roles and following. Written as long as there are none, so that members
+/// that know only format 1 can read it.
 const FIRST_FORMAT: u32 = 1;
 /// Format with users, roles and following.
 const FORMAT: u32 = 2;

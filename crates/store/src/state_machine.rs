@@ -211,7 +211,7 @@ impl StateMachine {
         let mut writer = self.writer();
         let response = perform(&mut writer, txn, &plan);
         writer.finish();
-        self.tally.txns += u64::from(1 < response.responses.len());
+        self.tally.txns += u64::from(response.responses.len() > 1);
         Ok(Response::Txn(response))
     }
 
@@ -234,7 +234,7 @@ impl StateMachine {
         if id == 0 {
             return Err(Rejection::LeaseNotFound);
         }
-        if LEASE_TTL_MAX < ttl {
+        if ttl > LEASE_TTL_MAX {
             return Err(Rejection::LeaseTtlTooLarge);
         }
         if self.leases.contains(id) {

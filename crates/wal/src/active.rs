@@ -109,7 +109,7 @@ impl Active {
         let last = replayed.segments.last().expect("a log that was read has segments");
         let file: Arc<dyn DiskFile> = disk.open(&last.path, OpenMode::WriteSectors)?.into();
         let sectors = u32::try_from(file.size()? / offset_of(1)).expect("its header says the same");
-        if let Some(left_over) = replayed.dirty_to.checked_sub(end.sector).filter(|len| 0 < *len) {
+        if let Some(left_over) = replayed.dirty_to.checked_sub(end.sector).filter(|len| *len > 0) {
             let zeros = vec![0; SECTOR_BYTES * left_over as usize];
             file.write_all_at(offset_of(end.sector), &zeros)?;
             file.sync_data()?;

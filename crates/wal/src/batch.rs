@@ -90,7 +90,7 @@ impl Options {
         let sectors = u32::try_from(self.segment_bytes / offset_of(1)).unwrap_or(u32::MAX);
         assert!(
             self.segment_bytes.is_multiple_of(offset_of(1))
-                && SECTORS_MIN <= sectors
+                && sectors >= SECTORS_MIN
                 && self.segment_bytes <= 2 << 30,
             "the segment size {} is not a multiple of 512 from 8 KiB to 2 GiB",
             self.segment_bytes

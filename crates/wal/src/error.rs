@@ -49,13 +49,13 @@ impl Corruption {
 }
 
 impl WalError {
-    /// Tells whether the disk is full. Implies [`WalError::is_temporary`].
+    /// Returns whether the disk is full. Implies [`WalError::is_temporary`].
     #[must_use]
     pub fn is_full(&self) -> bool {
         self.disk().is_some_and(DiskError::is_full)
     }
 
-    /// Tells whether the call may be repeated later, because the disk is sound and nothing is lost.
+    /// Returns whether the call may be repeated later: the disk is sound and nothing is lost.
     #[must_use]
     pub fn is_temporary(&self) -> bool {
         self.disk().is_some_and(DiskError::is_temporary)

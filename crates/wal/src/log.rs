@@ -48,7 +48,7 @@ pub struct Wal {
 struct UnderWay {
     /// The batches, without their payload.
     batches: Queue,
-    /// The place in the segment.
+    /// The position in the segment.
     at: Position,
 }
 
@@ -140,7 +140,7 @@ impl Wal {
             sectors_for(out.len() + 8)
         });
         let sectors = sectors_for(self.queue.payload.len() - payload_len);
-        if UNIT_SECTORS_MAX < sectors || BEGINNING_SECTORS_MAX < beginning {
+        if sectors > UNIT_SECTORS_MAX || beginning > BEGINNING_SECTORS_MAX {
             self.queue.payload.truncate(payload_len);
             self.queue.steps.truncate(steps_len);
             return Err(WalError::BatchTooLarge { sectors, sectors_max: UNIT_SECTORS_MAX });
@@ -264,7 +264,7 @@ impl Wal {
         Ok(committed)
     }
 
-    /// Tells whether a write is in progress.
+    /// Returns whether a write is in progress.
     #[must_use]
     pub fn is_writing(&self) -> bool {
         self.under_way.is_some()
@@ -292,7 +292,7 @@ impl Wal {
         self.spares.is_empty().then(|| self.preparation(self.options.sectors()))
     }
 
-    /// Tells whether the next segment was created.
+    /// Returns whether the next segment was created.
     #[must_use]
     pub fn has_spare(&self) -> bool {
         !self.spares.is_empty()
@@ -353,8 +353,8 @@ impl Wal {
     /// Returns the change to a segment that has room for the first batch of the queue.
     fn begin_rotation(&mut self) -> Rotation {
         let sectors = self.queue.first_sectors() + RESERVED_SECTORS;
-        let place = self.spares.iter().rposition(|spare| sectors <= spare.sectors);
-        let spare = place.map(|place| self.spares.remove(place));
+        let index = self.spares.iter().rposition(|spare| sectors <= spare.sectors);
+        let spare = index.map(|index| self.spares.remove(index));
         // Even if the next segment cannot be begun, nothing more is written to this one.
         self.active.is_ended = true;
         self.under_way = Some(UnderWay { batches: Queue::default(), at: self.active.at });
@@ -454,8 +454,8 @@ fn take_spare(
 ) -> Result<Spare, WalError> {
     let rewritten = replayed.rewrite.as_ref().map_or(0, |unit| sectors_for(unit.len()));
     let sectors = rewritten + RESERVED_SECTORS;
-    if let Some(place) = spares.iter().rposition(|spare| sectors <= spare.sectors) {
-        return Ok(spares.remove(place));
+    if let Some(index) = spares.iter().rposition(|spare| sectors <= spare.sectors) {
+        return Ok(spares.remove(index));
     }
     let bytes = options.segment_bytes.max(offset_of(sectors));
     Preparation::new(disk, &options.dir, bytes, next, &Arc::default()).run()

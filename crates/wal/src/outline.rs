@@ -48,7 +48,7 @@ impl Outline {
     /// Returns what is known before the oldest segment is read: the log reached up to `last`.
     pub(crate) fn before_first_segment(last: EntryId) -> Outline {
         let mut outline = Outline { last, unseen: last.index, ..Outline::default() };
-        if Index::ZERO < last.index {
+        if last.index > Index::ZERO {
             outline.runs.push((Index(1), last.term));
         }
         outline

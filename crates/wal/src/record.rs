@@ -62,7 +62,7 @@ pub(crate) enum Record {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Footer {
     pub(crate) ending: Ending,
-    /// The last entry of the log at this place.
+    /// The last entry of the log at this position.
     pub(crate) last: EntryId,
     /// The number of units in the segment before this one, including the header.
     pub(crate) units: u32,
@@ -114,7 +114,7 @@ fn put_entry(out: &mut Vec<u8>, before: Option<&Entry>, entry: &Entry) {
         Payload::Command(command) => {
             // The number of shared bytes takes one byte itself.
             let shared = before.map_or(0, |before| shared_len(before, command));
-            if 1 < shared {
+            if shared > 1 {
                 let len = [u8::try_from(shared).expect("it is limited")];
                 let more = &command[shared..];
                 put(out, &Parts { tag, kind: kind::SHORT_COMMAND, id, body: &len, more });

@@ -122,11 +122,11 @@ pub(crate) fn replay(
     let mut summaries = Vec::new();
     let mut tail = None;
     let mut buffer = Vec::new();
-    for (place, segment) in segments.iter().enumerate() {
-        check_order(first, segment, segments.get(place + 1))?;
+    for (ordinal, segment) in segments.iter().enumerate() {
+        check_order(first, segment, segments.get(ordinal + 1))?;
     }
-    for (place, segment) in segments.iter().enumerate() {
-        let next = segments.get(place + 1);
+    for (ordinal, segment) in segments.iter().enumerate() {
+        let next = segments.get(ordinal + 1);
         let end = next.map_or(End::Open, |next| End::Sealed(next.header.previous));
         let index = reader.outline.last.index.next();
         let scan = segment.scan(end, &mut buffer)?;
@@ -135,7 +135,7 @@ pub(crate) fn replay(
         let mut ending = None;
         for (at, unit) in scan.units.iter().enumerate() {
             let before = contents;
-            let is_oldest = if place == 0 { IsOldest::Yes } else { IsOldest::No };
+            let is_oldest = if ordinal == 0 { IsOldest::Yes } else { IsOldest::No };
             ending = reader.read(segment, is_oldest, unit, &mut contents)?;
             // Only the initial state counts as a last unit. Any other is written again, or is a
             // footer.

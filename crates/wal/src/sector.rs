@@ -24,7 +24,7 @@ impl Salt {
     }
 }
 
-/// The place of the next unit, and the checksum that it continues.
+/// The position of the next unit, and the checksum that it continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Position {
     /// The number of the segment.
@@ -80,7 +80,7 @@ pub(crate) fn offset_of(sector: u32) -> u64 {
 /// Appends one unit to `out`, and moves `at` to its end.
 pub(crate) fn frame(out: &mut Vec<u8>, at: &mut Position, salt: Salt, payload: &[u8]) {
     let sectors = sectors_for(payload.len());
-    assert!(0 < sectors, "the unit is empty");
+    assert!(sectors > 0, "the unit is empty");
     assert!(sectors <= UNIT_SECTORS_MAX, "a unit of {sectors} sectors is too long");
     let unit = at.sector;
     for chunk in payload.chunks(PAYLOAD_BYTES) {

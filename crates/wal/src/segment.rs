@@ -53,7 +53,7 @@ pub(crate) struct Unit {
 /// The end of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum End {
-    /// The place that the header of the next segment names.
+    /// The position that the header of the next segment names.
     Sealed(Position),
     /// The end of the last complete unit, because this is the last segment.
     Open,
@@ -261,13 +261,13 @@ impl Scanner<'_> {
                     return Err(self.flaw(behind.sector, &expected, describe(other)));
                 }
             };
-            let place = behind.sector - at.sector;
-            let is_last = place + 1 == head.unit_len;
+            let position = behind.sector - at.sector;
+            let is_last = position + 1 == head.unit_len;
             let used = head.used as usize;
             let fits = (head.segment, head.sector, head.unit, head.chain)
                 == (self.number, behind.sector, at.sector, behind.chain)
-                && place < head.unit_len
-                && (used == PAYLOAD_BYTES || is_last && 0 < used && used < PAYLOAD_BYTES);
+                && position < head.unit_len
+                && (used == PAYLOAD_BYTES || is_last && used > 0 && used < PAYLOAD_BYTES);
             if !fits {
                 let expected = format!("{expected} after {:08x}", behind.chain);
                 return Err(self.flaw(behind.sector, &expected, describe(Sector::Written(head))));

@@ -54,7 +54,7 @@ impl UnitWrite {
 }
 
 impl Written {
-    /// Tells whether the write was for batches, and not for the next segment.
+    /// Returns whether the write was for batches, and not for the next segment.
     #[must_use]
     pub fn has_batches(&self) -> bool {
         matches!(self.0, Outcome::Unit(..))

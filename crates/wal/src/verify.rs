@@ -40,7 +40,7 @@ pub struct SegmentReport {
     pub file: PathBuf,
     /// The number of valid sectors that belong to the segment.
     pub sound: u64,
-    /// The number of valid sectors from an earlier use of the file, or at a wrong place.
+    /// The number of valid sectors from an earlier use of the file, or at a wrong position.
     pub stale: u64,
     /// The number of sectors that were never written.
     pub blank: u64,
@@ -93,15 +93,17 @@ fn check_segment(
     let sectors = file.size()?.div_ceil(SECTOR_BYTES as u64);
     let mut report =
         SegmentReport { file: path.to_owned(), sound: 0, stale: 0, blank: 0, damaged: Vec::new() };
-    for place in 0..sectors {
-        let offset = place * SECTOR_BYTES as u64;
+    for position in 0..sectors {
+        let offset = position * SECTOR_BYTES as u64;
         let mut bytes = [0; SECTOR_BYTES];
         let rest = usize::try_from(file.size()? - offset).unwrap_or(SECTOR_BYTES);
         // The last sector of a truncated file is damaged, unless it is blank.
         file.read_exact_at(offset, &mut bytes[..rest.min(SECTOR_BYTES)])?;
         match sector::read(&bytes, salt) {
             Sector::Blank => report.blank += 1,
-            Sector::Written(head) if (head.segment, u64::from(head.sector)) == (number, place) => {
+            Sector::Written(head)
+                if (head.segment, u64::from(head.sector)) == (number, position) =>
+            {
                 report.sound += 1;
             }
             Sector::Written(_) => report.stale += 1,

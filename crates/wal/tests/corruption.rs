@@ -143,9 +143,9 @@ fn every_zeroed_sector_is_found_or_harmless() {
                 }
             }
         }
-        assert!(20 < refused, "{refused} were found");
+        assert!(refused > 20, "{refused} were found");
         // The last write of a log that was not closed may always have been torn.
-        assert_eq!(0 < cut, may_cut, "{cut} were cut");
+        assert_eq!(cut > 0, may_cut, "{cut} were cut");
         assert!(cut <= 8, "{cut} sectors in one write");
     }
 }
@@ -174,7 +174,7 @@ fn every_truncation_is_found() {
 fn missing_swapped_and_doubled_segments_are_found() {
     let corpus = Corpus::closed(200);
     let files = &corpus.files;
-    assert!(5 <= files.len(), "{files:?}");
+    assert!(files.len() >= 5, "{files:?}");
     for file in files {
         let what = format!("without {}", file.display());
         match corpus.outcome(&what, |disk| disk.take_away(file)) {
@@ -266,7 +266,7 @@ fn sectors_from_elsewhere_are_found() {
             }
         }
     }
-    assert!(500 < refused, "{refused} were found");
+    assert!(refused > 500, "{refused} were found");
 }
 
 /// Returns the first segment of a log that differs from the corpus only in its ID.
@@ -329,7 +329,7 @@ fn write_that_the_disk_loses_or_misdirects_is_found() {
                 Err(error) => panic!("{what}: {error}"),
             }
         }
-        assert!(40 < refused, "{fault:?}: {refused} were found");
+        assert!(refused > 40, "{fault:?}: {refused} were found");
     }
 }
 

@@ -101,7 +101,7 @@ fn power_fails_at_every_call_on_recycled_segments() {
                 reopen(&disk, &mut run, &what).unwrap();
             }
         }
-        assert!(500 < stale, "{stale} sectors of an earlier use were after the end");
+        assert!(stale > 500, "{stale} sectors of an earlier use were after the end");
     }
 }
 
@@ -210,7 +210,7 @@ fn power_fails_during_a_start_without_free_space() {
             }
         }
     }
-    assert!(500 < starts && starts / 2 < written, "{written} of {starts} have written");
+    assert!(starts > 500 && starts / 2 < written, "{written} of {starts} have written");
 }
 
 #[test]
@@ -255,7 +255,7 @@ fn failed_call_stops_the_log_and_loses_nothing() {
             disk.crash(Survivors::None);
             reopen(&disk, &mut run, &what).unwrap();
         }
-        assert!(0 < happened, "{call:?} is never called");
+        assert!(happened > 0, "{call:?} is never called");
     }
 }
 
@@ -302,5 +302,5 @@ fn power_fails_while_old_segments_wait_to_be_used_again() {
         disk.crash(Survivors::None);
         run.check(&open(&disk).unwrap().1, "after all");
     }
-    assert!(100 < waited, "the log made {waited} segments while others waited");
+    assert!(waited > 100, "the log made {waited} segments while others waited");
 }

@@ -101,7 +101,7 @@ fn no_payload_makes_reading_panic() {
             }
         }
     }
-    assert!(1000 < refused && 100 < taken, "{refused} were refused, {taken} were taken");
+    assert!(refused > 1000 && taken > 100, "{refused} were refused, {taken} were taken");
 }
 
 #[test]

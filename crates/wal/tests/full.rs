@@ -43,7 +43,7 @@ fn log_goes_on_when_there_is_space_again() {
         disk.set_capacity(None);
         run.check(&open(&disk).unwrap().1, "after all");
     }
-    assert!(20 < filled, "the disk was full {filled} times");
+    assert!(filled > 20, "the disk was full {filled} times");
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn work(disk: &SimDisk, wal: &mut Wal, run: &mut Run, what: &str) -> bool {
             run.check(&open(&copy).unwrap().1, what);
         }
     }
-    0 < failures
+    failures > 0
 }
 
 /// File systems that write to a new place each time, such as btrfs and ZFS, and thin volumes can
@@ -132,6 +132,6 @@ fn write_that_finds_no_space_is_repeated_in_another_segment() {
                 run.check(&open(&disk).unwrap().1, &what);
             }
         }
-        assert!(0 < failed, "{fault:?} of {call:?} never happened");
+        assert!(failed > 0, "{fault:?} of {call:?} never happened");
     }
 }

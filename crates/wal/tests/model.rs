@@ -69,7 +69,7 @@ fn released_segments_are_used_again() {
     disk.kill();
     let report = verify(&disk, Path::new(DIR)).unwrap();
     let stale: u64 = report.segments.iter().map(|segment| segment.stale).sum();
-    assert!(0 < stale, "no segment was recycled: {report}");
+    assert!(stale > 0, "no segment was recycled: {report}");
     report.verdict.unwrap();
     let (_, recovered) = open(&disk).unwrap();
     run.check(&recovered, "after many segments");

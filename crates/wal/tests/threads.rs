@@ -19,5 +19,5 @@ fn only_writes_use_the_disk_also_when_a_segment_ends() {
             wal.end_write(written).unwrap();
         }
     }
-    assert!(2 < rotations, "{rotations} segments were begun");
+    assert!(rotations > 2, "{rotations} segments were begun");
 }

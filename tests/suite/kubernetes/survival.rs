@@ -78,7 +78,7 @@ impl Api {
         for failures in 0.. {
             match self.ask("POST", PATH, &body.to_string())? {
                 (201, _) => return Ok(failures),
-                (409, _) if 0 < failures => return Ok(failures),
+                (409, _) if failures > 0 => return Ok(failures),
                 (500..=599 | 429, text) if began.elapsed() < SUCCESS_MAX => {
                     println!("creating {name} again after: {}", text.trim());
                 }
@@ -185,7 +185,7 @@ impl Done {
     pub(super) fn make(&self, api: &Api) {
         loop {
             let number = self.begun.fetch_add(1, Ordering::Relaxed);
-            if OBJECTS <= number || self.is_over.load(Ordering::Relaxed) {
+            if number >= OBJECTS || self.is_over.load(Ordering::Relaxed) {
                 return;
             }
             let begun = Instant::now();

@@ -35,8 +35,8 @@ const PAUSE: Duration = Duration::from_millis(20);
 #[test]
 fn every_moment_is_restored_after_all_members_were_lost() {
     run(async {
-        let place = tempfile::tempdir()?;
-        let url = format!("file://{}", place.path().display());
+        let repository = tempfile::tempdir()?;
+        let url = format!("file://{}", repository.path().display());
         let flag = format!("--backup-url={url}");
         let options = Options::new(Server::Holdfast, 3).flags(&[&flag, "--backup-max-loss=2s"]);
         let mut cluster = Cluster::start(options)?;
@@ -86,14 +86,14 @@ fn every_moment_is_restored_after_all_members_were_lost() {
 #[test]
 fn living_cluster_is_put_back_to_a_moment() {
     run(async {
-        let place = tempfile::tempdir()?;
-        let url = format!("file://{}", place.path().display());
+        let repository = tempfile::tempdir()?;
+        let url = format!("file://{}", repository.path().display());
         let flag = format!("--backup-url={url}");
         let options = Options::new(Server::Holdfast, 1).flags(&[&flag, "--backup-max-loss=2s"]);
         let cluster = Cluster::start(options)?;
         let client = cluster.client(0)?;
         // Moments before the first snapshot cannot be restored.
-        await_files(place.path(), "snapshots")?;
+        await_files(repository.path(), "snapshots")?;
         for key in ["/a/changed", "/a/deleted", "/a/same", "/b/changed"] {
             client.put(key, "before").await?;
         }
@@ -138,12 +138,12 @@ fn living_cluster_is_put_back_to_a_moment() {
 #[test]
 fn new_cluster_begins_with_the_backup_of_another_one() {
     run(async {
-        let place = tempfile::tempdir()?;
-        let url = format!("--backup-url=file://{}", place.path().display());
+        let repository = tempfile::tempdir()?;
+        let url = format!("--backup-url=file://{}", repository.path().display());
         let flags = [&*url, "--backup-max-loss=2s", "--backup-prefix=shop/old"];
         let mut old = Cluster::start(Options::new(Server::Holdfast, 1).flags(&flags))?;
         old.client(0)?.put("k", "v").await?;
-        let stored = place.path().join("shop/old");
+        let stored = repository.path().join("shop/old");
         await_files(&stored, "changes")?;
         old.kill(0);
 
@@ -165,7 +165,7 @@ fn new_cluster_begins_with_the_backup_of_another_one() {
         let found = new.client(0)?.range("k").await?;
         ensure!(found.kvs.first().is_some_and(|found| *found.value == *b"v"), "{found:?}");
         let revision = found.header.context("a header")?.revision;
-        ensure!(1_000_000_000 < revision, "clients of the old cluster may have seen {revision}");
+        ensure!(revision > 1_000_000_000, "clients of the old cluster may have seen {revision}");
         Ok(())
     });
 }
@@ -175,14 +175,14 @@ fn backups_of_the_first_format_are_restored() {
     run(async {
         let formats = Path::new(env!("CARGO_MANIFEST_DIR")).join("suite/process/formats");
         let url = format!("file://{}", formats.join("backups-1").display());
-        let place = tempfile::tempdir()?;
+        let repository = tempfile::tempdir()?;
         for (time, begin, end) in [
             ("2026-12-21T20:00:41Z", "As of 2026-12-21T20:00:40.034Z, revision 3\n", ", 2 keys\n"),
             ("2027-01-01T00:00:00Z", "As of 2026-12-21T20:00:42.034Z, revision 5\n", ", 1 keys\n"),
         ] {
             let output = Command::new(programs::holdfast()?)
                 .args(["backup", "restore", &url, "--time", time])
-                .arg(format!("--data-dir={}", place.path().join(time).display()))
+                .arg(format!("--data-dir={}", repository.path().join(time).display()))
                 .output()?;
             let said = String::from_utf8_lossy(&output.stdout);
             ensure!(said.starts_with(begin) && said.ends_with(end), "{said} {output:?}");
@@ -194,15 +194,15 @@ fn backups_of_the_first_format_are_restored() {
 #[test]
 fn the_last_changes_are_stored_before_a_leader_stops() {
     run(async {
-        let place = tempfile::tempdir()?;
-        let url = format!("file://{}", place.path().display());
+        let repository = tempfile::tempdir()?;
+        let url = format!("file://{}", repository.path().display());
         let flag = format!("--backup-url={url}");
         let options = Options::new(Server::Holdfast, 1).flags(&[&flag, "--backup-max-loss=10h"]);
         let mut cluster = Cluster::start(options)?;
         cluster.process_mut(0)?.wait_for("stored a snapshot", STORED_MAX)?;
         let revision = cluster.client(0)?.put("k", "last").await?;
         cluster.stop(0)?;
-        let restored = place.path().join("restored");
+        let restored = repository.path().join("restored");
         let said = backup(&["restore", &url, "--data-dir", &restored.display().to_string()])?;
         ensure!(said.contains(&format!(", revision {revision}\n")), "{said}");
         Ok(())
@@ -212,8 +212,8 @@ fn the_last_changes_are_stored_before_a_leader_stops() {
 #[test]
 fn snapshots_are_taken_on_demand_by_the_leader() {
     run(async {
-        let place = tempfile::tempdir()?;
-        let flag = format!("--backup-url=file://{}", place.path().display());
+        let repository = tempfile::tempdir()?;
+        let flag = format!("--backup-url=file://{}", repository.path().display());
         let options = Options::new(Server::Holdfast, 3).flags(&[&flag, "--backup-max-loss=2s"]);
         let cluster = Cluster::start(options)?;
         let leader = cluster.leader().await?;
@@ -235,7 +235,7 @@ fn snapshots_are_taken_on_demand_by_the_leader() {
         wait::until_async("current backups", STORED_MAX, async || {
             let status = status(leader).await.ok()?.ok()?;
             let is_complete = status.snapshot_revision == revision
-                && 0 < status.since_milliseconds
+                && status.since_milliseconds > 0
                 && status.since_milliseconds <= status.until_milliseconds;
             (status.state() == BackupState::Current && is_complete).then_some(())
         })
@@ -254,9 +254,9 @@ fn backup(args: &[&str]) -> Result<String> {
 }
 
 /// Waits until a cluster has stored a file in one of its directories.
-fn await_files(place: &Path, directory: &str) -> Result<()> {
+fn await_files(repository: &Path, directory: &str) -> Result<()> {
     wait::until(format!("{directory} to be stored"), STORED_MAX, || {
-        let clusters = std::fs::read_dir(place).ok()?;
+        let clusters = std::fs::read_dir(repository).ok()?;
         let mut found =
             clusters.filter_map(|entry| std::fs::read_dir(entry.ok()?.path().join(directory)).ok());
         found.any(|mut files| files.next().is_some()).then_some(())

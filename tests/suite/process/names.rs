@@ -28,7 +28,7 @@ async fn serves(cluster: &Cluster, at: usize) -> Result<()> {
     let lease = client.lease().lease_grant(pb::LeaseGrantRequest { ttl: 60, id: 0 }).await?;
     let request = pb::LeaseTimeToLiveRequest { id: lease.into_inner().id, keys: false };
     let left = client.lease().lease_time_to_live(request).await?.into_inner();
-    ensure!(0 < left.ttl, "{at} does not know its lease: {left:?}");
+    ensure!(left.ttl > 0, "{at} does not know its lease: {left:?}");
     Ok(())
 }
 

@@ -25,7 +25,7 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(30);
 
 /// Events and progress of a watcher.
 #[derive(Debug, Default)]
-pub(crate) struct Told {
+pub(crate) struct WatchLog {
     pub(crate) changes: Vec<Change>,
     /// Latest revision up to which the server reported complete progress.
     progress: i64,
@@ -35,7 +35,7 @@ pub(crate) struct Told {
 
 /// A watcher of all keys that the clients write.
 pub(crate) struct Observer {
-    told: Arc<Mutex<Told>>,
+    log: Arc<Mutex<WatchLog>>,
     task: JoinHandle<()>,
 }
 
@@ -43,8 +43,8 @@ impl Observer {
     /// Watches from the first revision on, at the members in turn, beginning with `first`.
     pub(crate) fn start(urls: &[String], first: usize) -> Result<Observer> {
         let members = urls.iter().map(|url| Client::new(url)).collect::<Result<Vec<_>>>()?;
-        let told: Arc<Mutex<Told>> = Arc::default();
-        let shared = Arc::clone(&told);
+        let log: Arc<Mutex<WatchLog>> = Arc::default();
+        let shared = Arc::clone(&log);
         let task = tokio::spawn(async move {
             let mut at = first;
             loop {
@@ -54,7 +54,7 @@ impl Observer {
                 tokio::time::sleep(wait::PAUSE).await;
             }
         });
-        Ok(Observer { told, task })
+        Ok(Observer { log, task })
     }
 
     /// Waits until the watcher has got everything up to `revision`. Returns these events. Later
@@ -62,25 +62,25 @@ impl Observer {
     pub(crate) async fn finish(self, revision: i64) -> Result<Vec<Change>> {
         let what = format!("a watcher to be told of {revision}");
         let caught_up = wait::until_async(what, CATCH_UP_MAX, async || {
-            let told = self.told.lock().expect("no thread panics with the lock");
-            (told.progress >= revision).then_some(())
+            let log = self.log.lock().expect("no thread panics with the lock");
+            (log.progress >= revision).then_some(())
         });
         let result = caught_up.await;
         self.task.abort();
-        let mut told =
-            std::mem::take(&mut *self.told.lock().expect("no thread panics with the lock"));
-        told.changes.retain(|change| change.revision <= revision);
-        result.with_context(|| format!("it got events up to {}", told.latest()))?;
+        let mut log =
+            std::mem::take(&mut *self.log.lock().expect("no thread panics with the lock"));
+        log.changes.retain(|change| change.revision <= revision);
+        result.with_context(|| format!("it got events up to {}", log.latest()))?;
         ensure!(
-            told.broken.is_empty(),
+            log.broken.is_empty(),
             "watch guarantees were violated:\n{}",
-            told.broken.join("\n")
+            log.broken.join("\n")
         );
-        Ok(told.changes)
+        Ok(log.changes)
     }
 }
 
-impl Told {
+impl WatchLog {
     fn latest(&self) -> i64 {
         self.changes.last().map_or(0, |change| change.revision)
     }
@@ -118,8 +118,8 @@ impl Told {
 
 /// Watches at one member, from the latest known revision on, until the stream ends or there is no
 /// answer.
-async fn follow(member: &Client, told: &Mutex<Told>) -> Result<()> {
-    let start_revision = told.lock().expect("no thread panics with the lock").latest() + 1;
+async fn follow(member: &Client, log: &Mutex<WatchLog>) -> Result<()> {
+    let start_revision = log.lock().expect("no thread panics with the lock").latest() + 1;
     let (requests, receiver) = mpsc::channel(4);
     let create = pb::WatchCreateRequest {
         key: "work/".into(),
@@ -140,7 +140,7 @@ async fn follow(member: &Client, told: &Mutex<Told>) -> Result<()> {
                 let response = response?.context("the stream ended")?;
                 ensure!(!response.canceled, "cancelled: {}", response.cancel_reason);
                 questions = 0;
-                told.lock().expect("no thread panics with the lock").note(&response);
+                log.lock().expect("no thread panics with the lock").note(&response);
             }
             Err(_) => {
                 questions += 1;

@@ -55,7 +55,7 @@ async fn until<T>(what: &str, mut attempt: impl AsyncFnMut() -> Result<T>) -> Re
         let tried = timeout(ATTEMPT_MAX, attempt()).await;
         match tried.context("no answer").and_then(|answer| answer) {
             Ok(done) => return Ok(done),
-            Err(error) if SUCCESS_MAX < began.elapsed() => {
+            Err(error) if began.elapsed() > SUCCESS_MAX => {
                 return Err(error.context(format!("{what}, after {attempts} attempts")));
             }
             Err(error) if attempts == 1 => println!("{what}, again after: {error:#}"),
@@ -121,16 +121,16 @@ async fn watches(client: &mut Client) -> Result<()> {
     client.delete("w/a", None).await?;
     let options = WatchOptions::new().with_prefix().with_prev_key().with_start_revision(first);
     let mut stream = client.watch("w/", Some(options)).await?;
-    let mut told = Vec::new();
+    let mut events = Vec::new();
     let mut id = None;
-    while told.len() < 2 {
+    while events.len() < 2 {
         let answer = next(&mut stream).await?;
         id = Some(answer.watch_id());
-        told.extend(
+        events.extend(
             answer.events().iter().map(|event| (event.event_type(), event.prev_kv().is_some())),
         );
     }
-    ensure!(told == [(EventType::Put, false), (EventType::Delete, true)], "{told:?}");
+    ensure!(events == [(EventType::Put, false), (EventType::Delete, true)], "{events:?}");
     stream.request_progress().await?;
     ensure!(next(&mut stream).await?.events().is_empty(), "nothing more was changed");
     stream.cancel(id.context("the watcher has a number")?).await?;
@@ -210,7 +210,7 @@ async fn maintenance(client: &mut Client, endpoints: &[&str]) -> Result<()> {
         while let Some(part) = snapshot.message().await? {
             bytes += part.blob().len();
         }
-        ensure!(0 < bytes, "a snapshot has bytes");
+        ensure!(bytes > 0, "a snapshot has bytes");
     }
     ensure!(hashes.iter().all(|hash| *hash == hashes[0]), "{hashes:?} are the members' hashes");
     let mut leader = moved.context("one of them leads")?;
@@ -235,9 +235,9 @@ async fn goes_on(client: &mut Client, file: &Path) -> Result<()> {
     let (mut written, mut since) = (0, 0);
     let began = client.put("start", "", None).await?;
     let first = began.header().context("answers have headers")?.revision();
-    let mut told = Told { next: 0, revision: first + 1 };
+    let mut progress = WatchProgress { next: 0, revision: first + 1 };
     let mut watch_client = client.clone();
-    let mut stream = told.watch(&mut watch_client).await?;
+    let mut stream = progress.watch(&mut watch_client).await?;
     // From now on a member may be killed.
     println!("half");
     while since < KEYS {
@@ -252,31 +252,31 @@ async fn goes_on(client: &mut Client, file: &Path) -> Result<()> {
         written += 1;
     }
     let deadline = Instant::now() + SUCCESS_MAX;
-    while told.next < written {
-        ensure!(Instant::now() < deadline, "the watch got {} of {written} keys", told.next);
+    while progress.next < written {
+        ensure!(Instant::now() < deadline, "the watch got {} of {written} keys", progress.next);
         // This client does not reconnect a watch by itself.
-        if !matches!(timeout(ATTEMPT_MAX, told.follow(&mut stream)).await, Ok(Ok(()))) {
-            println!("watches again from {}", told.revision);
-            stream = until("a watch", async || told.watch(&mut watch_client).await).await?;
+        if !matches!(timeout(ATTEMPT_MAX, progress.follow(&mut stream)).await, Ok(Ok(()))) {
+            println!("watches again from {}", progress.revision);
+            stream = until("a watch", async || progress.watch(&mut watch_client).await).await?;
         }
         ensure!(
-            told.next <= written,
+            progress.next <= written,
             "the watch got {} keys, but {written} were written",
-            told.next
+            progress.next
         );
     }
     Ok(())
 }
 
 /// Progress of a watch.
-struct Told {
+struct WatchProgress {
     /// Number of the next expected key.
     next: u64,
     /// Revision from which to watch.
     revision: i64,
 }
 
-impl Told {
+impl WatchProgress {
     async fn watch(&self, client: &mut Client) -> Result<WatchStream> {
         let options = WatchOptions::new().with_prefix().with_start_revision(self.revision);
         Ok(client.watch("on/", Some(options)).await?)

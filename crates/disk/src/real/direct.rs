@@ -60,7 +60,7 @@ impl Direct {
         let aligned = buffer.get_mut(start..start.checked_add(bytes.len())?)?;
         aligned.copy_from_slice(bytes);
         match self.file.write_at(aligned, offset) {
-            Ok(written) => Some(written).filter(|written| 0 < *written),
+            Ok(written) => Some(written).filter(|written| *written > 0),
             // Any real error will occur again when the write goes through the cache.
             Err(error) => {
                 if Errno::from_io_error(&error) == Some(Errno::INVAL) {

@@ -120,7 +120,7 @@ impl Faults {
         let nth = self.calls_of(call);
         let planned = self.planned.iter().position(|(on, at, _)| *on == call && *at == nth);
         let fault = match planned {
-            Some(place) => Some(self.planned.swap_remove(place).2),
+            Some(index) => Some(self.planned.swap_remove(index).2),
             None => self.draw(call, rng),
         };
         if let Some(Fault::Stall { ticks }) = fault {
@@ -200,7 +200,7 @@ impl Rng {
 
     /// Returns a number below `limit`, which must be at least 1.
     pub(super) fn below(&mut self, limit: u64) -> u64 {
-        assert!(0 < limit, "no number is below zero");
+        assert!(limit > 0, "no number is below zero");
         self.next() % limit
     }
 }

@@ -220,7 +220,7 @@ impl Files {
                 Node::Dir => None,
             })
             .collect();
-        self.inodes.retain(|id, inode| 0 < inode.open || named.contains(id));
+        self.inodes.retain(|id, inode| inode.open > 0 || named.contains(id));
     }
 
     fn require_parent(&self, path: &Path) -> Result<(), Cause> {

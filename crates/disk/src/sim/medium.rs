@@ -26,10 +26,10 @@ impl Survivors {
     pub(super) fn draw(self, len: usize, rng: &mut Rng) -> Vec<bool> {
         let cut = rng.below(len as u64 + 1);
         (0..len as u64)
-            .map(|place| match self {
+            .map(|index| match self {
                 Survivors::None => false,
                 Survivors::All => true,
-                Survivors::InOrder => place < cut,
+                Survivors::InOrder => index < cut,
                 Survivors::Any => rng.below(2) == 0,
             })
             .collect()
@@ -68,14 +68,14 @@ impl Inode {
     }
 
     pub(super) fn read(&self, offset: u64, buffer: &mut [u8]) -> usize {
-        let from = place(offset).min(self.cached.len());
+        let from = to_usize(offset).min(self.cached.len());
         let len = buffer.len().min(self.cached.len() - from);
         buffer[..len].copy_from_slice(&self.cached[from..from + len]);
         len
     }
 
     pub(super) fn write(&mut self, offset: u64, bytes: &[u8], fault: Option<Fault>) {
-        let from = place(offset);
+        let from = to_usize(offset);
         let to = from + bytes.len();
         if self.cached.len() < to {
             self.cached.resize(to, 0);
@@ -83,7 +83,7 @@ impl Inode {
         self.cached[from..to].copy_from_slice(bytes);
         let displaced_bytes = match fault {
             Some(Fault::Lose) => return,
-            Some(Fault::Misdirect { sectors }) => place(sectors) * SECTOR_BYTES,
+            Some(Fault::Misdirect { sectors }) => to_usize(sectors) * SECTOR_BYTES,
             Some(
                 Fault::Fail
                 | Fault::FailAndForget
@@ -103,8 +103,8 @@ impl Inode {
     }
 
     pub(super) fn set_len(&mut self, bytes: u64) {
-        self.cached.resize(place(bytes), 0);
-        self.pending.push(Pending::Len(place(bytes)));
+        self.cached.resize(to_usize(bytes), 0);
+        self.pending.push(Pending::Len(to_usize(bytes)));
     }
 
     /// Makes all pending writes durable.
@@ -132,7 +132,7 @@ impl Inode {
     }
 
     pub(super) fn flip(&mut self, bit: u64) {
-        let (byte, mask) = (place(bit / 8), 1 << (bit % 8));
+        let (byte, mask) = (to_usize(bit / 8), 1 << (bit % 8));
         self.cached[byte] ^= mask;
         if let Some(byte) = self.stored.get_mut(byte) {
             *byte ^= mask;
@@ -153,6 +153,6 @@ impl Inode {
     }
 }
 
-fn place(offset: u64) -> usize {
+fn to_usize(offset: u64) -> usize {
     usize::try_from(offset).expect("a simulated file fits into memory")
 }

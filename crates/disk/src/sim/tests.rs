@@ -257,6 +257,6 @@ fn same_seed_gives_the_same_faults() {
     assert_eq!(first, run(1));
     assert!(first.iter().any(|(_, synced, ..)| !synced), "some sync failed");
     assert!(first.iter().any(|(written, ..)| *written == Some(512)), "some write was short");
-    assert!(first.iter().any(|(.., ticks)| 0 < *ticks), "some call stalled");
+    assert!(first.iter().any(|(.., ticks)| *ticks > 0), "some call stalled");
     assert_ne!(first, run(2));
 }

@@ -227,7 +227,7 @@ impl Loader {
         }
         if let Some(last) = self.last.take() {
             let superseded = (last.key() == version.key()).then_some(revision);
-            self.place(last, superseded)?;
+            self.add_version(last, superseded)?;
         }
         self.last = Some(version);
         self.versions += 1;
@@ -271,7 +271,7 @@ impl Loader {
     }
 
     /// Adds a version to its tree, once it is known whether and when it was superseded.
-    fn place(
+    fn add_version(
         &mut self,
         version: Version,
         superseded: Option<Revision>,
@@ -294,7 +294,7 @@ impl Loader {
     }
 
     fn end(&mut self, payload: &[u8]) -> Result<(), &'static str> {
-        self.place_last()?;
+        self.add_last()?;
         if payload.len() != 16 || read_u64(payload) != self.versions {
             return Err("the number of versions is wrong");
         }
@@ -304,9 +304,9 @@ impl Loader {
         self.build()
     }
 
-    fn place_last(&mut self) -> Result<(), &'static str> {
+    fn add_last(&mut self) -> Result<(), &'static str> {
         match self.last.take() {
-            Some(last) => self.place(last, None),
+            Some(last) => self.add_version(last, None),
             None => Ok(()),
         }
     }

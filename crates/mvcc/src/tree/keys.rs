@@ -133,7 +133,7 @@ impl<T: Entry> Keys<T> {
 
     /// Removes `len` entries from index `at` on.
     pub(super) fn remove_run(&mut self, at: usize, len: usize) {
-        assert!(0 < len && at + len <= self.len, "removing {len} entries at {at} of {}", self.len);
+        assert!(len > 0 && at + len <= self.len, "removing {len} entries at {at} of {}", self.len);
         self.items[at..at + len].fill(None);
         self.heads[at..self.len].rotate_left(len);
         self.items[at..self.len].rotate_left(len);

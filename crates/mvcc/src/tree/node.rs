@@ -425,7 +425,7 @@ impl<E: Entry> Node<E> {
     /// Asserts the invariants of a node and all nodes below it. Returns its height, and appends its
     /// entries to `entries`.
     pub(super) fn check<'a>(&'a self, spine: Spine, entries: &mut Vec<&'a E>) -> usize {
-        assert!(spine == Spine::Right || LEN_MIN <= self.width(), "a node is too short");
+        assert!(spine == Spine::Right || self.width() >= LEN_MIN, "a node is too short");
         match self {
             Node::Leaf(keys) => {
                 keys.check();

@@ -113,7 +113,7 @@ impl View {
         let known = Remembered { revision, before, hash: OnceLock::new() };
         let compactions = Arc::make_mut(&mut self.compactions);
         compactions.push(CompactionHash(Arc::new(known)));
-        if REMEMBERED_MAX < compactions.len() {
+        if compactions.len() > REMEMBERED_MAX {
             compactions.remove(0);
         }
     }

@@ -31,7 +31,7 @@ fn config_with_leases() -> Config {
     Config { read_confirmation, ..Config::new(MemberId(1), 1) }
 }
 
-/// Returns the response to `round` of a follower without leases, or of an earlier release: it
+/// Returns the response to `round` of a follower with leases off, or without support for them: it
 /// repeats that the leader asks for a promise of ten ticks.
 fn repeated_in(round: u64, matched: u64) -> Body {
     accepted_in(round | 10 << 47, matched)
@@ -112,7 +112,7 @@ fn pause_voids_the_lease() {
     assert_eq!(one.reads, [], "so it gives no lease either");
 }
 
-/// Members without leases, and those of earlier releases, repeat the leader's question for a
+/// Members with leases off, or without support for them, repeat the leader's question for a
 /// promise. Their responses confirm reads, but a lease does not count them.
 #[test]
 fn member_that_only_repeats_the_question_confirms_reads_but_no_lease() {
@@ -141,7 +141,7 @@ fn promise_of_another_time_is_dropped() {
 }
 
 /// A follower promises only what it does: it needs leases, and the leader's election timeout. It
-/// never sends a leader of an earlier release, which does not ask, anything but the round.
+/// never sends a leader without lease support, which does not ask, anything but the round.
 #[test]
 fn follower_promises_only_the_time_for_which_it_refuses_votes() {
     let (asked, promised) = (3 | 10 << 47, 3 | 10 << 47 | 1 << 63);

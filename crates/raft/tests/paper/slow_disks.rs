@@ -63,7 +63,7 @@ impl Slow {
         (1..=ticks_max).find(|_| {
             self.tick();
             let leader = self.cluster.leader();
-            leader.is_some_and(|leader| 0 < self.cluster.committed(leader))
+            leader.is_some_and(|leader| self.cluster.committed(leader) > 0)
         })
     }
 

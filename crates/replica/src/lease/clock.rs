@@ -171,7 +171,7 @@ mod tests {
         let mut clock = clock(100);
         clock.start(10, 7, i64::MAX);
         assert_eq!(clock.expired(1 << 50), Vec::<i64>::new());
-        assert!(clock.seconds_left(10, 7).is_some_and(|seconds| 9_000_000_000 < seconds));
+        assert!(clock.seconds_left(10, 7).is_some_and(|seconds| seconds > 9_000_000_000));
     }
 
     #[test]

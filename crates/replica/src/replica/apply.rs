@@ -46,7 +46,7 @@ impl Backlog {
         self.executing.is_some()
     }
 
-    /// Tells whether a job has been executing the same command for more than a tick.
+    /// Returns whether a job has been executing the same command for more than a tick.
     pub(super) fn is_slow(&self, now: u64) -> bool {
         self.executing.as_ref().is_some_and(|executing| executing.since + 1 < now)
     }

@@ -148,7 +148,7 @@ impl Replica {
     }
 
     /// Transfers leadership, but only once while the disk is full: the next leader may have space.
-    /// Tells whether the transfer is in progress.
+    /// Returns whether the transfer is in progress.
     fn yields_leadership(&mut self) -> bool {
         if self.has_yielded_leadership {
             return self.core.status().transferring_to.is_some();

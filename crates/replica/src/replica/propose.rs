@@ -57,7 +57,7 @@ impl Replica {
         }
         let waiting_bytes = self.proposals.bytes();
         let bytes_max = WAITING_FACTOR.saturating_mul(self.options.core.uncommitted_bytes_max);
-        if 0 < waiting_bytes && bytes_max < waiting_bytes + encoded.len() {
+        if waiting_bytes > 0 && bytes_max < waiting_bytes + encoded.len() {
             self.out.replies.push((ticket, Reply::Unavailable(Unavailable::Busy)));
             return;
         }
@@ -65,8 +65,8 @@ impl Replica {
         self.clients.insert(ticket, Waiting::Command(sequence), self.deadline());
     }
 
-    /// Tells whether there is no space to log this command. The alarm would refuse it too, but only
-    /// after it is logged, and the remaining space is for commands that free space.
+    /// Returns whether there is no space to log this command. The alarm would refuse it too, but
+    /// only after it is logged, and the remaining space is for commands that free space.
     fn refuses(&self, command: &Command) -> bool {
         self.has_yielded_leadership && self.is_log_short_of_space() && command.needs_space()
     }
@@ -173,13 +173,13 @@ impl Replica {
         {
             let Some(content) = self.proposals.due(sequence) else { continue };
             let sent_bytes = self.proposals.sent_bytes();
-            if 0 < sent_bytes && room < sent_bytes + content.bytes() {
+            if sent_bytes > 0 && room < sent_bytes + content.bytes() {
                 later.push_back(sequence);
                 continue;
             }
             match content.clone() {
                 Content::Command(command) => {
-                    if 0 < bytes && FORWARD_BYTES_MAX < bytes + command.len() {
+                    if bytes > 0 && bytes + command.len() > FORWARD_BYTES_MAX {
                         let commands = std::mem::take(&mut commands);
                         self.send(leader, PeerMessage::Forward { term, commands });
                         bytes = 0;
@@ -242,7 +242,7 @@ impl Replica {
         (id.origin == from.0 && fits).then_some((id.sequence, decoded))
     }
 
-    /// Tells whether this member leads in this term.
+    /// Returns whether this member leads in this term.
     pub(super) fn leads(&self, term: Term) -> bool {
         self.core.leader() == Some(self.id) && self.core.term() == term
     }

@@ -149,7 +149,7 @@ impl Replica {
         self.journal.shortage().or(segment.as_ref()).or(snapshot.as_ref())
     }
 
-    /// Tells whether the disk has no space for the log, in the current segment or for the next one.
+    /// Returns whether the disk has no space for the log, in this segment or for the next one.
     pub(super) fn is_log_short_of_space(&self) -> bool {
         let [_, segment] = &self.snapshots.shortages;
         let shortages = self.journal.shortage().into_iter().chain(segment);

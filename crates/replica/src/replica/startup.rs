@@ -43,7 +43,7 @@ use crate::snapshot_store::SnapshotStore;
 /// The entry that the first snapshot of a new cluster includes.
 const FIRST_ENTRY: EntryId = EntryId { index: Index(1), term: Term(1) };
 
-/// Tells whether a member was created in this directory.
+/// Returns whether a member was created in this directory.
 pub(super) fn exists(disk: &dyn Disk, dir: &Path) -> Result<bool, Fault> {
     Ok(!list(disk, dir)?.is_empty())
 }

@@ -45,7 +45,7 @@ impl RunState {
         self.is_dirty = true;
     }
 
-    /// Tells whether there has been work to do since the last call.
+    /// Returns whether there has been work to do since the last call.
     pub(super) fn take_dirty(&mut self) -> Result<bool, Fault> {
         self.check()?;
         Ok(std::mem::take(&mut self.is_dirty))

@@ -298,7 +298,7 @@ fn frame<'b>(
         return Ok(None);
     }
     let (kind, bytes) = (u32_at(rest, 0), u32_at(rest, 4) as usize);
-    if !matches!(kind, SNAPSHOT | END) || PAYLOAD_BYTES_MAX < bytes {
+    if !matches!(kind, SNAPSHOT | END) || bytes > PAYLOAD_BYTES_MAX {
         let expected = "the kind and length of a frame".to_owned();
         return Err(Damage { offset, expected, found: format!("kind {kind}, {bytes} bytes") });
     }

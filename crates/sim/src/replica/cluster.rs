@@ -184,7 +184,7 @@ impl Cluster {
             let (at, event) = self.queue.pop().expect("there is a next one");
             self.now = at;
             self.events += 1;
-            if EVENTS_MAX < self.events {
+            if self.events > EVENTS_MAX {
                 return violation("liveness", format!("the run exceeds {EVENTS_MAX} events"));
             }
             self.on_event(event)?;

@@ -288,13 +288,13 @@ impl Options {
     #[must_use]
     pub fn faults(&self) -> Vec<Fault> {
         let constant = [
-            (Fault::Loss, 0 < self.network.loss),
-            (Fault::SnapshotFailure, 0 < self.network.snapshot_failures),
-            (Fault::Short, 0 < self.disk.short),
-            (Fault::Slow, 0 < self.disk.stall),
-            (Fault::Skew, 0 < self.skew_max),
+            (Fault::Loss, self.network.loss > 0),
+            (Fault::SnapshotFailure, self.network.snapshot_failures > 0),
+            (Fault::Short, self.disk.short > 0),
+            (Fault::Slow, self.disk.stall > 0),
+            (Fault::Skew, self.skew_max > 0),
         ];
-        let faults = self.nemesis.weights.iter().map(|(weight, fault)| (*fault, 0 < *weight));
+        let faults = self.nemesis.weights.iter().map(|(weight, fault)| (*fault, *weight > 0));
         let all: Vec<(Fault, bool)> = constant.into_iter().chain(faults).collect();
         let is_on = |fault: &Fault| all.contains(&(*fault, true));
         Fault::ALL.iter().copied().filter(is_on).collect()
@@ -396,7 +396,7 @@ impl NemesisOptions {
                 let is_on = random.chance(400);
                 (if is_on { u32::try_from(drawn).expect("weights are small") } else { 0 }, *fault)
             })
-            .filter(|(weight, _)| 0 < *weight)
+            .filter(|(weight, _)| *weight > 0)
             .collect();
         let longest_interval = random.weighted(&[(3, 8), (1, 2)]) * election;
         let longest_fault = random.weighted(&[(3, 6), (1, 2)]) * election;

@@ -212,6 +212,6 @@ mod tests {
             let (at, connection) = arrival(wire.send((1, 2), 0));
             assert!(wire.arrives((1, 2), connection, at), "the next connection carries");
         }
-        assert!(20 < lost && 10 < late, "{lost} were lost, and {late} came late");
+        assert!(lost > 20 && late > 10, "{lost} were lost, and {late} came late");
     }
 }

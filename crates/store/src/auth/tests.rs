@@ -432,7 +432,7 @@ fn snapshots_contain_users_and_roles_and_restores_make_old_identities_invalid() 
 }
 
 #[test]
-fn snapshot_without_users_can_be_read_by_earlier_releases() {
+fn snapshot_without_users_has_format_1() {
     let mut state_machine = StateMachine::new();
     state_machine.reset_for_new_cluster(1000, History::Kept);
     let format = |state_machine: &StateMachine| {

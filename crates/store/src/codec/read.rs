@@ -214,8 +214,8 @@ impl<'a> Reader<'a> {
             other => return Err(self.unknown("target of a range", other)),
         };
         let mut numbers = [0; 6];
-        for (number, place) in numbers.iter_mut().zip(range_flag::FIRST_NUMBER..) {
-            if flags & (1 << place) != 0 {
+        for (number, bit) in numbers.iter_mut().zip(range_flag::FIRST_NUMBER..) {
+            if flags & (1 << bit) != 0 {
                 *number = self.nonzero()?;
             }
         }

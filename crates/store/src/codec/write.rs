@@ -263,8 +263,8 @@ fn range(out: &mut Vec<u8>, range: &Range) {
     flags |= if range.keys_only { range_flag::KEYS_ONLY } else { 0 };
     flags |= if range.count_only { range_flag::COUNT_ONLY } else { 0 };
     let numbers = numbers_of(range);
-    for (number, place) in numbers.iter().zip(range_flag::FIRST_NUMBER..) {
-        flags |= u16::from(*number != 0) << place;
+    for (number, bit) in numbers.iter().zip(range_flag::FIRST_NUMBER..) {
+        flags |= u16::from(*number != 0) << bit;
     }
     out.extend_from_slice(&flags.to_le_bytes());
     for number in numbers.into_iter().filter(|number| *number != 0) {

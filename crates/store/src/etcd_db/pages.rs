@@ -105,7 +105,7 @@ pub enum DatabaseError {
         bucket: String,
     },
     /// A record is invalid.
-    #[error("a record of the bucket {bucket}{} is invalid: {what}", place(.page))]
+    #[error("a record of the bucket {bucket}{} is invalid: {what}", in_page(.page))]
     Record {
         /// Name of the bucket.
         bucket: String,
@@ -126,7 +126,7 @@ impl DatabaseError {
     }
 }
 
-fn place(page: &Option<u64>) -> String {
+fn in_page(page: &Option<u64>) -> String {
     page.map_or_else(String::new, |page| format!(" in page {page}"))
 }
 
@@ -356,7 +356,7 @@ fn leaf(page: &[u8], number: u64, walk: &mut Walk<'_>) -> Result<(), DatabaseErr
         if key < walk.least.as_slice() || last >= Some(key) {
             return Err(damaged(UNSORTED));
         }
-        if BUCKET < flags {
+        if flags > BUCKET {
             return Err(damaged("a record has unknown flags"));
         }
         last = Some(key);
@@ -393,7 +393,7 @@ fn children(page: &[u8]) -> Option<Vec<(&[u8], u64)>> {
         Some((key, long(page, at + 8)?))
     };
     let children = (0..count).map(child).collect::<Option<_>>()?;
-    (0 < count && is_empty_from(page, content)).then_some(children)
+    (count > 0 && is_empty_from(page, content)).then_some(children)
 }
 
 /// Returns whether the rest of a page is empty. Otherwise its elements are more or longer.

@@ -163,7 +163,7 @@ impl<'f> EtcdDatabase<'f> {
                     Field::Number(1, id) => lease.id = id.cast_signed(),
                     Field::Number(2, ttl) => lease.ttl = ttl.cast_signed(),
                     Field::Number(3, remaining) => {
-                        lease.remaining = Some(remaining.cast_signed()).filter(|left| 0 < *left);
+                        lease.remaining = Some(remaining.cast_signed()).filter(|left| *left > 0);
                     }
                     Field::Number(..) | Field::Bytes(..) => {}
                 }

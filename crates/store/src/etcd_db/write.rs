@@ -84,7 +84,7 @@ impl EtcdFile {
         let last = changes.last().max(view.compacted());
         let is_behind = last.is_none_or(|last| last < view.revision());
         // An empty store is at revision 1 anyway.
-        let skipped = (is_behind && 1 < view.revision().0)
+        let skipped = (is_behind && view.revision().0 > 1)
             .then(|| first_key(view.revision()))
             .and_then(|key| key.try_into().ok());
         let mut meta = vec![(INDEX.to_vec(), number(index).to_vec())];
@@ -226,7 +226,7 @@ impl Bucket {
             self.content.each(group.at, &mut |key, value| {
                 leaf.add(key, value);
                 left -= 1;
-                0 < left
+                left > 0
             });
             return leaf.finish();
         };
@@ -298,7 +298,7 @@ impl Groups {
     /// Adds a record or a child with a key and a value of this length.
     fn add(&mut self, content_bytes: usize) {
         let bytes = self.element_bytes + content_bytes;
-        let is_full = self.len_min <= self.len_last() && PAGE_BYTES < self.bytes[0] + bytes;
+        let is_full = self.len_min <= self.len_last() && self.bytes[0] + bytes > PAGE_BYTES;
         if self.groups.is_empty() || is_full {
             self.begin();
         }
@@ -323,7 +323,7 @@ impl Groups {
             self.begin();
         }
         // The last page may have too few, and then joins the one before.
-        if 1 < self.groups.len() && self.len_last() < self.len_min {
+        if self.groups.len() > 1 && self.len_last() < self.len_min {
             self.groups.pop();
             self.page -= pages_of(self.bytes[1]);
             self.bytes[0] += self.bytes[1] - PAGE_HEAD_BYTES;

@@ -15,7 +15,7 @@ const LEASE_BYTES: usize = 8;
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct Attached {
-    places: KeySet,
+    entries: KeySet,
     /// A buffer to encode pairs in.
     scratch: Vec<u8>,
 }
@@ -30,45 +30,45 @@ pub struct LeaseKeys {
 impl Attached {
     /// Builds the set from pairs of lease and key, in any order.
     pub(crate) fn of(pairs: Vec<(i64, &[u8])>) -> Attached {
-        let write = |(lease, key): (i64, &[u8])| [&place(lease), key].concat();
-        let mut places: Vec<Vec<u8>> = pairs.into_iter().map(write).collect();
-        places.sort_unstable();
-        Attached { places: KeySet::from_sorted(places), scratch: Vec::new() }
+        let write = |(lease, key): (i64, &[u8])| [&prefix(lease), key].concat();
+        let mut entries: Vec<Vec<u8>> = pairs.into_iter().map(write).collect();
+        entries.sort_unstable();
+        Attached { entries: KeySet::from_sorted(entries), scratch: Vec::new() }
     }
 
     /// Attaches a key, which must not be attached to the lease yet.
     pub(crate) fn attach(&mut self, lease: i64, key: &[u8]) {
         self.write(lease, key);
-        let is_new = self.places.insert(&self.scratch);
+        let is_new = self.entries.insert(&self.scratch);
         assert!(is_new, "a key is attached to lease {lease} twice");
     }
 
     /// Detaches a key, which must be attached to the lease.
     pub(crate) fn detach(&mut self, lease: i64, key: &[u8]) {
         self.write(lease, key);
-        let was_there = self.places.remove(&self.scratch);
+        let was_there = self.entries.remove(&self.scratch);
         assert!(was_there, "detaching a key that is not attached to lease {lease}");
     }
 
     /// Detaches all keys of a lease.
     pub(crate) fn detach_all(&mut self, lease: i64) {
         let (start, end) = bounds(lease);
-        self.places.remove_between(&start, end.as_ref().map(|end| &end[..]));
+        self.entries.remove_between(&start, end.as_ref().map(|end| &end[..]));
     }
 
     /// Returns the keys of a lease, sorted.
     pub(crate) fn keys(&self, lease: i64) -> impl ExactSizeIterator<Item = &[u8]> {
-        keys_in(&self.places, lease)
+        keys_in(&self.entries, lease)
     }
 
     /// Returns the keys of a lease for reading on another thread. Copies only a pointer.
     pub fn share(&self, lease: i64) -> LeaseKeys {
-        LeaseKeys { lease, attached: self.places.clone() }
+        LeaseKeys { lease, attached: self.entries.clone() }
     }
 
     fn write(&mut self, lease: i64, key: &[u8]) {
         self.scratch.clear();
-        self.scratch.extend_from_slice(&place(lease));
+        self.scratch.extend_from_slice(&prefix(lease));
         self.scratch.extend_from_slice(key);
     }
 }
@@ -81,10 +81,10 @@ impl LeaseKeys {
 
     /// Returns the number of keys in `start..end`, or from `start` on if `end` is `None`.
     pub(crate) fn len_between(&self, start: &[u8], end: Option<&[u8]>) -> usize {
-        let place = place(self.lease);
-        let first = [&place, start].concat();
+        let prefix = prefix(self.lease);
+        let first = [&prefix, start].concat();
         let behind = match end {
-            Some(end) => Some([&place, end].concat()),
+            Some(end) => Some([&prefix, end].concat()),
             None => bounds(self.lease).1.map(|next| next.to_vec()),
         };
         self.attached.between(&first, behind.as_deref()).len()
@@ -92,7 +92,7 @@ impl LeaseKeys {
 }
 
 /// Returns the encoded lease ID that precedes the lease's keys.
-fn place(lease: i64) -> [u8; LEASE_BYTES] {
+fn prefix(lease: i64) -> [u8; LEASE_BYTES] {
     // Swapped and then written as little-endian, the number is big-endian, so that bytes sort like
     // numbers.
     lease.cast_unsigned().swap_bytes().to_le_bytes()
@@ -102,11 +102,11 @@ fn place(lease: i64) -> [u8; LEASE_BYTES] {
 /// for the last possible lease.
 fn bounds(lease: i64) -> ([u8; LEASE_BYTES], Option<[u8; LEASE_BYTES]>) {
     let next = lease.cast_unsigned().checked_add(1);
-    (place(lease), next.map(|next| place(next.cast_signed())))
+    (prefix(lease), next.map(|next| prefix(next.cast_signed())))
 }
 
-fn keys_in(places: &KeySet, lease: i64) -> impl ExactSizeIterator<Item = &[u8]> {
+fn keys_in(entries: &KeySet, lease: i64) -> impl ExactSizeIterator<Item = &[u8]> {
     let (start, end) = bounds(lease);
-    let found = places.between(&start, end.as_ref().map(|end| &end[..]));
-    found.map(|place| &place[LEASE_BYTES..])
+    let found = entries.between(&start, end.as_ref().map(|end| &end[..]));
+    found.map(|entry| &entry[LEASE_BYTES..])
 }

@@ -69,7 +69,7 @@ impl Lease {
             i64::from_le_bytes(bytes[at..at + 8].try_into().expect("the slice has eight bytes"))
         });
         let remaining_told = Some(remaining).filter(|seconds| *seconds != 0);
-        let is_possible = id != 0 && 0 <= remaining;
+        let is_possible = id != 0 && remaining >= 0;
         is_possible.then_some(Lease { id, ttl, remaining: remaining_told })
     }
 }
@@ -120,7 +120,7 @@ impl LeaseTable {
     pub(crate) fn insert(&mut self, lease: Lease) -> Option<Lease> {
         self.digest = self.digest.wrapping_add(hash(&lease.to_bytes(), 0));
         let chunks = Arc::make_mut(&mut self.chunks);
-        let Some(at) = place(chunks, lease.id) else {
+        let Some(at) = chunk_index(chunks, lease.id) else {
             chunks.insert(0, Chunk::of(vec![lease]));
             self.len += 1;
             return None;
@@ -141,7 +141,7 @@ impl LeaseTable {
             Err(between) => {
                 leases.insert(between, lease);
                 self.len += 1;
-                if CHUNK_LEN_MAX < leases.len() {
+                if leases.len() > CHUNK_LEN_MAX {
                     // Chunks are filled completely if IDs are ascending.
                     let is_last = between + 1 == leases.len();
                     let keep = if is_last { CHUNK_LEN_MAX } else { leases.len() / 2 };
@@ -157,7 +157,7 @@ impl LeaseTable {
     pub(crate) fn remove(&mut self, id: i64) -> Option<Lease> {
         self.get(id)?;
         let chunks = Arc::make_mut(&mut self.chunks);
-        let at = place(chunks, id)?;
+        let at = chunk_index(chunks, id)?;
         let leases = Arc::make_mut(&mut chunks[at].leases);
         let found = leases.binary_search_by_key(&id, |lease| lease.id).ok()?;
         let lease = leases.remove(found);
@@ -193,7 +193,7 @@ impl LeaseTable {
 
 /// Returns the index of the chunk that contains a lease or should contain it. If the lease comes
 /// before all others, that is the first chunk.
-fn place(chunks: &mut [Chunk], id: i64) -> Option<usize> {
+fn chunk_index(chunks: &mut [Chunk], id: i64) -> Option<usize> {
     let behind = chunks.partition_point(|chunk| chunk.first <= id);
     let first = chunks.first_mut()?;
     if behind == 0 {

@@ -117,7 +117,7 @@ fn no_bytes_make_reading_panic() {
         let read = read_all(&payload);
         taken += usize::from(read.is_ok_and(|read| read != records));
     }
-    assert!(1000 < taken, "{taken} were still records");
+    assert!(taken > 1000, "{taken} were still records");
 }
 
 #[test]

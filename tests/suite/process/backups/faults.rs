@@ -57,7 +57,7 @@ fn lost_and_restored(protocol: Protocol) {
         for number in 0..large {
             client.put(&format!("large/{number}"), &"v".repeat(VALUE_BYTES)).await?;
         }
-        if 0 < large {
+        if large > 0 {
             cluster.process_mut(0)?.wait_for("\"bytes\":200", NOTICE_MAX)?;
         }
         client.put("last", "value").await?;
@@ -71,7 +71,7 @@ fn lost_and_restored(protocol: Protocol) {
         let client = restored.client(0)?;
         let found = client.range("last").await?;
         ensure!(&found.kvs[0].value[..] == b"value", "the last write is lost");
-        if 0 < large {
+        if large > 0 {
             let value = &client.range("large/19").await?.kvs[0].value;
             ensure!(value.len() == VALUE_BYTES, "a large value is lost");
         }

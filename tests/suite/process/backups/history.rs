@@ -53,13 +53,13 @@ async fn state_at(url: &str, time: SystemTime) -> Result<State> {
 fn every_second_is_restored_as_a_client_saw_it() {
     run(async {
         let seconds = rounds(5);
-        let place = tempfile::tempdir()?;
-        let url = format!("file://{}", place.path().display());
+        let repository = tempfile::tempdir()?;
+        let url = format!("file://{}", repository.path().display());
         let snapshots = format!("--backup-snapshot-interval={}s", (seconds / 2).clamp(2, 30));
         let flags = [&*format!("--backup-url={url}"), &snapshots];
         let mut cluster =
             Cluster::start(Options::new(Server::Holdfast, 1).in_memory().flags(&flags))?;
-        await_files(place.path(), "snapshots")?;
+        await_files(repository.path(), "snapshots")?;
         let (client, mut random) = (cluster.client(0)?, Random::new(seconds));
         let (began, mut history) = (SystemTime::now(), Vec::new());
         while began.elapsed()?.as_secs() <= seconds {

@@ -100,6 +100,6 @@ async fn read_request(stream: &mut TcpStream) -> std::io::Result<Vec<u8>> {
     let head = String::from_utf8_lossy(&request[..body]).to_lowercase();
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
     let length: usize = length.and_then(|length| length.parse().ok()).unwrap_or(0);
-    while request.len() < body + length && 0 < stream.read_buf(&mut request).await? {}
+    while request.len() < body + length && stream.read_buf(&mut request).await? > 0 {}
     Ok(request)
 }

@@ -15,7 +15,7 @@ use super::{APPROVAL, CHANGE_MAX, awaits, client, found, order, recover, run, st
 /// A cluster of which only a member runs that lacks the last write.
 struct Lost {
     cluster: Cluster,
-    place: TempDir,
+    repository: TempDir,
     survivor: usize,
     state: StateResponse,
     /// Revision of the last write, which is in the backups.
@@ -24,8 +24,8 @@ struct Lost {
 
 impl Lost {
     async fn new() -> Result<Lost> {
-        let place = tempfile::tempdir()?;
-        let flag = format!("--backup-url=file://{}", place.path().display());
+        let repository = tempfile::tempdir()?;
+        let flag = format!("--backup-url=file://{}", repository.path().display());
         let mut cluster = found(&[&flag]).await?;
         let leader = cluster.leader().await?;
         cluster.process_mut(leader)?.wait_for("stored a snapshot", CHANGE_MAX)?;
@@ -38,7 +38,7 @@ impl Lost {
         [leader, other].into_iter().try_for_each(|at| cluster.wipe(at))?;
         cluster.launch(survivor)?;
         let state = state(&cluster, survivor, "its log", |state| state.last_term != 0).await?;
-        Ok(Lost { cluster, place, survivor, state, revision })
+        Ok(Lost { cluster, repository, survivor, state, revision })
     }
 
     async fn latest(&self) -> Result<LatestBackupResponse> {
@@ -61,7 +61,7 @@ impl Lost {
         let found = self.cluster.client(self.survivor)?.range("k").await?;
         ensure!(found.kvs.first().is_some_and(|found| found.value == wanted), "{found:?}");
         let revision = found.header.context("a header")?.revision;
-        ensure!(1_000_000_000 < revision, "clients may have seen revision {revision} before");
+        ensure!(revision > 1_000_000_000, "clients may have seen revision {revision} before");
         Ok(())
     }
 }
@@ -82,7 +82,7 @@ fn survivor_keeps_its_data_if_the_backups_are_damaged() {
     run(async {
         let mut lost = Lost::new().await?;
         let changes = format!("{:016x}/changes", lost.state.cluster_id);
-        for file in fs::read_dir(lost.place.path().join(changes))? {
+        for file in fs::read_dir(lost.repository.path().join(changes))? {
             fs::write(file?.path(), "damage")?;
         }
         ensure!(!lost.recover(lost.revision).await?, "more is lost than was approved");

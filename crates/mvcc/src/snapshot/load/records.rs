@@ -96,7 +96,7 @@ impl Records {
                 .map_err(RecordsError::Contradiction)?;
         }
         drop(self.versions);
-        loader.place_last().map_err(RecordsError::Contradiction)?;
+        loader.add_last().map_err(RecordsError::Contradiction)?;
         loader.build().map_err(RecordsError::Contradiction)?;
         // The true digest includes changes that are gone. This one is the same on all members that
         // read the same records.

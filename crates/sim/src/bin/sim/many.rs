@@ -145,7 +145,7 @@ pub(crate) fn all(plan: &Plan, run: &(dyn Fn(u64, bool) -> Done + Sync)) -> Tota
                     sum.simulated += done.simulated;
                     sum.events += done.events;
                     sum.violations += u64::from(done.is_violated);
-                    if VIOLATIONS_MAX <= sum.violations {
+                    if sum.violations >= VIOLATIONS_MAX {
                         break;
                     }
                 }

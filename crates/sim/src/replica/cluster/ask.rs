@@ -113,7 +113,7 @@ impl Cluster {
     // === Answers ===
 
     pub(super) fn on_reply(&mut self, at: usize, ticket: Ticket, reply: Reply) -> Verdict {
-        if OPERATOR <= ticket.0 {
+        if ticket.0 >= OPERATOR {
             return self.on_operator_reply(ticket.0, &reply);
         }
         let operation = ticket.0;

@@ -84,7 +84,7 @@ impl Cluster {
         let digest = replica.digest();
         self.members[at].process = Some(Process::new(replica));
         self.event(|_| What::Start { member: id });
-        self.probes.hit_if(Probe::RestartFromSnapshot, 1 < status.snapshot.0);
+        self.probes.hit_if(Probe::RestartFromSnapshot, status.snapshot.0 > 1);
         self.promises.started(id, &status)?;
         self.ledger.reached(id, digest)?;
         let tick = self.members[at].clock.next_tick(self.now);

@@ -366,7 +366,7 @@ impl Cluster {
             !process.published.alarms.is_empty() || process.published.follow.is_active()
         });
         let lease = rescue.leases.get(&id).copied();
-        if 2 <= task && (takes_no_writes || task == 3 && lease.is_none()) {
+        if task >= 2 && (takes_no_writes || task == 3 && lease.is_none()) {
             // No leases are granted during an alarm, or while the cluster follows another one.
             if let Some(rescue) = &mut self.rescue {
                 rescue.done.insert((id, task));

@@ -54,15 +54,15 @@ impl Cluster {
         let Some(process) = &self.members[at].process else { return Ok(()) };
         let status = process.replica.status();
         let id = self.members[at].id;
-        if 0 < status.violations {
+        if status.violations > 0 {
             let text = format!("m{id} has detected {} protocol violations", status.violations);
             return violation("protocol", text);
         }
         let leads = status.core.role == RoleKind::Leader;
-        self.probes.hit_if(Probe::CommandRetried, 0 < status.retries);
+        self.probes.hit_if(Probe::CommandRetried, status.retries > 0);
         self.probes.hit_if(Probe::DiskFull, status.disk_full);
         self.probes.hit_if(Probe::LeaderDiskFull, status.disk_full && leads);
-        self.probes.hit_if(Probe::LogTrimmed, 1 < status.core.base.index.0);
+        self.probes.hit_if(Probe::LogTrimmed, status.core.base.index.0 > 1);
         Ok(())
     }
 
@@ -154,7 +154,7 @@ impl Cluster {
             return self.on_fault(at, &fault);
         }
         let stalled = self.members[at].disk.take_stalled_ticks();
-        if 0 < stalled {
+        if stalled > 0 {
             self.strike(Fault::Slow);
             let until = self.now + stalled * self.options.tick;
             self.queue.push(until, SimEvent::Unblocked { at, incarnation });
@@ -277,7 +277,7 @@ impl Cluster {
         let became_leader = now.role == RoleKind::Leader && before.role != RoleKind::Leader;
         let has_alarm = |published: &Published| !published.alarms.is_empty();
         self.probes.hit_if(Probe::LeaderElected, became_leader);
-        self.probes.hit_if(Probe::LaterTermElected, became_leader && 2 < now.term.0);
+        self.probes.hit_if(Probe::LaterTermElected, became_leader && now.term.0 > 2);
         self.probes.hit_if(Probe::SpaceAlarmRaised, has_alarm(now) && !has_alarm(before));
         self.probes.hit_if(Probe::SpaceAlarmLowered, !has_alarm(now) && has_alarm(before));
         self.probes.hit_if(Probe::Compacted, before.view.compacted() < now.view.compacted());

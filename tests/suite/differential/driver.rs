@@ -1,4 +1,4 @@
-//! One side of a comparison: executes operations on a cluster, and formats what a client sees.
+//! Executes operations on one of the two clusters, and formats what a client sees.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +19,7 @@ mod users;
 const ANSWER_MAX: Duration = Duration::from_secs(20);
 
 /// Clients of a cluster, and their state.
-pub(crate) struct Side {
+pub(crate) struct Driver {
     clients: Vec<Client>,
     /// Latest revision in any answer.
     revision: i64,
@@ -29,13 +29,13 @@ pub(crate) struct Side {
     session: users::Session,
 }
 
-impl Side {
+impl Driver {
     /// Creates clients of all members. Operations are sent to the members in turn.
-    pub(crate) fn new(cluster: &Cluster) -> Result<Side> {
+    pub(crate) fn new(cluster: &Cluster) -> Result<Driver> {
         let clients =
             (0..cluster.members_len()).map(|at| cluster.client(at)).collect::<Result<_>>()?;
         let session = users::Session::new(cluster)?;
-        Ok(Side { clients, revision: 1, streams: BTreeMap::new(), count: 0, session })
+        Ok(Driver { clients, revision: 1, streams: BTreeMap::new(), count: 0, session })
     }
 
     /// Executes an operation and formats its result.
