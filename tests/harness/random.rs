@@ -1,36 +1,31 @@
-//! Random numbers from a seed (SplitMix64).
+//! Random choices from a seed.
 
-/// A random number generator. The same seed gives the same numbers.
+use fastrand::Rng;
+
+/// Makes random choices. The same seed gives the same choices.
 #[derive(Clone, Debug)]
-pub struct Random {
-    state: u64,
-}
+pub struct Random(Rng);
 
 impl Random {
     /// Creates a generator from `seed`.
     #[must_use]
     pub fn new(seed: u64) -> Random {
-        Random { state: seed }
+        Random(Rng::with_seed(seed))
     }
 
     /// Returns any number.
     pub fn draw(&mut self) -> u64 {
-        self.state = self.state.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut word = self.state;
-        word = (word ^ (word >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        word = (word ^ (word >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        word ^ (word >> 31)
+        self.0.u64(..)
     }
 
     /// Returns a number below `end`, which is at least 1.
     pub fn below(&mut self, end: u64) -> u64 {
-        let wide = u128::from(self.draw()) * u128::from(end);
-        u64::try_from(wide >> 64).expect("the upper half is below end")
+        self.0.u64(..end)
     }
 
-    /// Returns a number from `low` to `high`, inclusive. The range must be small.
+    /// Returns a number from `low` to `high`, inclusive.
     pub fn between(&mut self, low: i64, high: i64) -> i64 {
-        low + i64::try_from(self.below(high.abs_diff(low) + 1)).expect("the range is small")
+        self.0.i64(low..=high)
     }
 
     /// Returns true with a probability of `percent`.
@@ -40,15 +35,15 @@ impl Random {
 
     /// Returns one of `items`, which must not be empty.
     pub fn pick<'a, T>(&mut self, items: &'a [T]) -> &'a T {
-        &items[usize::try_from(self.below(items.len() as u64)).expect("a place in a list")]
+        &items[self.0.usize(..items.len())]
     }
 
     /// Returns an index of `weights`, with a probability in proportion to its weight.
     pub fn weighted(&mut self, weights: &[u64]) -> usize {
         let mut left = self.below(weights.iter().sum());
-        for (place, weight) in weights.iter().enumerate() {
+        for (index, weight) in weights.iter().enumerate() {
             if left < *weight {
-                return place;
+                return index;
             }
             left -= weight;
         }

@@ -13,6 +13,7 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::LazyLock;
 use std::time::Instant;
 
+use fastrand::Rng;
 use mvcc::{
     Answer, EventFilter, EventLimits, KeyRange, Loader, Previous, Progress, RangeRequest, Revision,
     Snapshot, Store,
@@ -23,19 +24,6 @@ const ROUNDS: usize = 5;
 const VALUE: [u8; 256] = [b'v'; 256];
 /// Number of views held during writes, as a server does for reads of old revisions.
 const VIEWS_MAX: usize = 1_000;
-
-/// A random number generator with a fixed seed.
-struct Rng(u64);
-
-impl Rng {
-    fn below(&mut self, end: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        (mixed ^ (mixed >> 31)) % end
-    }
-}
 
 fn key(number: u64) -> [u8; 32] {
     let mut key = *b"/registry/pods/0000000000000000x";
@@ -57,7 +45,7 @@ fn nanoseconds() -> f64 {
 fn measure(name: &str, operations: u64, mut round: impl FnMut(&mut Rng)) {
     let mut times: Vec<f64> = Vec::new();
     for at in 0..ROUNDS {
-        let mut rng = Rng(at as u64);
+        let mut rng = Rng::with_seed(at as u64);
         let began = nanoseconds();
         round(&mut rng);
         times.push((nanoseconds() - began) / operations as f64);
@@ -83,9 +71,9 @@ fn compacted(store: &mut Store) {
 /// Returns the numbers of all keys in random order.
 fn shuffled(keys: u64) -> Vec<u64> {
     let mut numbers: Vec<u64> = (0..keys).collect();
-    let mut rng = Rng(99);
+    let mut rng = Rng::with_seed(99);
     for at in (1..numbers.len()).rev() {
-        let other = rng.below(at as u64 + 1);
+        let other = rng.u64(..at as u64 + 1);
         numbers.swap(at, usize::try_from(other).expect("an index"));
     }
     numbers
@@ -108,24 +96,24 @@ fn standard_map(keys: u64) {
     });
     measure("std: overwrite", 200_000, |rng| {
         for _ in 0..200_000 {
-            map.insert(key(rng.below(keys)).into(), VALUE.into());
+            map.insert(key(rng.u64(..keys)).into(), VALUE.into());
         }
     });
     measure("std: get", 200_000, |rng| {
         for _ in 0..200_000 {
-            black_box(map.get(&key(rng.below(keys))[..]).map(|value| value[0]));
+            black_box(map.get(&key(rng.u64(..keys))[..]).map(|value| value[0]));
         }
     });
     measure("std: range of 100, one byte of each", 20_000, |rng| {
         for _ in 0..20_000 {
-            let start = key(rng.below(keys));
+            let start = key(rng.u64(..keys));
             let range = map.range::<[u8], _>((Included(&start[..]), Unbounded)).take(100);
             black_box(range.fold(0, |sum, (_, value)| sum + u64::from(value[0])));
         }
     });
     measure("std: count of a tenth of the keys", 5, |rng| {
         for _ in 0..5 {
-            let start = rng.below(keys - keys / 10);
+            let start = rng.u64(..keys - keys / 10);
             let (start, end) = (key(start), key(start + keys / 10));
             black_box(map.range::<[u8], _>((Included(&start[..]), Excluded(&end[..]))).count());
         }
@@ -148,7 +136,7 @@ fn writes(store: &mut Store, keys: u64) {
     });
     measure("store: overwrite", 200_000, |rng| {
         for _ in 0..200_000 {
-            put(store, rng.below(keys));
+            put(store, rng.u64(..keys));
         }
     });
     for (every, name) in [
@@ -159,7 +147,7 @@ fn writes(store: &mut Store, keys: u64) {
         let mut views = VecDeque::new();
         measure(name, 200_000, |rng| {
             for at in 0..200_000 {
-                put(store, rng.below(keys));
+                put(store, rng.u64(..keys));
                 if at % every == 0 {
                     views.push_back(store.view());
                     if views.len() > VIEWS_MAX {
@@ -202,12 +190,12 @@ fn reads(store: &Store, keys: u64) {
     let view = store.view();
     measure("store: get", 200_000, |rng| {
         for _ in 0..200_000 {
-            black_box(view.get(&key(rng.below(keys))).map(|version| version.encoded().bytes()[0]));
+            black_box(view.get(&key(rng.u64(..keys))).map(|version| version.encoded().bytes()[0]));
         }
     });
     measure("store: range of 100, one byte of each", 20_000, |rng| {
         for _ in 0..20_000 {
-            let start = key(rng.below(keys));
+            let start = key(rng.u64(..keys));
             let limit = NonZeroUsize::new(100);
             let request = RangeRequest { limit, ..RangeRequest::of(KeyRange::From(&start)) };
             let result = view.range(&request).expect("the current revision can be read");
@@ -217,7 +205,7 @@ fn reads(store: &Store, keys: u64) {
     });
     measure("store: count of a tenth of the keys", 20_000, |rng| {
         for _ in 0..20_000 {
-            let start = rng.below(keys - keys / 10);
+            let start = rng.u64(..keys - keys / 10);
             let (start, end) = (key(start), key(start + keys / 10));
             let keys = KeyRange::Between(&start, &end);
             let request = RangeRequest { answer: Answer::Count, ..RangeRequest::of(keys) };
@@ -229,15 +217,15 @@ fn reads(store: &Store, keys: u64) {
 fn history(store: &mut Store, keys: u64) {
     compacted(store);
     let began = store.now().revision();
-    let mut rng = Rng(5);
+    let mut rng = Rng::with_seed(5);
     for _ in 0..200_000 {
-        put(store, rng.below(keys));
+        put(store, rng.u64(..keys));
     }
     let view = store.view();
     let then = Some(Revision(began.0 + 100_000));
     measure("store: range of 1000 at an old revision", 500, |rng| {
         for _ in 0..500 {
-            let start = rng.below(keys - 1000);
+            let start = rng.u64(..keys - 1000);
             let (start, end) = (key(start), key(start + 1000));
             let request = RangeRequest {
                 revision: then,

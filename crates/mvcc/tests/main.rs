@@ -6,6 +6,5 @@ mod compaction;
 mod contract;
 mod model;
 mod random;
-mod rng;
 mod snapshot;
 mod watch;

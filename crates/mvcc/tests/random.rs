@@ -4,6 +4,7 @@
 
 use std::num::NonZeroUsize;
 
+use fastrand::Rng;
 use mvcc::{
     Answer, Change, CompactError, EventFilter, EventLimits, Filter, KeyRange, Kind, Loader,
     Previous, Progress, RangeRequest, ReadError, RecentViews, Revision, Snapshot, SortOrder,
@@ -11,7 +12,6 @@ use mvcc::{
 };
 
 use crate::model::{Model, Row, rows_of};
-use crate::rng::Rng;
 
 const KEYS: [&[u8]; 14] = [
     b"a",
@@ -47,7 +47,7 @@ fn one_run(seed: u64, operations: u64) {
     let store = Store::new();
     let recent = RecentViews::default();
     let mut run = Run {
-        rng: Rng(seed),
+        rng: Rng::with_seed(seed),
         store,
         eager: Store::new(),
         model: Model::new(),
@@ -69,11 +69,11 @@ fn one_run(seed: u64, operations: u64) {
 
 impl Run {
     fn operation(&mut self) {
-        match self.rng.below(16) {
+        match self.rng.u64(..16) {
             0..7 => self.transaction(),
             7 => self.compact(),
             8 => {
-                let changes = NonZeroUsize::new(1 + self.rng.count(4)).unwrap();
+                let changes = NonZeroUsize::new(1 + self.rng.usize(..4)).unwrap();
                 self.store.compact_step(changes);
             }
             9..12 => {
@@ -85,9 +85,9 @@ impl Run {
                 self.compare_events(&view, &model);
             }
             14 => self.follow(),
-            _ if self.rng.one_in(8) => self.compare_contents(),
+            _ if self.rng.u64(..8) == 0 => self.compare_contents(),
             _ => {
-                if self.rng.one_in(4) {
+                if self.rng.u64(..4) == 0 {
                     self.views.push((self.store.view(), self.model.clone()));
                 }
             }
@@ -95,12 +95,12 @@ impl Run {
     }
 
     fn key(&mut self) -> &'static [u8] {
-        self.rng.pick(&KEYS)
+        self.rng.choice(KEYS).unwrap()
     }
 
     fn keys(&mut self) -> KeyRange<'static> {
         let (key, end) = (self.key(), self.key());
-        match self.rng.below(5) {
+        match self.rng.u64(..5) {
             0 => KeyRange::Single(key),
             1 | 2 => KeyRange::of_request(key, end),
             3 => KeyRange::From(key),
@@ -111,17 +111,18 @@ impl Run {
     /// Returns a random revision, usually one that can be read.
     fn revision(&mut self, model: &Model) -> Revision {
         let compacted = model.compacted.unwrap_or_default().0;
-        let low = if self.rng.one_in(8) { compacted.saturating_sub(2) } else { compacted };
-        Revision(low + self.rng.below(model.revision.0 + 3 - low))
+        let low = if self.rng.u64(..8) == 0 { compacted.saturating_sub(2) } else { compacted };
+        Revision(low + self.rng.u64(..model.revision.0 + 3 - low))
     }
 
     fn transaction(&mut self) {
         let mut change = Change { revision: self.model.revision.next(), sub: 0 };
         let (mut store, mut eager) = (self.store.write(), self.eager.write());
-        for _ in 0..1 + self.rng.below(3) {
-            let key = self.rng.pick(&KEYS);
-            if self.rng.one_in(3) {
-                let end: &[u8] = if self.rng.one_in(4) { self.rng.pick(&KEYS) } else { b"" };
+        for _ in 0..1 + self.rng.u64(..3) {
+            let key = self.rng.choice(KEYS).unwrap();
+            if self.rng.u64(..3) == 0 {
+                let end: &[u8] =
+                    if self.rng.u64(..4) == 0 { self.rng.choice(KEYS).unwrap() } else { b"" };
                 let keys = KeyRange::of_request(key, end);
                 let deleted: Vec<Row> = store.delete(keys).iter().map(Row::of).collect();
                 assert_eq!(deleted.len(), eager.delete(keys).len());
@@ -130,8 +131,8 @@ impl Run {
                 change.sub += self.model.delete(change, keys);
                 assert_eq!(self.model.revision, store.now().revision());
             } else {
-                let value = vec![b'v'; self.rng.count(5)];
-                let lease = Some(self.rng.below(3).cast_signed()).filter(|lease| *lease != 0);
+                let value = vec![b'v'; self.rng.usize(..5)];
+                let lease = Some(self.rng.u64(..3).cast_signed()).filter(|lease| *lease != 0);
                 let before = store.put(key, &value, lease).as_ref().map(Row::of);
                 eager.put(key, &value, lease);
                 assert_eq!(before.as_ref(), self.model.at(key, change.revision));
@@ -150,7 +151,7 @@ impl Run {
     }
 
     fn compact(&mut self) {
-        if !self.rng.one_in(3) {
+        if self.rng.u64(..3) != 0 {
             return;
         }
         let model = self.model.clone();
@@ -169,7 +170,7 @@ impl Run {
     }
 
     fn request(&mut self, model: &Model) -> RangeRequest<'static> {
-        let bound = |run: &mut Run| run.rng.one_in(4).then(|| run.revision(model));
+        let bound = |run: &mut Run| (run.rng.u64(..4) == 0).then(|| run.revision(model));
         let orders = [None, Some(SortOrder::Ascending), Some(SortOrder::Descending)];
         let targets = [
             SortTarget::Key,
@@ -178,7 +179,7 @@ impl Run {
             SortTarget::ModRevision,
             SortTarget::Value,
         ];
-        let filter = if self.rng.one_in(2) {
+        let filter = if self.rng.bool() {
             Filter::default()
         } else {
             Filter {
@@ -190,11 +191,15 @@ impl Run {
         };
         RangeRequest {
             keys: self.keys(),
-            revision: self.rng.one_in(2).then(|| self.revision(model)),
-            limit: NonZeroUsize::new(self.rng.count(8)),
-            answer: self.rng.pick(&[Answer::Versions, Answer::Versions, Answer::Count]),
-            target: if self.rng.one_in(2) { SortTarget::Key } else { self.rng.pick(&targets) },
-            order: self.rng.pick(&orders),
+            revision: (self.rng.bool()).then(|| self.revision(model)),
+            limit: NonZeroUsize::new(self.rng.usize(..8)),
+            answer: self.rng.choice([Answer::Versions, Answer::Versions, Answer::Count]).unwrap(),
+            target: if self.rng.bool() {
+                SortTarget::Key
+            } else {
+                self.rng.choice(targets).unwrap()
+            },
+            order: self.rng.choice(orders).unwrap(),
             filter,
         }
     }
@@ -217,12 +222,12 @@ impl Run {
     fn compare_events(&mut self, view: &View, model: &Model) {
         let from = self.revision(model);
         let keys = self.keys();
-        let kind = self.rng.pick(&[None, None, Some(Kind::Put), Some(Kind::Delete)]);
+        let kind = self.rng.choice([None, None, Some(Kind::Put), Some(Kind::Delete)]).unwrap();
         let filter = EventFilter { keys, kind, previous: Previous::Wanted };
         let limits = EventLimits {
-            events_max: 1 + self.rng.count(6),
-            bytes_max: 1 + self.rng.count(500),
-            changes_max: 1 + self.rng.count(20),
+            events_max: 1 + self.rng.usize(..6),
+            bytes_max: 1 + self.rng.usize(..500),
+            changes_max: 1 + self.rng.usize(..20),
         };
         if let Some(compacted) = model.compacted.filter(|compacted| from < *compacted) {
             let refused = view.events(from, &filter, &limits);
@@ -281,7 +286,7 @@ impl Run {
             );
         }
         assert_eq!(self.store.now().digest(), self.eager.now().digest());
-        let chunk_bytes = 1 + self.rng.count(300);
+        let chunk_bytes = 1 + self.rng.usize(..300);
         let chunks: Vec<_> = Snapshot::new(self.store.view(), chunk_bytes).collect();
         let others: Vec<_> = Snapshot::new(self.eager.view(), chunk_bytes).collect();
         assert_eq!(chunks, others, "the snapshot depends on the progress of compaction");

@@ -11,6 +11,7 @@ use std::sync::LazyLock;
 use std::time::Instant;
 
 use bytes::Bytes;
+use fastrand::Rng;
 use store::{
     Command, Compare, CompareResult, CompareWith, Operation, Put, Range, RequestId, SnapshotLoader,
     StateMachine, Txn,
@@ -20,19 +21,6 @@ const KEYS_LEN: u64 = 1_000_000;
 const ROUNDS: usize = 5;
 const VALUE: [u8; 256] = [b'v'; 256];
 const ID: RequestId = RequestId { origin: 1, sequence: 1 };
-
-/// A random number generator with a fixed seed.
-struct Rng(u64);
-
-impl Rng {
-    fn below(&mut self, end: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        (mixed ^ (mixed >> 31)) % end
-    }
-}
 
 fn key(number: u64) -> Bytes {
     Bytes::from(format!("/registry/pods/{number:016}x"))
@@ -81,7 +69,7 @@ fn measure<T>(
 ) {
     let mut times: Vec<f64> = Vec::new();
     for at in 0..ROUNDS {
-        let prepared = prepare(&mut Rng(at as u64));
+        let prepared = prepare(&mut Rng::with_seed(at as u64));
         let began = nanoseconds();
         round(prepared);
         times.push((nanoseconds() - began) / operations as f64);
@@ -114,10 +102,10 @@ fn compact(state_machine: &mut StateMachine) {
 
 fn measure_commands(state_machine: &mut StateMachine, keys: u64) {
     let count = keys / 10;
-    let draw = |rng: &mut Rng| encoded(count, || Command::Put(put(rng.below(keys), 0)));
+    let draw = |rng: &mut Rng| encoded(count, || Command::Put(put(rng.u64(..keys), 0)));
     measure("put, from its encoding", count, draw, |commands| apply_all(state_machine, &commands));
     compact(state_machine);
-    let draw = |rng: &mut Rng| encoded(count, || Command::Put(put(rng.below(keys), 0)));
+    let draw = |rng: &mut Rng| encoded(count, || Command::Put(put(rng.u64(..keys), 0)));
     measure("put, and take a view after each", count, draw, |commands| {
         for command in &commands {
             apply_all(state_machine, std::slice::from_ref(command));
@@ -126,20 +114,20 @@ fn measure_commands(state_machine: &mut StateMachine, keys: u64) {
     });
     compact(state_machine);
     let draw = |rng: &mut Rng| {
-        encoded(count, || Command::Put(put(rng.below(keys), lease(rng.below(keys)))))
+        encoded(count, || Command::Put(put(rng.u64(..keys), lease(rng.u64(..keys)))))
     };
     measure("put to another lease", count, draw, |commands| apply_all(state_machine, &commands));
     compact(state_machine);
-    let draw = |rng: &mut Rng| encoded(count, || Command::Txn(guarded_put(rng.below(keys))));
+    let draw = |rng: &mut Rng| encoded(count, || Command::Txn(guarded_put(rng.u64(..keys))));
     measure("put if not changed", count, draw, |commands| apply_all(state_machine, &commands));
     compact(state_machine);
-    let draw = |rng: &mut Rng| encoded(count, || Command::Put(put(rng.below(keys), 0)));
+    let draw = |rng: &mut Rng| encoded(count, || Command::Put(put(rng.u64(..keys), 0)));
     measure("decode a put", count, draw, |commands| {
         for command in &commands {
             black_box(Command::decode(command).expect("the encoding is valid"));
         }
     });
-    let draw = |rng: &mut Rng| (0..count).map(|_| Command::Put(put(rng.below(keys), 0))).collect();
+    let draw = |rng: &mut Rng| (0..count).map(|_| Command::Put(put(rng.u64(..keys), 0))).collect();
     measure("encode a put", count, draw, |commands: Vec<Command>| {
         for command in &commands {
             black_box(command.encode(ID));

@@ -81,13 +81,12 @@ mod tests {
     #[test]
     fn keys_are_found_as_in_a_list_of_intervals() {
         let names: Vec<[u8; 1]> = (b'a'..=b'h').map(|letter| [letter]).collect();
-        let mut number: usize = 1;
+        let mut rng = fastrand::Rng::with_seed(1);
         for _ in 0..500 {
             let mut deleted = Deleted::default();
             let mut intervals = Vec::new();
             for _ in 0..4 {
-                number = number.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                let (start, end) = (&names[(number >> 40) % 8][..], &names[(number >> 50) % 8][..]);
+                let (start, end) = (&names[rng.usize(..8)][..], &names[rng.usize(..8)][..]);
                 deleted.insert_between(start, end);
                 intervals.push((start, end));
             }

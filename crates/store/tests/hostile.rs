@@ -4,6 +4,7 @@
 //! These checks are also fuzz targets: see `tests/fuzz`.
 
 use bytes::Bytes;
+use fastrand::Rng;
 use mvcc::hash;
 use store::{
     CHUNK_HEADER_BYTES, Command, MembershipContext, RequestId, SnapshotLoader, StateMachine,
@@ -11,27 +12,26 @@ use store::{
 };
 
 use crate::draw::Draw;
-use crate::rng::Rng;
 
 const ROUNDS: u64 = 20_000;
 
 /// Corrupts bytes a little: changes a bit, a byte or a length, or removes, repeats or moves a
 /// piece.
 fn spoil(rng: &mut Rng, bytes: &mut Vec<u8>) {
-    for _ in 0..=rng.below(3) {
-        let len = bytes.len().max(1) as u64;
-        let (from, to) = (rng.count(len), rng.count(len));
+    for _ in 0..=rng.u64(..3) {
+        let len = bytes.len().max(1);
+        let (from, to) = (rng.usize(..len), rng.usize(..len));
         let piece = from.min(to)..from.max(to);
-        match rng.below(7) {
+        match rng.u64(..7) {
             _ if bytes.is_empty() => bytes.push(1),
-            0 => bytes[from] ^= 1 << rng.below(8),
-            1 => bytes[from] = rng.pick(&[0, 1, 2, 3, 4, 8, 0x7f, 0x80, 0xff]),
+            0 => bytes[from] ^= 1 << rng.u64(..8),
+            1 => bytes[from] = rng.choice([0, 1, 2, 3, 4, 8, 0x7f, 0x80, 0xff]).unwrap(),
             2 => bytes.truncate(from),
             3 => drop(bytes.drain(piece)),
             4 => bytes.extend_from_within(piece),
             5 => bytes.rotate_left(from),
             _ => {
-                let number = rng.pick(&[0, 1, u32::MAX, 1 << 31]).to_le_bytes();
+                let number = rng.choice([0, 1, u32::MAX, 1 << 31]).unwrap().to_le_bytes();
                 let end = bytes.len().min(from + 4);
                 bytes[from..end].copy_from_slice(&number[..end - from]);
             }
@@ -89,7 +89,7 @@ pub(crate) fn check_snapshot(chunks: &[Vec<u8>], rng: &mut Rng) -> bool {
 
 #[test]
 fn no_bytes_make_decoding_panic_and_what_is_decoded_is_encoded_alike() {
-    let mut rng = Rng(7);
+    let mut rng = Rng::with_seed(7);
     let mut state_machine = StateMachine::new();
     let mut taken = 0;
     for _ in 0..ROUNDS {
@@ -106,7 +106,7 @@ fn no_bytes_make_decoding_panic_and_what_is_decoded_is_encoded_alike() {
 
 #[test]
 fn no_bytes_make_decoding_of_a_context_panic() {
-    let mut rng = Rng(8);
+    let mut rng = Rng::with_seed(8);
     for _ in 0..ROUNDS {
         let mut bytes = draw(&mut rng).membership().encode().to_vec();
         spoil(&mut rng, &mut bytes);
@@ -132,7 +132,7 @@ pub(crate) fn seal(chunks: &mut [Vec<u8>]) {
 
 #[test]
 fn no_bytes_make_loading_panic() {
-    let mut rng = Rng(9);
+    let mut rng = Rng::with_seed(9);
     let mut state_machine = StateMachine::new();
     for _ in 0..300 {
         let command = draw(&mut rng).command_of_client();
@@ -143,13 +143,13 @@ fn no_bytes_make_loading_panic() {
     let mut taken = 0;
     for _ in 0..ROUNDS / 10 {
         let mut chunks = good.clone();
-        let at = rng.count(chunks.len() as u64);
+        let at = rng.usize(..chunks.len());
         spoil(&mut rng, &mut chunks[at]);
-        if rng.one_in(8) {
-            let other = rng.count(chunks.len() as u64);
+        if rng.u64(..8) == 0 {
+            let other = rng.usize(..chunks.len());
             chunks.swap(at, other);
         }
-        if !rng.one_in(10) {
+        if rng.u64(..10) != 0 {
             seal(&mut chunks);
         }
         taken += u64::from(check_snapshot(&chunks, &mut rng));

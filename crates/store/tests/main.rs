@@ -8,7 +8,6 @@ mod hostile;
 mod model;
 mod outcome;
 mod random;
-mod rng;
 mod script;
 mod scripts;
 mod words;

@@ -6,6 +6,7 @@
 use std::num::NonZeroUsize;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use fastrand::Rng;
 use mvcc::{Progress, RecentViews, View};
 use store::{
     Command, Lease, Response, Snapshot, SnapshotLoader, StateMachine, range, range_borrowed,
@@ -15,7 +16,6 @@ use store::{
 use crate::draw::Draw;
 use crate::model::Model;
 use crate::outcome::{Outcome, Row, of_range, of_txn, outcome};
-use crate::rng::Rng;
 
 /// Number of operations per run.
 const RUN_LEN: u64 = 1_000;
@@ -44,7 +44,7 @@ fn one_run(seed: u64) {
     let state_machine = StateMachine::new();
     let recent = RecentViews::default();
     let mut run = Run {
-        rng: Rng(seed),
+        rng: Rng::with_seed(seed),
         state_machine,
         twin: StateMachine::new(),
         model: Model::new(),
@@ -72,11 +72,11 @@ impl Run {
     }
 
     fn operation(&mut self) {
-        match self.rng.below(20) {
+        match self.rng.u64(..20) {
             0 => self.membership(),
             1 => self.compact_some(),
-            2 if self.rng.one_in(10) => self.twin = load(self.twin.snapshot()),
-            3 if self.rng.one_in(20) => self.kept.push((
+            2 if self.rng.u64(..10) == 0 => self.twin = load(self.twin.snapshot()),
+            3 if self.rng.u64(..20) == 0 => self.kept.push((
                 self.state_machine.view(),
                 self.state_machine.snapshot(),
                 self.model.clone(),
@@ -101,7 +101,7 @@ impl Run {
         let revision_before = self.model.revision;
         let wanted = self.model.apply(&command);
         let applied = if let Command::Put(put) = &command
-            && self.rng.one_in(2)
+            && self.rng.bool()
         {
             self.state_machine.apply_put(put)
         } else {
@@ -128,9 +128,9 @@ impl Run {
     }
 
     fn compact_some(&mut self) {
-        let steps = NonZeroUsize::new(1 + self.rng.count(20)).unwrap();
+        let steps = NonZeroUsize::new(1 + self.rng.usize(..20)).unwrap();
         let state_machine =
-            if self.rng.one_in(3) { &mut self.state_machine } else { &mut self.twin };
+            if self.rng.u64(..3) == 0 { &mut self.state_machine } else { &mut self.twin };
         let was_compacting = state_machine.is_compacting();
         let progress = state_machine.compact_step(steps);
         assert_eq!(state_machine.is_compacting(), progress == Progress::Unfinished);

@@ -4,9 +4,10 @@
 use std::path::{Path, PathBuf};
 
 use disk::{Call, Fault, SECTOR_BYTES, SimDisk, Survivors};
+use fastrand::Rng;
 use wal::{Corruption, Options, Start, Wal, WalError, verify};
 
-use crate::workload::{DIR, ID, Model, Rng, Run, corpus, disk, effort, open, options};
+use crate::workload::{DIR, ID, Model, Run, corpus, disk, effort, open, options};
 
 /// The result of opening a damaged log.
 #[derive(Debug)]
@@ -40,7 +41,7 @@ impl Corpus {
     fn of(ops: u64, end: impl FnOnce(Wal)) -> Corpus {
         let (disk, mut run) = corpus(11, ops);
         let (mut wal, _) = open(&disk).unwrap();
-        let mut rng = Rng::new(12);
+        let mut rng = Rng::with_seed(12);
         for _ in 0..20 {
             let op = run.newest().draw(&mut rng);
             run.queue(&mut wal, &op).unwrap();
@@ -275,7 +276,7 @@ fn other_log() -> Vec<u8> {
     let options = Options { new_id: 99, ..options() };
     let (mut wal, _) = Wal::open(std::sync::Arc::new(disk.clone()), options).unwrap();
     let mut run = Run::of(Model::default());
-    let mut rng = Rng::new(11);
+    let mut rng = Rng::with_seed(11);
     for _ in 0..10 {
         let op = run.newest().draw(&mut rng);
         run.queue(&mut wal, &op).unwrap();
@@ -308,7 +309,7 @@ fn write_that_the_disk_loses_or_misdirects_is_found() {
         for nth in 1.. {
             let disk = disk(nth);
             let mut run = Run::of(Model::default());
-            let mut rng = Rng::new(21);
+            let mut rng = Rng::with_seed(21);
             let (mut wal, _) = open(&disk).unwrap();
             disk.plan(Call::Write, nth, fault);
             let writes = disk.calls_of(Call::Write);

@@ -3,17 +3,18 @@
 use std::path::Path;
 
 use disk::{SimDisk, Survivors};
+use fastrand::Rng;
 use wal::{Recovered, WalError, verify};
 
-use crate::workload::{DIR, Model, Rng, Run, corpus, disk, effort, open};
+use crate::workload::{DIR, Model, Run, corpus, disk, effort, open};
 
 /// Opens the log, writes, and closes it.
 fn work(disk: &SimDisk, seed: u64, ops: u64, run: &mut Run) -> Result<Recovered, WalError> {
     let (mut wal, recovered) = open(disk)?;
-    let mut rng = Rng::new(seed);
+    let mut rng = Rng::with_seed(seed);
     for _ in 0..ops {
         let op = run.newest().draw(&mut rng);
-        if rng.below(4) == 0 {
+        if rng.u64(..4) == 0 {
             let mut next = run.newest().clone();
             next.apply(&op);
             let next = next.draw(&mut rng);
@@ -21,10 +22,10 @@ fn work(disk: &SimDisk, seed: u64, ops: u64, run: &mut Run) -> Result<Recovered,
             continue;
         }
         run.queue(&mut wal, &op)?;
-        if rng.below(3) == 0 {
+        if rng.u64(..3) == 0 {
             run.commit(&mut wal)?;
         }
-        if rng.below(8) == 0
+        if rng.u64(..8) == 0
             && let Some(preparation) = wal.prepare_next()
         {
             wal.adopt(preparation.run()?);
@@ -156,7 +157,7 @@ fn write_on(disk: &SimDisk, run: &mut Run, what: &str) -> bool {
     let (mut wal, recovered) = open(disk).unwrap_or_else(|error| panic!("{what}: {error}"));
     run.check(&recovered, what);
     *run = Run::of(Model::of(&recovered));
-    let mut rng = Rng::new(3);
+    let mut rng = Rng::with_seed(3);
     let mut has_written = false;
     for _ in 0..3 {
         let op = run.newest().draw(&mut rng);
@@ -264,7 +265,7 @@ fn poisoned_log_refuses_everything() {
     let disk = disk(1);
     let (mut wal, _) = open(&disk).unwrap();
     let mut run = Run::of(Model::default());
-    let mut rng = Rng::new(1);
+    let mut rng = Rng::with_seed(1);
     let op = run.newest().draw(&mut rng);
     run.queue(&mut wal, &op).unwrap();
     disk.plan(disk::Call::SyncData, 1, disk::Fault::FailAndForget);
@@ -284,7 +285,7 @@ fn power_fails_while_old_segments_wait_to_be_used_again() {
     for seed in 0..200 {
         let disk = disk(seed);
         let mut run = Run::of(Model::default());
-        let mut rng = Rng::new(seed);
+        let mut rng = Rng::with_seed(seed);
         let mut wal = open(&disk).unwrap().0;
         let mut waiting = None;
         for step in 0..200 {

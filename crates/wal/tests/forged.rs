@@ -5,10 +5,11 @@
 use std::path::{Path, PathBuf};
 
 use disk::{SECTOR_BYTES, SimDisk, Survivors};
+use fastrand::Rng;
 use raft::{EntryId, HardState, Index, MemberId, Membership, SnapshotMeta, Term};
 use wal::{Batch, WalError};
 
-use crate::workload::{DIR, ID, Rng, corpus, disk, effort, open};
+use crate::workload::{DIR, ID, corpus, disk, effort, open};
 
 /// Corrects the chain and the checksum of all sectors from this one on.
 fn seal(bytes: &mut [u8], from: usize) {
@@ -29,8 +30,8 @@ fn seal(bytes: &mut [u8], from: usize) {
 
 /// Makes a small change to a payload: a bit, a byte, a number, or a piece that is moved.
 fn spoil(rng: &mut Rng, payload: &mut [u8]) {
-    let len = payload.len() as u64;
-    let mut below = |limit| usize::try_from(rng.below(limit)).unwrap();
+    let len = payload.len();
+    let mut below = |limit| rng.usize(..limit);
     for _ in 0..=below(3) {
         let (from, to) = (below(len), below(len));
         match below(4) {
@@ -92,9 +93,9 @@ fn no_payload_makes_reading_panic() {
     let (mut refused, mut taken) = (0, 0);
     for seed in 1..=4 {
         let log = Log::new(seed);
-        let mut rng = Rng::new(seed);
+        let mut rng = Rng::with_seed(seed);
         for _ in 0..1000 * effort() {
-            let sector = usize::try_from(rng.below(log.written as u64 - 1)).unwrap();
+            let sector = rng.usize(..log.written - 1);
             match log.check(sector, |payload| spoil(&mut rng, payload)) {
                 true => taken += 1,
                 false => refused += 1,

@@ -2,9 +2,10 @@
 //! afterwards.
 
 use disk::{Call, Fault, SimDisk, Survivors};
+use fastrand::Rng;
 use wal::{Wal, WalError};
 
-use crate::workload::{Model, Rng, Run, SEGMENT_BYTES, corpus, disk, open};
+use crate::workload::{Model, Run, SEGMENT_BYTES, corpus, disk, open};
 
 #[test]
 fn log_goes_on_when_there_is_space_again() {
@@ -12,7 +13,7 @@ fn log_goes_on_when_there_is_space_again() {
     for capacity in (0..6 * SEGMENT_BYTES).step_by(1000) {
         let disk = disk(capacity);
         let mut run = Run::of(Model::default());
-        let mut rng = Rng::new(4);
+        let mut rng = Rng::with_seed(4);
         disk.set_capacity(Some(capacity));
         let mut wal = match open(&disk) {
             Ok((wal, _)) => wal,
@@ -66,12 +67,12 @@ const FAULTS: [Fault; 2] = [Fault::Full, Fault::Unavailable];
 /// Writes until a call has failed with a temporary error, and a little more. Returns whether one
 /// has failed.
 fn work(disk: &SimDisk, wal: &mut Wal, run: &mut Run, what: &str) -> bool {
-    let mut rng = Rng::new(8);
+    let mut rng = Rng::with_seed(8);
     let mut failures = 0;
     for _ in 0..60 {
         let op = run.newest().draw(&mut rng);
         run.queue(wal, &op).unwrap();
-        if rng.below(8) == 0
+        if rng.u64(..8) == 0
             && let Some(preparation) = wal.prepare_next()
         {
             match preparation.run() {

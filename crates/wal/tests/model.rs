@@ -4,16 +4,17 @@ use std::path::Path;
 use std::sync::Arc;
 
 use disk::{Cause, Survivors};
+use fastrand::Rng;
 use raft::{HardState, Index, Term};
 use wal::{Batch, Start, Wal, WalError, verify};
 
-use crate::workload::{DIR, Model, Op, Rng, Run, SEGMENT_BYTES, disk, effort, open, options};
+use crate::workload::{DIR, Model, Op, Run, SEGMENT_BYTES, disk, effort, open, options};
 
 #[test]
 fn log_holds_what_its_definition_holds() {
     for seed in 1..=60 * effort() {
         let disk = disk(seed);
-        let mut rng = Rng::new(seed);
+        let mut rng = Rng::with_seed(seed);
         let mut run = Run::of(Model::default());
         let mut closed = false;
         for round in 0..6 {
@@ -26,20 +27,20 @@ fn log_holds_what_its_definition_holds() {
                 (_, false) => Start::Killed,
             };
             assert_eq!(recovered.start, start, "{what}");
-            for _ in 0..rng.below(60) {
+            for _ in 0..rng.u64(..60) {
                 let op = run.newest().draw(&mut rng);
                 run.queue(&mut wal, &op).unwrap();
-                if rng.below(3) == 0 {
+                if rng.u64(..3) == 0 {
                     run.commit(&mut wal).unwrap();
                 }
-                if rng.below(10) == 0
+                if rng.u64(..10) == 0
                     && let Some(preparation) = wal.prepare_next()
                 {
                     wal.adopt(preparation.run().unwrap());
                 }
             }
             run.commit(&mut wal).unwrap();
-            closed = rng.below(2) == 0;
+            closed = rng.u64(..2) == 0;
             if closed {
                 wal.close().unwrap();
             }
@@ -55,7 +56,7 @@ fn released_segments_are_used_again() {
     let disk = disk(1);
     let (mut wal, _) = open(&disk).unwrap();
     let mut run = Run::of(Model::default());
-    let mut rng = Rng::new(3);
+    let mut rng = Rng::with_seed(3);
     let mut files_max = 0;
     for _ in 0..3000 {
         let op = run.newest().draw(&mut rng);
@@ -130,7 +131,7 @@ fn batch_that_fits_into_no_segment_gets_one_of_its_own() {
 fn segments_of_another_size_are_read_and_then_replaced() {
     let disk = disk(1);
     let mut run = Run::of(Model::default());
-    let mut rng = Rng::new(9);
+    let mut rng = Rng::with_seed(9);
     for segment_bytes in [16 << 10, 32 << 10, 16 << 10, 24 << 10] {
         let options = wal::Options { segment_bytes, ..options() };
         let (mut wal, recovered) = Wal::open(Arc::new(disk.clone()), options).unwrap();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use disk::{Disk, SimDisk};
+use fastrand::Rng;
 use raft::{
     Entry, EntryId, HardState, Index, MemberId, Membership, MembershipChange, Payload,
     SnapshotMeta, Term,
@@ -29,22 +30,6 @@ pub(crate) fn options() -> Options {
 
 pub(crate) fn open(disk: &SimDisk) -> Result<(Wal, Recovered), WalError> {
     Wal::open(Arc::new(disk.clone()), options())
-}
-
-/// A random number generator (xorshift).
-pub(crate) struct Rng(u64);
-
-impl Rng {
-    pub(crate) fn new(seed: u64) -> Rng {
-        Rng(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
-    }
-
-    pub(crate) fn below(&mut self, limit: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        (self.0 >> 16) % limit
-    }
 }
 
 /// A batch that owns its data.
@@ -110,23 +95,23 @@ impl Model {
     pub(crate) fn draw(&self, rng: &mut Rng) -> Op {
         let mut op = (None, Vec::new(), None, None);
         let term = self.hard_state.term;
-        match rng.below(20) {
+        match rng.u64(..20) {
             0..12 => op.1 = self.draw_entries(rng, self.last().index.next(), term.max(Term(1))),
             12..14 if !self.entries.is_empty() => {
                 // Entries that a snapshot includes are committed, and are never overwritten.
                 let marked = self.mark.as_ref().map_or(Index::ZERO, |mark| mark.id.index);
                 let free = self.last().index.0 - marked.max(self.base.index).0;
-                let overwritten = rng.below(free + 1);
+                let overwritten = rng.u64(..free + 1);
                 let from = Index(self.last().index.0 + 1 - overwritten);
                 op.1 = self.draw_entries(rng, from, Term(term.0 + 1));
                 op.2 = Some(self.draw_hard_state(rng, Term(term.0 + 1)));
             }
             14..16 => {
-                let term = Term(term.0 + rng.below(2));
+                let term = Term(term.0 + rng.u64(..2));
                 op.2 = Some(self.draw_hard_state(rng, term));
             }
             16..18 if !self.entries.is_empty() => {
-                let at = rng.below(self.entries.len() as u64);
+                let at = rng.u64(..self.entries.len() as u64);
                 let id = self.entries[usize::try_from(at).unwrap()].id();
                 if self.mark.as_ref().is_some_and(|mark| id.index < mark.id.index) {
                     return self.draw(rng);
@@ -136,13 +121,13 @@ impl Model {
             18 => {
                 if let Some(mark) = self.mark.as_ref().filter(|mark| self.base != mark.id) {
                     let span = (mark.id.index.0 + 1).saturating_sub(self.base.index.0).max(1);
-                    let before = mark.id.index.0 + 1 - rng.below(span);
+                    let before = mark.id.index.0 + 1 - rng.u64(..span);
                     return Op::Release(Index(before));
                 }
                 op.2 = Some(self.draw_hard_state(rng, term));
             }
-            19 if rng.below(4) == 0 => {
-                let index = Index(self.last().index.0 + rng.below(5) + 1);
+            19 if rng.u64(..4) == 0 => {
+                let index = Index(self.last().index.0 + rng.u64(..5) + 1);
                 let id = EntryId::new(index, Term(self.last().term.0.max(term.0).max(1)));
                 op.0 = Some(SnapshotMeta { id, membership: membership(rng) });
                 op.2 = Some(HardState { term: id.term, vote: None, commit: index });
@@ -158,24 +143,24 @@ impl Model {
         let entry = |index: u64, rng: &mut Rng| Entry {
             index: Index(index),
             term,
-            payload: match rng.below(8) {
+            payload: match rng.u64(..8) {
                 0 => Payload::Noop,
                 1 => Payload::Membership(MembershipChange {
                     membership: membership(rng),
-                    context: bytes(7, rng.below(20)),
+                    context: bytes(7, rng.u64(..20)),
                 }),
                 _ => {
-                    let len = rng.below(3) * rng.below(400);
-                    Payload::Command(bytes(rng.below(256), len))
+                    let len = rng.u64(..3) * rng.u64(..400);
+                    Payload::Command(bytes(rng.u64(..256), len))
                 }
             },
         };
-        (0..=rng.below(5)).map(|place| entry(from.0 + place, rng)).collect()
+        (0..=rng.u64(..5)).map(|place| entry(from.0 + place, rng)).collect()
     }
 
     fn draw_hard_state(&self, rng: &mut Rng, term: Term) -> HardState {
         let term = term.max(self.hard_state.term);
-        let vote = (rng.below(2) == 0).then(|| MemberId(1 + rng.below(3)));
+        let vote = (rng.u64(..2) == 0).then(|| MemberId(1 + rng.u64(..3)));
         HardState { term, vote, commit: self.last().index }
     }
 }
@@ -185,7 +170,7 @@ fn bytes(byte: u64, len: u64) -> Bytes {
 }
 
 fn membership(rng: &mut Rng) -> Membership {
-    Membership::of_voters((1..=1 + rng.below(5)).map(MemberId))
+    Membership::of_voters((1..=1 + rng.u64(..5)).map(MemberId))
 }
 
 /// A log under test, with all states that it may be in after a crash.
@@ -278,11 +263,11 @@ pub(crate) fn corpus(seed: u64, ops: u64) -> (SimDisk, Run) {
     let (mut wal, recovered) = open(&disk).unwrap();
     assert_eq!(recovered.start, Start::Created);
     let mut run = Run::of(Model::of(&recovered));
-    let mut rng = Rng::new(seed);
+    let mut rng = Rng::with_seed(seed);
     for place in 0..ops {
         let op = run.newest().draw(&mut rng);
         run.queue(&mut wal, &op).unwrap();
-        if place + 1 == ops || rng.below(3) == 0 {
+        if place + 1 == ops || rng.u64(..3) == 0 {
             run.commit(&mut wal).unwrap();
         }
     }

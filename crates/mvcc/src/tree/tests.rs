@@ -2,23 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use fastrand::Rng;
+
 use super::*;
 use crate::encoding::KeyValue;
 use crate::revision::Revision;
 use crate::version::Kind;
-
-/// A random number generator (SplitMix64).
-struct Rng(u64);
-
-impl Rng {
-    fn below(&mut self, end: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        (mixed ^ (mixed >> 31)) % end
-    }
-}
 
 fn version(key: &[u8], number: u64) -> Version {
     let change = Change { revision: Revision(number / 3), sub: u32::try_from(number % 3).unwrap() };
@@ -82,8 +71,8 @@ fn look<E: Subject>(tree: &Tree<E>, model: &Model, from: &E, to: &E) {
 }
 
 fn key(rng: &mut Rng, keys: u64) -> Vec<u8> {
-    let number = rng.below(keys);
-    match rng.below(4) {
+    let number = rng.u64(..keys);
+    match rng.u64(..4) {
         0 => format!("{number}").into_bytes(),
         1 => format!("/registry/pods/namespace-{}/pod-{number}", number % 7).into_bytes(),
         2 => [vec![b'x'; 70], number.to_string().into_bytes()].concat(),
@@ -93,28 +82,28 @@ fn key(rng: &mut Rng, keys: u64) -> Vec<u8> {
 
 /// Applies random changes. Clones of the tree that are taken in between must not change.
 fn random_changes<E: Subject>(seed: u64, rounds: u64, keys: u64) {
-    let mut rng = Rng(seed);
+    let mut rng = Rng::with_seed(seed);
     let mut tree: Tree<E> = Tree::new();
     let mut model = Model::new();
     let mut views: Vec<(Tree<E>, Model)> = Vec::new();
     for round in 0..rounds {
         // Phases of growth and of shrinking, so that the tree gains a level and loses it again.
         let growing = (round / (rounds / 4)).is_multiple_of(2);
-        let entry = E::of(&key(&mut rng, keys), rng.below(keys));
-        if rng.below(10) < if growing { 8 } else { 1 } {
+        let entry = E::of(&key(&mut rng, keys), rng.u64(..keys));
+        if rng.u64(..10) < if growing { 8 } else { 1 } {
             let replaced = tree.insert(entry.clone()).map(|entry| entry.version().clone());
             assert_eq!(replaced, model.insert(entry.place(), entry.version().clone()));
         } else {
-            let chosen = model.keys().nth(usize::try_from(rng.below(40)).unwrap()).cloned();
+            let chosen = model.keys().nth(rng.usize(..40)).cloned();
             let (key, change) = chosen.unwrap_or_else(|| entry.place());
             let removed = tree.remove(Probe { key: &key, change });
             let removed = removed.map(|entry| entry.version().clone());
             assert_eq!(removed, model.remove(&(key, change)));
         }
         check(&tree, &model);
-        let other = E::of(&key(&mut rng, keys), rng.below(keys));
+        let other = E::of(&key(&mut rng, keys), rng.u64(..keys));
         look(&tree, &model, &entry, &other);
-        if rng.below(rounds / 8) == 0 {
+        if rng.u64(..rounds / 8) == 0 {
             views.push((tree.clone(), model.clone()));
         }
     }
@@ -190,11 +179,11 @@ fn tree_that_loses_its_first_entries_does_what_a_sorted_map_does() {
 
 #[test]
 fn many_entries_are_inserted_and_removed_at_once_like_one_by_one() {
-    let mut rng = Rng(3);
+    let mut rng = Rng::with_seed(3);
     // Few entries into many, many into few, and equal numbers.
     for (own, others) in [(5_000, 10), (5_000, 300), (300, 3_000), (0, 500), (2_000, 2_000)] {
         let numbers: Vec<u64> = (0..own + others).collect();
-        let mut is_own = |_: &u64| rng.below(own + others) < own;
+        let mut is_own = |_: &u64| rng.u64(..own + others) < own;
         let (first, second): (Vec<u64>, Vec<u64>) = numbers.into_iter().partition(&mut is_own);
         let entries = |numbers: &[u64]| -> Vec<ByChange> {
             numbers.iter().map(|number| ByChange::of(b"k", *number)).collect()

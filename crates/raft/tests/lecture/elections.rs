@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use fastrand::Rng;
 use raft::{MemberId, Message, RoleKind};
 use sim::test_cluster::{Kind, TestCluster, from, kind, link};
 
@@ -14,13 +15,13 @@ use super::{LONG, T, between, make_candidates, new_cluster, under_way};
 fn a_term_has_at_most_one_leader() {
     let (mut elections, mut two_at_once) = (0, 0);
     for seed in 0..200 {
-        let mut chance = Chance(seed);
+        let mut rng = Rng::with_seed(seed);
         // The cluster's own check is off, because this test makes the check visible.
         let mut cluster =
             TestCluster::builder(5).unchecked().configure(|c| c.election_ticks = 3).build();
         let mut leaders: BTreeMap<u64, u64> = BTreeMap::new();
         for _ in 0..1500 {
-            disturb(&mut cluster, &mut chance);
+            disturb(&mut cluster, &mut rng);
             let leading = (1..=5).filter(|member| cluster.role(*member) == RoleKind::Leader);
             let leading: Vec<u64> = leading.collect();
             for member in &leading {
@@ -37,31 +38,20 @@ fn a_term_has_at_most_one_leader() {
 }
 
 /// Lets time pass at a member, or delivers, loses or duplicates one of the messages under way.
-fn disturb(cluster: &mut TestCluster, chance: &mut Chance) {
-    let place = chance.below(cluster.in_flight().count().max(1));
-    match chance.below(100) {
-        0..25 => cluster.tick(chance.below(5) as u64 + 1),
-        25..85 => drop(cluster.deliver_one(nth(place))),
-        85..95 => drop(cluster.discard(nth(place))),
-        95.. => drop(cluster.duplicate(nth(place))),
+fn disturb(cluster: &mut TestCluster, rng: &mut Rng) {
+    let position = rng.usize(..cluster.in_flight().count().max(1));
+    match rng.usize(..100) {
+        0..25 => cluster.tick(rng.usize(..5) as u64 + 1),
+        25..85 => drop(cluster.deliver_one(nth(position))),
+        85..95 => drop(cluster.discard(nth(position))),
+        95.. => drop(cluster.duplicate(nth(position))),
     }
 }
 
 /// Selects a message by its position among those under way.
-fn nth(place: usize) -> impl Fn(&Message) -> bool {
+fn nth(position: usize) -> impl Fn(&Message) -> bool {
     let seen = Cell::new(0);
-    move |_| seen.replace(seen.get() + 1) == place
-}
-
-/// Random numbers from a seed.
-struct Chance(u64);
-
-impl Chance {
-    /// Returns a random number below `end`.
-    fn below(&mut self, end: usize) -> usize {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        usize::try_from(self.0 >> 33).expect("31 bits fit") % end
-    }
+    move |_| seen.replace(seen.get() + 1) == position
 }
 
 /// A member votes once per term. It sends its vote only when the vote is on disk. So it still knows

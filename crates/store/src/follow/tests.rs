@@ -6,7 +6,7 @@ use mvcc::{Changes, Revision};
 use super::*;
 use crate::{
     AuthChange, Command, DeleteRange, EtcdFile, FollowChange, LeaseChange, Operation, Put, Record,
-    Rejection, Response, SnapshotLoader, StateMachine, Txn,
+    Rejection, SnapshotLoader, StateMachine, Txn,
 };
 
 const SOURCE: u64 = 5;

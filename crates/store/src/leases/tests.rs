@@ -2,17 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use fastrand::Rng;
+
 use super::*;
-
-/// A random number generator with a fixed seed.
-struct Rng(u64);
-
-impl Rng {
-    fn below(&mut self, end: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        (self.0 >> 33) % end
-    }
-}
 
 fn compare(table: &LeaseTable, model: &BTreeMap<i64, Lease>) {
     assert_eq!(table.len(), model.len());
@@ -22,21 +14,21 @@ fn compare(table: &LeaseTable, model: &BTreeMap<i64, Lease>) {
 
 #[test]
 fn table_is_a_map_and_its_copies_stay_as_they_were() {
-    let mut rng = Rng(1);
+    let mut rng = Rng::with_seed(1);
     let (mut table, mut model) = (LeaseTable::default(), BTreeMap::new());
     let mut copies: Vec<(LeaseTable, BTreeMap<i64, Lease>)> = Vec::new();
     for step in 0..20_000 {
         // First it grows, then it shrinks, then it grows again.
         let shrinks = (7_000..14_000).contains(&step);
-        let id = rng.below(3_000).cast_signed() - 1_000;
-        if rng.below(4) == 0 || (shrinks && rng.below(4) != 0) {
+        let id = rng.u64(..3_000).cast_signed() - 1_000;
+        if rng.u64(..4) == 0 || (shrinks && rng.u64(..4) != 0) {
             assert_eq!(table.remove(id), model.remove(&id), "at {step}");
         } else {
-            let remaining = Some(rng.below(3).cast_signed()).filter(|seconds| *seconds != 0);
-            let lease = Lease { id, ttl: rng.below(100).cast_signed(), remaining };
+            let remaining = Some(rng.u64(..3).cast_signed()).filter(|seconds| *seconds != 0);
+            let lease = Lease { id, ttl: rng.u64(..100).cast_signed(), remaining };
             assert_eq!(table.insert(lease), model.insert(id, lease), "at {step}");
         }
-        let sought = rng.below(3_000).cast_signed() - 1_000;
+        let sought = rng.u64(..3_000).cast_signed() - 1_000;
         assert_eq!(table.get(sought), model.get(&sought).copied(), "{sought} at {step}");
         let from: Vec<Lease> = table.iter_from(sought).take(3).collect();
         assert!(from.iter().eq(model.range(sought..).map(|(_, lease)| lease).take(3)));

@@ -1,5 +1,7 @@
 //! Encoded records, and invalid bytes.
 
+use fastrand::Rng;
+
 use super::*;
 
 fn entry_of(index: u64, term: u64, payload: Payload) -> Entry {
@@ -16,96 +18,84 @@ fn written(entries: &[Entry]) -> Vec<u8> {
     out
 }
 
-/// A random number generator (xorshift).
-struct Rng(u64);
-
-impl Rng {
-    fn below(&mut self, limit: usize) -> usize {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        usize::try_from(self.0 >> 33).unwrap() % limit
-    }
-
-    /// Returns a random batch. Commands begin with the same byte many times, so that they share
-    /// much.
-    fn entries(&mut self) -> Vec<Entry> {
-        let (mut index, mut term) = (self.below(1000) as u64, 1 + self.below(3) as u64);
-        let entries = (0..=self.below(6)).map(|_| {
-            index += 1;
-            term += u64::from(self.below(4) == 0);
-            let payload = match self.below(8) {
-                0 => Payload::Noop,
-                1 => {
-                    let voters = (0..self.below(4)).map(|id| MemberId(id as u64));
-                    let membership = Membership::of_voters(voters);
-                    let context = vec![7; self.below(20)].into();
-                    Payload::Membership(MembershipChange { membership, context })
-                }
-                _ => {
-                    let mut bytes = vec![b'='; self.below(60)];
-                    let end = if self.below(4) == 0 { 300 } else { 3 };
-                    bytes.extend((0..=u8::MAX).cycle().take(self.below(end)));
-                    command(&bytes)
-                }
-            };
-            entry_of(index, term, payload)
-        });
-        entries.collect()
-    }
-
-    fn records(&mut self) -> (Vec<u8>, Vec<Record>) {
-        let (mut payload, mut records) = (Vec::new(), Vec::new());
-        for _ in 0..=self.below(4) {
-            let entries = self.entries();
-            put_entries(&mut payload, &entries);
-            records.extend(entries.into_iter().map(Record::Entry));
-            let id = EntryId::new(Index(self.below(1000) as u64), Term(self.below(9) as u64));
-            match self.below(4) {
-                0 => {
-                    let vote = (self.below(2) == 0).then_some(MemberId(3));
-                    let state = HardState { term: id.term, vote, commit: id.index };
-                    put_hard_state(&mut payload, &state);
-                    records.push(Record::HardState(state));
-                }
-                1 => {
-                    put_trim(&mut payload, id);
-                    records.push(Record::Trim(id));
-                }
-                2 => {
-                    let membership = Membership::of_voters([MemberId(1), MemberId(2)]);
-                    let mark = SnapshotMeta { id, membership };
-                    put_reset(&mut payload, id);
-                    put_mark(&mut payload, &mark);
-                    records.extend([Record::Reset(id), Record::Mark(mark)]);
-                }
-                _ => {}
+/// Returns a random batch. Commands begin with the same byte many times, so that they share
+/// much.
+fn random_entries(rng: &mut Rng) -> Vec<Entry> {
+    let (mut index, mut term) = (rng.u64(..1000), 1 + rng.u64(..3));
+    let entries = (0..=rng.usize(..6)).map(|_| {
+        index += 1;
+        term += u64::from(rng.usize(..4) == 0);
+        let payload = match rng.usize(..8) {
+            0 => Payload::Noop,
+            1 => {
+                let voters = (0..rng.usize(..4)).map(|id| MemberId(id as u64));
+                let membership = Membership::of_voters(voters);
+                let context = vec![7; rng.usize(..20)].into();
+                Payload::Membership(MembershipChange { membership, context })
             }
+            _ => {
+                let mut bytes = vec![b'='; rng.usize(..60)];
+                let end = if rng.usize(..4) == 0 { 300 } else { 3 };
+                bytes.extend((0..=u8::MAX).cycle().take(rng.usize(..end)));
+                command(&bytes)
+            }
+        };
+        entry_of(index, term, payload)
+    });
+    entries.collect()
+}
+
+fn random_records(rng: &mut Rng) -> (Vec<u8>, Vec<Record>) {
+    let (mut payload, mut records) = (Vec::new(), Vec::new());
+    for _ in 0..=rng.usize(..4) {
+        let entries = random_entries(rng);
+        put_entries(&mut payload, &entries);
+        records.extend(entries.into_iter().map(Record::Entry));
+        let id = EntryId::new(Index(rng.u64(..1000)), Term(rng.u64(..9)));
+        match rng.usize(..4) {
+            0 => {
+                let vote = (rng.usize(..2) == 0).then_some(MemberId(3));
+                let state = HardState { term: id.term, vote, commit: id.index };
+                put_hard_state(&mut payload, &state);
+                records.push(Record::HardState(state));
+            }
+            1 => {
+                put_trim(&mut payload, id);
+                records.push(Record::Trim(id));
+            }
+            2 => {
+                let membership = Membership::of_voters([MemberId(1), MemberId(2)]);
+                let mark = SnapshotMeta { id, membership };
+                put_reset(&mut payload, id);
+                put_mark(&mut payload, &mark);
+                records.extend([Record::Reset(id), Record::Mark(mark)]);
+            }
+            _ => {}
         }
-        (payload, records)
     }
+    (payload, records)
 }
 
 #[test]
 fn what_is_written_is_read() {
-    let mut rng = Rng(1);
+    let mut rng = Rng::with_seed(1);
     for _ in 0..20_000 {
-        let (payload, records) = rng.records();
+        let (payload, records) = random_records(&mut rng);
         assert_eq!(read_all(&payload), Ok(records));
     }
 }
 
 #[test]
 fn no_bytes_make_reading_panic() {
-    let mut rng = Rng(2);
+    let mut rng = Rng::with_seed(2);
     let mut taken = 0;
     for _ in 0..50_000 {
-        let (mut payload, records) = rng.records();
-        for _ in 0..=rng.below(3) {
-            let (at, to) = (rng.below(payload.len()), rng.below(payload.len()));
-            match rng.below(5) {
-                0 => payload[at] ^= 1 << rng.below(8),
-                1 => payload[at] = [0, 1, 0x11, 0x71, 0x73, 0x7f, 0x80, 0xff][rng.below(8)],
+        let (mut payload, records) = random_records(&mut rng);
+        for _ in 0..=rng.usize(..3) {
+            let (at, to) = (rng.usize(..payload.len()), rng.usize(..payload.len()));
+            match rng.usize(..5) {
+                0 => payload[at] ^= 1 << rng.usize(..8),
+                1 => payload[at] = [0, 1, 0x11, 0x71, 0x73, 0x7f, 0x80, 0xff][rng.usize(..8)],
                 2 => payload.truncate(at.max(1)),
                 3 => drop(payload.drain(at.min(to)..at.max(to))),
                 _ => payload.extend_from_within(at.min(to)..at.max(to)),
@@ -122,9 +112,9 @@ fn no_bytes_make_reading_panic() {
 
 #[test]
 fn records_that_are_cut_are_refused() {
-    let mut rng = Rng(3);
+    let mut rng = Rng::with_seed(3);
     for _ in 0..200 {
-        let (payload, records) = rng.records();
+        let (payload, records) = random_records(&mut rng);
         for len in 0..payload.len() {
             // Where a record ends, the ones before are complete.
             if let Ok(read) = read_all(&payload[..len]) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use fastrand::Rng;
 use raft::{
     AppendOutcome, Ballot, Body, Campaign, Entry, EntryId, Index, MemberId, Membership,
     MembershipChange, Message, Payload, Raft, Round, Snapshot, SnapshotMeta, Status, Term,
@@ -12,33 +13,22 @@ use crate::paper::one::id;
 /// Numbers close to the limit for terms and indexes, and to the highest `u64`.
 const EDGES: [u64; 5] = [(1 << 62) - 2, (1 << 62) - 1, 1 << 62, u64::MAX - 1, u64::MAX];
 
-/// A random number generator.
-pub(super) struct Dice(u64);
+/// Draws random parts of messages.
+pub(super) struct Dice(Rng);
 
 impl Dice {
     pub(super) fn new(seed: u64) -> Dice {
-        Dice(seed.wrapping_mul(0xD134_2543_DE82_EF95) ^ 0x5851_F42D_4C95_7F2D)
-    }
-
-    fn draw(&mut self) -> u64 {
-        // A linear congruential generator, of which only the upper half is used.
-        let mut word = || {
-            self.0 = self.0.wrapping_mul(0x5851_F42D_4C95_7F2D).wrapping_add(0x1405_7B7E_F767_814F);
-            self.0 >> 32
-        };
-        word() << 32 | word()
+        Dice(Rng::with_seed(seed))
     }
 
     /// Returns a random number below `end`.
     pub(super) fn below(&mut self, end: u64) -> u64 {
-        self.draw() % end
+        self.0.u64(..end)
     }
 
     /// Returns one of these values.
     pub(super) fn pick<T: Clone>(&mut self, from: &[T]) -> T {
-        let count = from.len() as u64;
-        let place = usize::try_from(self.below(count)).expect("it is below a length");
-        from[place].clone()
+        from[self.0.usize(..from.len())].clone()
     }
 
     /// Returns true once in `times` calls, on average.
@@ -188,7 +178,7 @@ impl Dice {
             }
             13 => Body::TimeoutNow,
             14 => Body::ReadIndex { nonce: self.below(4) },
-            _ => Body::ReadIndexResponse { nonce: self.draw(), index: self.index(status) },
+            _ => Body::ReadIndexResponse { nonce: self.0.u64(..), index: self.index(status) },
         }
     }
 
