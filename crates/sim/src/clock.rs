@@ -24,6 +24,13 @@ pub enum Shape {
     Jitter,
 }
 
+impl Shape {
+    pub(crate) fn draw(random: &mut Random) -> Shape {
+        let shapes = [Shape::Linear, Shape::Periodic, Shape::Step, Shape::Jitter];
+        random.pick(&shapes).expect("there are four shapes")
+    }
+}
+
 /// Clock of a member.
 #[derive(Clone, Debug)]
 pub(crate) struct Clock {

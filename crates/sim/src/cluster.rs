@@ -17,12 +17,12 @@ use std::collections::BTreeMap;
 
 use raft::{Body, Input, MemberId, Membership, Message};
 
-use self::nemesis::Nemesis;
 use self::rescue::Rescue;
 use self::sightings::Sightings;
 use crate::checker::{Oracles, Verdict, Violation, violation};
 use crate::event::{Queue, SimEvent};
 use crate::member::Member;
+use crate::nemesis::Nemesis;
 use crate::network::{Fate, Network};
 use crate::options::{Fault, Options};
 use crate::probe::Probes;
@@ -199,7 +199,7 @@ impl Cluster {
         let number = self.messages;
         self.trace_sent(number, &message);
         let (from, to) = (message.from.0, message.to.0);
-        if place(to) >= self.members.len() {
+        if index_of(to) >= self.members.len() {
             self.lose(number, from, to);
             return Ok(());
         }
@@ -235,7 +235,7 @@ impl Cluster {
         }
         self.event(|_| What::Lost { id: number });
         if self.network.is_loss_noticed() {
-            let member = place(from);
+            let member = index_of(from);
             let incarnation = self.members[member].incarnation;
             let at = self.now + self.options.network.delay_mean;
             self.queue.push(at, SimEvent::Unreachable { member, incarnation, to: MemberId(to) });
@@ -243,14 +243,15 @@ impl Cluster {
     }
 
     fn on_arrival(&mut self, number: u64, message: Message) -> Verdict {
-        let to = place(message.to.0);
+        let to = index_of(message.to.0);
         let broken = self.network.is_broken((message.from.0, message.to.0));
         if broken || !self.members[to].is_up() {
             self.event(|_| What::Lost { id: number });
             if let Body::InstallSnapshot { .. } = &message.body
                 && self.network.is_loss_noticed()
             {
-                return self.input(place(message.from.0), Input::SnapshotFailed { to: message.to });
+                return self
+                    .input(index_of(message.from.0), Input::SnapshotFailed { to: message.to });
             }
             return Ok(());
         }
@@ -292,6 +293,6 @@ impl Cluster {
 }
 
 /// Returns the index of a member in the list of members.
-fn place(member: u64) -> usize {
+fn index_of(member: u64) -> usize {
     usize::try_from(member - 1).expect("the number of members fits into memory")
 }

@@ -254,7 +254,7 @@ impl Disk {
         let keep = match mode {
             CrashMode::KeepAll => queue.len(),
             CrashMode::LoseAll => 0,
-            CrashMode::KeepSome | CrashMode::Tear => random.place(queue.len() + 1),
+            CrashMode::KeepSome | CrashMode::Tear => random.index(queue.len() + 1),
         };
         let mut wreck = Wreck { kept: keep, lost: queue.len() - keep, ..Wreck::default() };
         for (position, Write { persist, .. }) in queue.into_iter().enumerate() {
@@ -290,7 +290,7 @@ impl Disk {
             self.base = snapshot.meta.id;
             self.entries.clear();
         }
-        entries.truncate(random.place(entries.len() + 1));
+        entries.truncate(random.index(entries.len() + 1));
         for entry in &entries {
             self.store_entry(entry);
         }

@@ -60,6 +60,7 @@ mod event;
 pub mod html;
 pub mod linearizability;
 mod member;
+mod nemesis;
 mod network;
 pub mod options;
 pub mod probe;

@@ -174,7 +174,7 @@ pub(crate) fn cut(members: &[u64], mode: Mode, random: &mut Random) -> Vec<(u64,
     };
     match mode {
         Mode::UniformSize => {
-            let (one, other) = members.split_at(1 + random.place(len - 1));
+            let (one, other) = members.split_at(1 + random.index(len - 1));
             between(one, other)
         }
         Mode::Uniform => {

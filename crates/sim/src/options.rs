@@ -5,12 +5,12 @@
 
 mod core;
 
-use std::fmt;
-
 use raft::ReadConfirmation;
 
 pub use self::core::CoreOptions;
 use crate::clock::Shape;
+use crate::nemesis::faults;
+pub use crate::nemesis::{FaultClass, NemesisOptions};
 use crate::rng::Random;
 
 /// All options of a run. Times are in microseconds, probabilities in thousandths.
@@ -35,7 +35,7 @@ pub struct Options {
     /// Options of the replicated services.
     pub service: ServiceOptions,
     /// Faults that are injected.
-    pub nemesis: NemesisOptions,
+    pub nemesis: NemesisOptions<Fault>,
     /// Options of the clients.
     pub workload: WorkloadOptions,
 }
@@ -131,19 +131,6 @@ pub struct ServiceOptions {
     pub snapshot_failures: u32,
 }
 
-/// Options of the injected faults.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct NemesisOptions {
-    /// Mean time between two faults.
-    pub interval: u64,
-    /// Mean duration of a fault.
-    pub duration: u64,
-    /// Probability that a fault strikes the leader instead of a random member.
-    pub leaders: u32,
-    /// Weight of each fault in the random choice; 0 for never.
-    pub weights: Vec<(u32, Fault)>,
-}
-
 /// Options of the clients.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct WorkloadOptions {
@@ -165,57 +152,32 @@ pub struct WorkloadOptions {
     pub pinned: u32,
 }
 
-macro_rules! faults {
-    ($($name:ident $word:literal $text:literal,)*) => {
-        /// A class of faults.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum Fault {
-            $(#[doc = $text] $name,)*
-        }
-
-        impl Fault {
-            /// All faults.
-            pub const ALL: &[Fault] = &[$(Fault::$name,)*];
-
-            /// Returns the name of the fault on the command line.
-            #[must_use]
-            pub fn word(self) -> &'static str {
-                match self { $(Fault::$name => $word,)* }
-            }
-        }
-    };
-}
-
 faults! {
-    Loss "loss" "Messages are lost.",
-    Duplication "duplication" "Messages arrive twice.",
-    Stragglers "stragglers" "Messages arrive long after they were sent.",
-    Partition "partition" "Some members cannot reach some others.",
-    Clog "clog" "A link holds back all messages for a while, and then delivers them together.",
-    Crash "crash" "A member's process dies.",
-    EffectCrash "effect-crash" "A member's process dies between two effects of its core.",
-    PowerCut "power-cut" "All members die together.",
-    Bounce "bounce" "All members but the leader die and start again at once, some to campaign.",
-    LostWrites "lost-writes" "A crash loses writes that were not synced.",
-    TornWrites "torn-writes" "A crash leaves a part of a write.",
-    Pause "pause" "A member's process is paused.",
-    Stall "stall" "A member's disk stops answering.",
-    Skew "skew" "Clocks are wrong.",
-    Membership "membership" "The configuration changes.",
-    Transfer "transfer" "Leadership is handed over.",
-    Snapshot "image" "A service creates a snapshot at an unexpected time.",
-    SnapshotFailure "image-failure" "A snapshot for another member fails.",
-    Nudge "nudge" "A member is told to campaign, to forget its leader, or that a connection broke.",
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.word())
-    }
+    Loss "loss" 0 "Messages are lost.",
+    Duplication "duplication" 0 "Messages arrive twice.",
+    Stragglers "stragglers" 0 "Messages arrive long after they were sent.",
+    Partition "partition" 8 "Some members cannot reach some others.",
+    Clog "clog" 4 "A link holds back all messages for a while, and then delivers them together.",
+    Crash "crash" 6 "A member's process dies.",
+    EffectCrash "effect-crash" 6 "A member's process dies between two effects of its core.",
+    PowerCut "power-cut" 2 "All members die together.",
+    Bounce "bounce" 2 "All members but the leader die and start again at once, some to campaign.",
+    LostWrites "lost-writes" 0 "A crash loses writes that were not synced.",
+    TornWrites "torn-writes" 0 "A crash leaves a part of a write.",
+    Pause "pause" 4 "A member's process is paused.",
+    Stall "stall" 4 "A member's disk stops answering.",
+    Skew "skew" 0 "Clocks are wrong.",
+    Membership "membership" 6 "The configuration changes.",
+    Transfer "transfer" 4 "Leadership is handed over.",
+    Snapshot "image" 2 "A service creates a snapshot at an unexpected time.",
+    SnapshotFailure "image-failure" 0 "A snapshot for another member fails.",
+    Nudge "nudge" 4 "A member is told to campaign, to forget its leader, or of a broken link.",
 }
 
 /// Maximum window of appends if messages can overtake each other.
 const INFLIGHT_UNORDERED_MAX: usize = 8;
+/// Probability that a run injects a certain class of faults.
+const FAULT_CHANCE: u32 = 500;
 const MILLISECOND: u64 = 1000;
 const SECOND: u64 = 1_000_000;
 
@@ -234,7 +196,7 @@ impl Options {
             core.inflight_messages_max = core.inflight_messages_max.min(INFLIGHT_UNORDERED_MAX);
         }
         let mut workload = WorkloadOptions::draw(&mut random, election);
-        let mut nemesis = NemesisOptions::draw(&mut random, election);
+        let mut nemesis = NemesisOptions::draw(&mut random, election, FAULT_CHANCE);
         if core.read_confirmation != ReadConfirmation::Quorum && random.chance(500) {
             // A lease fault shows only if clients send reads to a leader that is cut off.
             workload.mix = [4, 1, 0];
@@ -266,7 +228,7 @@ impl Options {
 
     /// Switches a class of faults off.
     pub fn switch_off(&mut self, fault: Fault) {
-        self.nemesis.weights.retain(|(_, other)| *other != fault);
+        self.nemesis.switch_off(fault);
         match fault {
             Fault::Loss => self.network.loss = 0,
             Fault::Duplication => self.network.duplication = 0,
@@ -312,21 +274,9 @@ impl Options {
             | Fault::Membership
             | Fault::Transfer
             | Fault::Snapshot
-            | Fault::Nudge => {
-                self.nemesis.weights.iter().any(|(weight, on)| on == fault && *weight > 0)
-            }
+            | Fault::Nudge => self.nemesis.injects(*fault),
         };
         Fault::ALL.iter().copied().filter(is_on).collect()
-    }
-}
-
-/// Draws a probability that is 0 in half of the runs.
-fn rarely(random: &mut Random, max: u64) -> u32 {
-    let drawn = random.between(1, max);
-    if random.chance(500) {
-        u32::try_from(drawn).expect("a probability fits into its type")
-    } else {
-        0
     }
 }
 
@@ -336,15 +286,15 @@ impl NetworkOptions {
         // happens.
         let slowest = random.weighted(&[(6, 20), (3, 8), (1, 3)]);
         NetworkOptions {
-            loss: rarely(random, 300),
-            duplication: rarely(random, 500),
-            stragglers: rarely(random, 50),
+            loss: random.rarely(300),
+            duplication: random.rarely(500),
+            stragglers: random.rarely(50),
             straggler_max: random.between(1, 20) * election,
             delay: random.weighted(&[(2, Delay::Exponential), (1, Delay::Uniform)]),
             delay_mean: random
                 .between(MILLISECOND / 2, (election / slowest).min(100 * MILLISECOND)),
             order: random.weighted(&[(2, Order::Lost), (1, Order::Kept)]),
-            loss_noticed: rarely(random, 1000),
+            loss_noticed: random.rarely(1000),
         }
     }
 }
@@ -356,9 +306,9 @@ impl DiskOptions {
             mode: random.weighted(&[(3, DiskMode::Asynchronous), (1, DiskMode::Synchronous)]),
             latency_mean: random.between(100, election / slowest),
             sync_writes_max: random.weighted(&[(3, usize::MAX), (1, 1), (1, 2)]),
-            coalesced: rarely(random, 1000),
-            torn: rarely(random, 1000),
-            lost: rarely(random, 1000).max(rarely(random, 1000)),
+            coalesced: random.rarely(1000),
+            torn: random.rarely(1000),
+            lost: random.rarely(1000).max(random.rarely(1000)),
         }
     }
 }
@@ -366,12 +316,10 @@ impl DiskOptions {
 impl ClockOptions {
     fn draw(random: &mut Random, tick: u64, core: &CoreOptions) -> ClockOptions {
         let skew_bound = core.skew_bound();
-        let skew_max = u64::from(rarely(random, 1000)) * skew_bound / 1000;
+        let skew_max = u64::from(random.rarely(1000)) * skew_bound / 1000;
         ClockOptions {
             tick,
-            shape: random
-                .pick(&[Shape::Linear, Shape::Periodic, Shape::Step, Shape::Jitter])
-                .expect("there are four shapes"),
+            shape: Shape::draw(random),
             skew_max: u32::try_from(skew_max).expect("a probability fits into its type"),
         }
     }
@@ -391,44 +339,7 @@ impl ServiceOptions {
             snapshot_every,
             snapshot_latency: random.between(1, election / 4),
             apply_latency: if random.chance(400) { apply_latency } else { 0 },
-            snapshot_failures: rarely(random, 500),
-        }
-    }
-}
-
-impl NemesisOptions {
-    fn draw(random: &mut Random, election: u64) -> NemesisOptions {
-        let weights = Fault::ALL
-            .iter()
-            .map(|fault| {
-                let most = match fault {
-                    Fault::Partition => 8,
-                    Fault::Crash | Fault::EffectCrash => 6,
-                    Fault::Membership => 6,
-                    Fault::Pause | Fault::Stall | Fault::Clog => 4,
-                    Fault::Transfer | Fault::Nudge => 4,
-                    Fault::PowerCut | Fault::Bounce | Fault::Snapshot => 2,
-                    Fault::Loss
-                    | Fault::Duplication
-                    | Fault::Stragglers
-                    | Fault::LostWrites
-                    | Fault::TornWrites
-                    | Fault::Skew
-                    | Fault::SnapshotFailure => 0,
-                };
-                let drawn = random.between(0, most);
-                let is_on = random.chance(500);
-                (if is_on { u32::try_from(drawn).expect("weights are small") } else { 0 }, *fault)
-            })
-            .filter(|(weight, _)| *weight > 0)
-            .collect();
-        let longest_interval = random.weighted(&[(3, 8), (1, 2)]) * election;
-        let longest_fault = random.weighted(&[(3, 6), (1, 2)]) * election;
-        NemesisOptions {
-            interval: random.between(election / 2, longest_interval),
-            duration: random.between(election / 4, longest_fault),
-            leaders: random.weighted(&[(1, 100), (2, 400), (1, 900)]),
-            weights,
+            snapshot_failures: random.rarely(500),
         }
     }
 }
@@ -451,28 +362,16 @@ impl WorkloadOptions {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::nemesis::tests::{check_swarm, check_switching_off};
 
     #[test]
     fn fault_that_is_switched_off_is_off_and_others_stay() {
-        for seed in 0..200 {
-            let drawn = Options::draw(seed);
-            for fault in drawn.faults() {
-                let mut options = drawn.clone();
-                options.switch_off(fault);
-                let expected: Vec<Fault> =
-                    drawn.faults().into_iter().filter(|other| *other != fault).collect();
-                assert_eq!(options.faults(), expected, "seed {seed}");
-            }
-        }
+        check_switching_off(Options::draw, Options::faults, Options::switch_off);
     }
 
     #[test]
     fn every_fault_is_on_in_some_runs_and_off_in_others() {
-        let runs: Vec<Vec<Fault>> = (0..200).map(|seed| Options::draw(seed).faults()).collect();
-        for fault in Fault::ALL {
-            let on = runs.iter().filter(|faults| faults.contains(fault)).count();
-            assert!((20..=180).contains(&on), "{fault} is on in {on} of 200 runs");
-        }
+        check_swarm(|seed| Options::draw(seed).faults());
     }
 
     #[test]

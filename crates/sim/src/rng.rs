@@ -54,7 +54,7 @@ impl Random {
     }
 
     /// Returns an index of a list with `len` elements. `len` is at least 1.
-    pub(crate) fn place(&mut self, len: usize) -> usize {
+    pub(crate) fn index(&mut self, len: usize) -> usize {
         let drawn = self.below(len as u64);
         usize::try_from(drawn).expect("a place in a list in memory")
     }
@@ -64,9 +64,15 @@ impl Random {
         permille > 0 && self.below(1000) < u64::from(permille)
     }
 
+    /// Draws a probability of at most `max` thousandths that is 0 in half of the runs.
+    pub(crate) fn rarely(&mut self, max: u64) -> u32 {
+        let drawn = u32::try_from(self.between(1, max)).expect("a probability fits into its type");
+        if self.chance(500) { drawn } else { 0 }
+    }
+
     /// Returns one of `items`; `None` if there are none.
     pub(crate) fn pick<T: Copy>(&mut self, items: &[T]) -> Option<T> {
-        if items.is_empty() { None } else { Some(items[self.place(items.len())]) }
+        if items.is_empty() { None } else { Some(items[self.index(items.len())]) }
     }
 
     /// Returns one of `choices`, with a probability in proportion to its weight.
@@ -101,7 +107,7 @@ impl Random {
     /// Shuffles `items`.
     pub(crate) fn shuffle<T>(&mut self, items: &mut [T]) {
         for end in (1..items.len()).rev() {
-            let other = self.place(end + 1);
+            let other = self.index(end + 1);
             items.swap(end, other);
         }
     }

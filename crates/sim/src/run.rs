@@ -12,21 +12,31 @@ use crate::options::{Fault, Options};
 use crate::probe::Probes;
 use crate::trace::{Trace, What};
 
-/// Result of a run.
+/// Result of a run. `F` and `P` are the simulator's classes of faults and its counts of probes.
 #[derive(Debug)]
-pub struct Outcome {
+pub struct Outcome<F = Fault, P = Probes> {
     /// The violation that ended the run; `None` if there was none.
     pub violation: Option<Violation>,
     /// Recorded events, if a trace was requested.
     pub trace: Option<Trace>,
     /// Counts of the situations that occurred.
-    pub probes: Probes,
+    pub probes: P,
     /// Number of times that each class of faults struck.
-    pub struck: BTreeMap<Fault, u64>,
+    pub struck: BTreeMap<F, u64>,
     /// Simulated time, in microseconds.
     pub simulated: u64,
     /// Number of events.
     pub events: u64,
+}
+
+impl<F, P> Outcome<F, P> {
+    /// Ends the trace with the violation, if there are both.
+    pub(crate) fn with_violation_noted(mut self) -> Self {
+        if let (Some(violation), Some(trace)) = (&self.violation, &mut self.trace) {
+            trace.push(self.simulated, What::Note { text: violation.to_string() });
+        }
+        self
+    }
 }
 
 thread_local! {
@@ -37,8 +47,8 @@ thread_local! {
 /// Silences panics and remembers their location, because a run reports them as violations.
 pub fn catch_panics() {
     std::panic::set_hook(Box::new(|info| {
-        let place = info.location().map(ToString::to_string).unwrap_or_default();
-        PANICKED_AT.with_borrow_mut(|at| *at = place);
+        let location = info.location().map(ToString::to_string).unwrap_or_default();
+        PANICKED_AT.with_borrow_mut(|at| *at = location);
     }));
 }
 
@@ -47,17 +57,8 @@ pub fn catch_panics() {
 pub fn run(options: &Options, record: Record) -> Outcome {
     let mut cluster = Cluster::new(options.clone(), record);
     let violation = violation_of(|| cluster.run());
-    if let (Some(violation), Some(trace)) = (&violation, &mut cluster.trace) {
-        trace.push(cluster.now, What::Note { text: violation.to_string() });
-    }
-    Outcome {
-        violation,
-        trace: cluster.trace,
-        probes: cluster.probes,
-        struck: cluster.struck,
-        simulated: cluster.now,
-        events: cluster.events,
-    }
+    let Cluster { trace, probes, struck, now: simulated, events, .. } = cluster;
+    Outcome { violation, trace, probes, struck, simulated, events }.with_violation_noted()
 }
 
 /// Runs a simulation with the options that a seed determines.
@@ -81,8 +82,8 @@ pub(crate) fn panicked(payload: &(dyn Any + Send)) -> Violation {
         .cloned()
         .or_else(|| payload.downcast_ref::<&str>().map(|text| (*text).to_owned()))
         .unwrap_or_else(|| "a panic without a message".to_owned());
-    let place = PANICKED_AT.take();
+    let location = PANICKED_AT.take();
     let text = text.lines().collect::<Vec<_>>().join(" ");
-    let oracle = if place.contains("crates/sim/") { "simulator" } else { "assertion" };
-    Violation { oracle, text: format!("{text} ({place})") }
+    let oracle = if location.contains("crates/sim/") { "simulator" } else { "assertion" };
+    Violation { oracle, text: format!("{text} ({location})") }
 }

@@ -46,6 +46,7 @@
 mod args;
 mod look;
 mod raw;
+mod suite;
 #[cfg(test)]
 mod tests;
 
@@ -60,6 +61,7 @@ use raft::membership::Change;
 use raft::{Config, DurableState, Index, Input, MemberId, ReadConfirmation, Term};
 
 use self::args::Args;
+pub use self::suite::Suite;
 use crate::test_cluster::TestCluster;
 use crate::trace::Trace;
 

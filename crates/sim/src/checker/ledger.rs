@@ -95,13 +95,13 @@ impl Mirror {
         EntryId::new(index, self.stamps.back().map_or(self.base.term, |stamp| stamp.term))
     }
 
-    fn place(&self, index: Index) -> Option<usize> {
+    fn index_of(&self, index: Index) -> Option<usize> {
         usize::try_from(index.0.checked_sub(self.base.index.0 + 1)?).ok()
     }
 
     /// Returns the entry at `index`; `None` if it is trimmed or does not exist.
     pub(crate) fn at(&self, index: Index) -> Option<Stamp> {
-        self.stamps.get(self.place(index)?).copied()
+        self.stamps.get(self.index_of(index)?).copied()
     }
 
     /// Returns the term of the entry at `index`, or of the one before the first entry.
@@ -136,7 +136,7 @@ impl Mirror {
     pub(crate) fn append(&mut self, entry: &Entry) -> Result<(EntryId, Replaced), Violation> {
         let mut replaced = Replaced::default();
         let previous = entry.index.previous();
-        let (Some(place), Some(term)) = (self.place(entry.index), self.term_at(previous)) else {
+        let (Some(place), Some(term)) = (self.index_of(entry.index), self.term_at(previous)) else {
             let text = format!("entry {} is written behind {}", entry.id(), self.last());
             return Err(Violation { oracle: "log matching", text });
         };

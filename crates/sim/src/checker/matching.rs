@@ -32,7 +32,7 @@ impl Matching {
         entry: &Entry,
         stamp: Stamp,
     ) -> Verdict {
-        let at = place(entry.index);
+        let at = index_of(entry.index);
         if at >= self.known.len() {
             self.known.resize(at + 1, Vec::new());
         }
@@ -60,7 +60,7 @@ impl Matching {
     }
 }
 
-fn place(index: Index) -> usize {
+fn index_of(index: Index) -> usize {
     usize::try_from(index.0).expect("logs are short")
 }
 

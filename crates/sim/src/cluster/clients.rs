@@ -2,7 +2,7 @@
 
 use raft::{MembershipError, ProposeError, ReadError, ReadId, TransferError};
 
-use super::{Cluster, place};
+use super::{Cluster, index_of};
 use crate::checker::Verdict;
 use crate::event::SimEvent;
 use crate::member::Inbound;
@@ -21,7 +21,7 @@ impl Cluster {
         let deadline = self.now + self.workload.timeout();
         self.queue.push(deadline, SimEvent::Deadline { operation });
         self.trace_client(operation, member, "asks");
-        self.request(place(member), operation)
+        self.request(index_of(member), operation)
     }
 
     /// Delivers an operation to a member.

@@ -116,7 +116,7 @@ impl Cluster {
         let now = process.core.status();
         let before = std::mem::replace(&mut process.seen, now.clone());
         let members = &self.members;
-        let disks = |id: raft::MemberId| members.get(super::place(id.0)).map(|m| &m.disk);
+        let disks = |id: raft::MemberId| members.get(super::index_of(id.0)).map(|m| &m.disk);
         let step = Step { before: &before, now: &now, effects, disks: &disks };
         let result = self.oracles.stepped(&step);
         self.draw(at, Some(&before), &now);

@@ -2,7 +2,7 @@
 
 use raft::{Input, MemberId, Membership, Raft, RoleKind};
 
-use super::{Cluster, place};
+use super::{Cluster, index_of};
 use crate::checker::{Verdict, Violation};
 use crate::clock::Clock;
 use crate::disk::{CrashMode, Disk};
@@ -179,6 +179,6 @@ impl Cluster {
 
     /// Returns the member with this ID, if there is one.
     pub(super) fn member(&self, id: MemberId) -> Option<&Member> {
-        self.members.get(place(id.0))
+        self.members.get(index_of(id.0))
     }
 }

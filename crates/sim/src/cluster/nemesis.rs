@@ -1,36 +1,11 @@
-//! Chooses faults, their targets and times.
+//! Injects the faults that the nemesis chooses.
 
 use raft::MemberId;
 
 use super::Cluster;
 use crate::checker::Verdict;
 use crate::event::SimEvent;
-use crate::options::{Fault, NemesisOptions};
-use crate::rng::Random;
-
-/// State for choosing faults.
-#[derive(Debug)]
-pub(super) struct Nemesis {
-    pub(super) random: Random,
-    /// Number of partitions so far.
-    pub(super) partings: u64,
-}
-
-impl Nemesis {
-    pub(super) fn new(random: Random) -> Nemesis {
-        Nemesis { random, partings: 0 }
-    }
-
-    /// Returns the time until the next fault.
-    pub(super) fn next_fault(&mut self, options: &NemesisOptions) -> u64 {
-        1 + self.random.exponential(options.interval)
-    }
-
-    /// Returns the duration of a fault.
-    pub(super) fn lasting(&mut self, options: &NemesisOptions) -> u64 {
-        1 + self.random.exponential(options.duration)
-    }
-}
+use crate::options::Fault;
 
 impl Cluster {
     pub(super) fn inject_fault(&mut self) -> Verdict {
@@ -43,7 +18,7 @@ impl Cluster {
             return Ok(());
         }
         let fault = self.nemesis.random.weighted(&self.options.nemesis.weights);
-        let victim = self.victim();
+        let victim = self.nemesis.victim(&self.options.nemesis, self.leader(), self.members.len());
         match fault {
             Fault::Partition => self.part(),
             Fault::Clog => self.clog(),
@@ -86,16 +61,6 @@ impl Cluster {
             | Fault::SnapshotFailure => unreachable!("{fault} is not injected here"),
         }
         Ok(())
-    }
-
-    /// Chooses the target of the next fault. This is often the leader, where faults have most
-    /// effect.
-    fn victim(&mut self) -> usize {
-        let len = self.members.len();
-        match self.leader() {
-            Some(leader) if self.nemesis.random.chance(self.options.nemesis.leaders) => leader,
-            Some(_) | None => self.nemesis.random.place(len),
-        }
     }
 
     /// Returns the leader of the latest term, if a member that is up leads.

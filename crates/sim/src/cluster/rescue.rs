@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use raft::{Index, MemberId, Membership, Payload, RoleKind, Status};
 
-use super::{Cluster, place};
+use super::{Cluster, index_of};
 use crate::checker::Verdict;
 use crate::checker::durability::is_quorum;
 use crate::checker::liveness::Demand;
@@ -97,7 +97,8 @@ impl Cluster {
     /// Returns the configurations that may be in force at a member: the latest one, and all that
     /// may return if its log is replaced.
     fn memberships_of(&self, id: MemberId) -> Vec<Membership> {
-        let process = self.members[place(id.0)].process.as_ref().expect("the member was started");
+        let process =
+            self.members[index_of(id.0)].process.as_ref().expect("the member was started");
         let committed = process.seen.committed;
         let uncommitted = process.core.entries().filter(|entry| entry.index > committed);
         let mut memberships: Vec<Membership> = uncommitted
@@ -116,7 +117,7 @@ impl Cluster {
     fn mend(&mut self, healed: &BTreeSet<MemberId>) -> Verdict {
         self.network.mend(Vec::new());
         for id in healed {
-            let at = place(id.0);
+            let at = index_of(id.0);
             self.members[at].disk.stalled_until = 0;
             self.members[at].clock.mend();
             self.members[at].doom = None;
@@ -278,7 +279,7 @@ impl Cluster {
             let operation = self.workload.begin(0, now, Request::Read { key: 0 });
             let rescue = self.rescue.as_mut().expect("the recovery phase has begun");
             rescue.reads.push((id, operation, now));
-            self.request(place(id.0), operation)?;
+            self.request(index_of(id.0), operation)?;
         }
         Ok(())
     }

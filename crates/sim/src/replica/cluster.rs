@@ -18,7 +18,6 @@ use replica::Bootstrap;
 use store::MemberAttributes;
 
 use self::ask::Operator;
-use self::faults::Nemesis;
 use self::following::Following;
 use self::rescue::Rescue;
 use self::snapshots::Transfer;
@@ -35,6 +34,7 @@ use super::wire::Wire;
 use crate::checker::{Verdict, Violation, violation};
 use crate::clock::Clock;
 use crate::event::Queue;
+use crate::nemesis::Nemesis;
 use crate::rng::Random;
 use crate::run::Record;
 use crate::trace::{Trace, What};
@@ -300,7 +300,7 @@ impl Cluster {
 }
 
 /// Returns the index of a member in the list of members.
-fn place(id: u64) -> usize {
+fn index_of(id: u64) -> usize {
     usize::try_from(id - 1).expect("the number of members fits into memory")
 }
 

@@ -3,12 +3,11 @@
 //! Most faults are off in most runs (swarm testing). Each [`Fault`] can be switched off afterwards
 //! without changing the others.
 
-use std::fmt;
-
 use raft::ReadConfirmation;
 use replica::Options as MemberOptions;
 
 use crate::clock::Shape;
+use crate::nemesis::{NemesisOptions, faults};
 use crate::options::{CoreOptions, Delay};
 use crate::rng::Random;
 
@@ -34,7 +33,7 @@ pub struct Options {
     /// Maximum error of clocks.
     pub skew_max: u32,
     /// Faults that are injected.
-    pub nemesis: NemesisOptions,
+    pub nemesis: NemesisOptions<Fault>,
     /// Options of the clients.
     pub workload: WorkloadOptions,
     /// Whether the cluster follows another one, which is simulated too.
@@ -105,19 +104,6 @@ pub struct DiskOptions {
     pub power: u32,
 }
 
-/// Options of the injected faults.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct NemesisOptions {
-    /// Mean time between two faults.
-    pub interval: u64,
-    /// Mean duration of a fault.
-    pub duration: u64,
-    /// Probability that a fault strikes the leader instead of a random member.
-    pub leaders: u32,
-    /// Weight of each fault in the random choice; 0 for never.
-    pub weights: Vec<(u32, Fault)>,
-}
-
 /// Options of the clients.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct WorkloadOptions {
@@ -137,32 +123,6 @@ pub struct WorkloadOptions {
     pub forgetful: u32,
     /// Longest time to live of a lease, in seconds.
     pub ttl_max: u64,
-}
-
-macro_rules! faults {
-    ($($name:ident $word:literal $most:literal $text:literal,)*) => {
-        /// A class of faults.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum Fault {
-            $(#[doc = $text] $name,)*
-        }
-
-        impl Fault {
-            /// All faults.
-            pub const ALL: &[Fault] = &[$(Fault::$name,)*];
-
-            /// Returns the name of the fault on the command line.
-            #[must_use]
-            pub fn word(self) -> &'static str {
-                match self { $(Fault::$name => $word,)* }
-            }
-
-            /// Returns the maximum weight of the fault; 0 if it is not injected at a certain time.
-            fn most(self) -> u64 {
-                match self { $(Fault::$name => $most,)* }
-            }
-        }
-    };
 }
 
 faults! {
@@ -190,15 +150,11 @@ faults! {
     Overtake "overtake" 3 "A leader is paused and cut off until another one has led for a while.",
 }
 
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.word())
-    }
-}
-
 /// Probability that a cluster follows another one.
 const FOLLOWERS: u32 = 100;
 
+/// Probability that a run injects a certain class of faults.
+const FAULT_CHANCE: u32 = 400;
 const MILLISECOND: u64 = 1000;
 const SECOND: u64 = 1_000_000;
 
@@ -236,12 +192,10 @@ impl Options {
             network: NetworkOptions::draw(&mut random, election),
             disk: DiskOptions::draw(&mut random, election),
             tick,
-            clock: random
-                .pick(&[Shape::Linear, Shape::Periodic, Shape::Step, Shape::Jitter])
-                .expect("there are four shapes"),
-            skew_max: u32::try_from(u64::from(rarely(&mut random, 1000)) * skew_max / 1000)
+            clock: Shape::draw(&mut random),
+            skew_max: u32::try_from(u64::from(random.rarely(1000)) * skew_max / 1000)
                 .expect("a probability fits into its type"),
-            nemesis: NemesisOptions::draw(&mut random, election),
+            nemesis: NemesisOptions::draw(&mut random, election, FAULT_CHANCE),
             workload: WorkloadOptions::draw(&mut random, election),
             follows: false,
             member,
@@ -273,7 +227,7 @@ impl Options {
 
     /// Switches a class of faults off.
     pub fn switch_off(&mut self, fault: Fault) {
-        self.nemesis.weights.retain(|(_, other)| *other != fault);
+        self.nemesis.switch_off(fault);
         let zero = |other: Fault, chance: u64| if other == fault { 0 } else { chance };
         let small = |other: Fault, chance: u32| if other == fault { 0 } else { chance };
         self.network.loss = small(Fault::Loss, self.network.loss);
@@ -294,20 +248,9 @@ impl Options {
             (Fault::Slow, self.disk.stall > 0),
             (Fault::Skew, self.skew_max > 0),
         ];
-        let faults = self.nemesis.weights.iter().map(|(weight, fault)| (*fault, *weight > 0));
-        let all: Vec<(Fault, bool)> = constant.into_iter().chain(faults).collect();
-        let is_on = |fault: &Fault| all.contains(&(*fault, true));
+        let is_on =
+            |fault: &Fault| constant.contains(&(*fault, true)) || self.nemesis.injects(*fault);
         Fault::ALL.iter().copied().filter(is_on).collect()
-    }
-}
-
-/// Draws a probability that is 0 in half of the runs.
-fn rarely(random: &mut Random, max: u64) -> u32 {
-    let drawn = random.between(1, max);
-    if random.chance(500) {
-        u32::try_from(drawn).expect("a probability fits into its type")
-    } else {
-        0
     }
 }
 
@@ -362,13 +305,13 @@ impl NetworkOptions {
         // happens.
         let slowest = random.weighted(&[(6, 20), (3, 8), (1, 3)]);
         NetworkOptions {
-            loss: rarely(random, 100),
+            loss: random.rarely(100),
             delay: random.weighted(&[(2, Delay::Exponential), (1, Delay::Uniform)]),
             delay_mean: random
                 .between(MILLISECOND / 2, (election / slowest).min(100 * MILLISECOND)),
-            told: rarely(random, 1000),
-            snapshot_failures: rarely(random, 400),
-            deaths_heard: rarely(random, 1000),
+            told: random.rarely(1000),
+            snapshot_failures: random.rarely(400),
+            deaths_heard: random.rarely(1000),
         }
     }
 }
@@ -380,31 +323,9 @@ impl DiskOptions {
             sync_mean: random.between(100, election / slowest),
             beside: random.weighted(&[(1, 0), (2, 500), (2, 1000)]),
             job_mean: random.between(100, election),
-            short: u64::from(rarely(random, 1000)) * 100,
-            stall: u64::from(rarely(random, 1000)),
+            short: u64::from(random.rarely(1000)) * 100,
+            stall: u64::from(random.rarely(1000)),
             power: random.weighted(&[(1, 0), (2, 500), (2, 1000)]),
-        }
-    }
-}
-
-impl NemesisOptions {
-    fn draw(random: &mut Random, election: u64) -> NemesisOptions {
-        let weights = Fault::ALL
-            .iter()
-            .map(|fault| {
-                let drawn = random.between(0, fault.most());
-                let is_on = random.chance(400);
-                (if is_on { u32::try_from(drawn).expect("weights are small") } else { 0 }, *fault)
-            })
-            .filter(|(weight, _)| *weight > 0)
-            .collect();
-        let longest_interval = random.weighted(&[(3, 8), (1, 2)]) * election;
-        let longest_fault = random.weighted(&[(3, 6), (1, 2)]) * election;
-        NemesisOptions {
-            interval: random.between(election / 2, longest_interval),
-            duration: random.between(election / 4, longest_fault),
-            leaders: random.weighted(&[(1, 100), (2, 400), (1, 900)]),
-            weights,
         }
     }
 }
@@ -424,7 +345,7 @@ impl WorkloadOptions {
             ]),
             padding: random.weighted(&[(3, 0), (2, 100), (1, 1500)]),
             pinned: random.weighted(&[(1, 0), (2, 500), (1, 1000)]),
-            forgetful: rarely(random, 200),
+            forgetful: random.rarely(200),
             ttl_max: random.between(2, 6),
         }
     }
@@ -433,27 +354,15 @@ impl WorkloadOptions {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::nemesis::tests::{check_swarm, check_switching_off};
 
     #[test]
     fn fault_that_is_switched_off_is_off_and_others_stay() {
-        for seed in 0..200 {
-            let drawn = Options::draw(seed);
-            for fault in drawn.faults() {
-                let mut options = drawn.clone();
-                options.switch_off(fault);
-                let expected: Vec<Fault> =
-                    drawn.faults().into_iter().filter(|other| *other != fault).collect();
-                assert_eq!(options.faults(), expected, "seed {seed}");
-            }
-        }
+        check_switching_off(Options::draw, Options::faults, Options::switch_off);
     }
 
     #[test]
     fn every_fault_is_on_in_some_runs_and_off_in_others() {
-        let runs: Vec<Vec<Fault>> = (0..200).map(|seed| Options::draw(seed).faults()).collect();
-        for fault in Fault::ALL {
-            let on = runs.iter().filter(|faults| faults.contains(fault)).count();
-            assert!((20..=180).contains(&on), "{fault} is on in {on} of 200 runs");
-        }
+        check_swarm(|seed| Options::draw(seed).faults());
     }
 }

@@ -20,8 +20,8 @@ impl Mix {
         Mix {
             operations: 1 + random.below(operations_max),
             overlap: 1 + random.below(30),
-            lost_permille: [0, 100, 300][random.place(3)],
-            cas_permille: [0, 200, 600][random.place(3)],
+            lost_permille: [0, 100, 300][random.index(3)],
+            cas_permille: [0, 200, 600][random.index(3)],
         }
     }
 }
@@ -38,7 +38,7 @@ pub(super) fn execute(random: &mut Random, mix: Mix) -> Vec<Operation> {
         let is_lost = random.chance(mix.lost_permille);
         let takes_effect = !is_lost || random.chance(500);
         let op = if random.chance(mix.cas_permille) {
-            let recent = seen.len() - 1 - random.place(2) % seen.len();
+            let recent = seen.len() - 1 - random.index(2) % seen.len();
             let expect = if random.chance(700) { value } else { seen[recent] };
             let succeeds = expect == value;
             if takes_effect && succeeds {
@@ -65,7 +65,7 @@ pub(super) fn execute(random: &mut Random, mix: Mix) -> Vec<Operation> {
 pub(super) fn mutate(random: &mut Random, history: &[Operation]) -> Vec<Operation> {
     let mut mutated = history.to_vec();
     let values = history.len() as u64;
-    let place = random.place(history.len());
+    let place = random.index(history.len());
     let other = Some(1 + random.below(values));
     match &mut mutated[place].op {
         Op::Read { value } => *value = other,

@@ -7,7 +7,7 @@ use raft::{MemberId, RoleKind};
 use replica::{Bootstrap, Event, LeaseTtl, Reply, Ticket, Unavailable};
 use store::{Applied, MemberAttributes, MembershipContext, Rejection, Response};
 
-use super::{CLUSTER_ID, Cluster, attributes, place};
+use super::{CLUSTER_ID, Cluster, attributes, index_of};
 use crate::checker::{Verdict, Violation, violation};
 use crate::replica::clients::{Ending, Question, key_of};
 use crate::replica::event::SimEvent;
@@ -47,7 +47,7 @@ impl Cluster {
         }
         let (ids, revision) = (self.ids(), self.history.last());
         let (operation, member) = self.clients.ask(client, self.now, revision, &ids);
-        self.request(place(member), operation)
+        self.request(index_of(member), operation)
     }
 
     /// Delivers an operation to a member.

@@ -1,4 +1,4 @@
-//! Chooses faults, their targets and times.
+//! Injects the faults that the nemesis chooses.
 
 use disk::Chances;
 use replica::Event;
@@ -8,33 +8,8 @@ use crate::checker::Verdict;
 use crate::network::{Mode, Symmetry};
 use crate::replica::event::SimEvent;
 use crate::replica::member::Standing;
-use crate::replica::options::{Fault, NemesisOptions};
-use crate::rng::Random;
+use crate::replica::options::Fault;
 use crate::trace::What;
-
-/// State for choosing faults.
-#[derive(Debug)]
-pub(super) struct Nemesis {
-    pub(super) random: Random,
-    /// Number of partitions so far.
-    partings: u64,
-}
-
-impl Nemesis {
-    pub(super) fn new(random: Random) -> Nemesis {
-        Nemesis { random, partings: 0 }
-    }
-
-    /// Returns the time until the next fault.
-    pub(super) fn next_fault(&mut self, options: &NemesisOptions) -> u64 {
-        1 + self.random.exponential(options.interval)
-    }
-
-    /// Returns the duration of a fault.
-    pub(super) fn lasting(&mut self, options: &NemesisOptions) -> u64 {
-        1 + self.random.exponential(options.duration)
-    }
-}
 
 impl Cluster {
     pub(super) fn inject_fault(&mut self) -> Verdict {
@@ -48,7 +23,7 @@ impl Cluster {
             return Ok(());
         }
         let fault = self.nemesis.random.weighted(faults);
-        let victim = self.victim();
+        let victim = self.nemesis.victim(&self.options.nemesis, self.leader(), self.members.len());
         match fault {
             Fault::Reset => self.reset_some(victim),
             Fault::Partition => self.part(),
@@ -98,16 +73,6 @@ impl Cluster {
         Ok(())
     }
 
-    /// Chooses the target of the next fault. This is often the leader, where faults have most
-    /// effect.
-    fn victim(&mut self) -> usize {
-        let len = self.members.len();
-        match self.leader() {
-            Some(leader) if self.nemesis.random.chance(self.options.nemesis.leaders) => leader,
-            Some(_) | None => self.nemesis.random.place(len),
-        }
-    }
-
     // === The network ===
 
     fn reset_some(&mut self, victim: usize) {
@@ -131,7 +96,7 @@ impl Cluster {
         for (from, to) in &broken {
             // Some members learn of the partition soon, as if a connection timed out.
             if self.nemesis.random.chance(500) {
-                let at = super::place(*from);
+                let at = super::index_of(*from);
                 let incarnation = self.members[at].incarnation;
                 let heard = self.now + self.nemesis.random.below(10 * self.options.tick);
                 self.queue.push(heard, SimEvent::Unreachable { at, incarnation, to: *to });

@@ -23,7 +23,7 @@ use store::{AlarmKind, FollowStage};
 
 use self::promotion::Promotion;
 use self::reader::Reader;
-use super::{Cluster, place};
+use super::{Cluster, index_of};
 use crate::checker::{Verdict, Violation, violation};
 use crate::replica::event::SimEvent;
 use crate::replica::oracle::history::History;
@@ -130,7 +130,7 @@ impl Cluster {
         };
         let healed = self.healed();
         let mut processes =
-            healed.iter().filter_map(|id| self.members[place(*id)].process.as_ref());
+            healed.iter().filter_map(|id| self.members[index_of(*id)].process.as_ref());
         // An alarm may be raised late, after its promotion was canceled.
         let is_source_settled = following.has_ended || !following.source.has_alarm_corrupt();
         is_source_settled

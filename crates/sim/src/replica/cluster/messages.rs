@@ -4,7 +4,7 @@ use raft::{Body, MemberId};
 use replica::{Event, ForwardRefusal, Outgoing, PeerMessage};
 use store::RequestId;
 
-use super::{Cluster, place};
+use super::{Cluster, index_of};
 use crate::checker::Verdict;
 use crate::replica::event::SimEvent;
 use crate::replica::options::Fault;
@@ -26,7 +26,7 @@ impl Cluster {
         }
         self.see_sent(&message);
         let number = self.trace_sent(link, &message);
-        if self.members.len() < place(to.0) + 1 {
+        if self.members.len() < index_of(to.0) + 1 {
             self.event(|_| What::Lost { id: number });
             return Ok(());
         }
@@ -84,7 +84,7 @@ impl Cluster {
         message: PeerMessage,
     ) -> Verdict {
         let (from, to) = link;
-        let at = place(to);
+        let at = index_of(to);
         if !self.members[at].is_up() || !self.wire.arrives(link, connection, self.now) {
             self.event(|_| What::Lost { id: number });
             return Ok(());
@@ -93,9 +93,9 @@ impl Cluster {
         if published.removed.contains(&from) {
             // A removed member learns of its removal when it connects.
             self.event(|_| What::Lost { id: number });
-            if self.members[place(from)].is_up() {
+            if self.members[index_of(from)].is_up() {
                 self.probes.hit(Probe::MemberRemovedAnswered);
-                self.retire(place(from));
+                self.retire(index_of(from));
             }
             return Ok(());
         }
@@ -122,7 +122,7 @@ impl Cluster {
     /// Breaks the connection of a link, and tells the sender.
     pub(super) fn reset(&mut self, (from, to): Link) {
         self.wire.reset((from, to), self.now);
-        let at = place(from);
+        let at = index_of(from);
         let incarnation = self.members[at].incarnation;
         let heard = self.now + self.wire.delay();
         self.queue.push(heard, SimEvent::Unreachable { at, incarnation, to });

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use raft::quorum::VoteResult;
 use raft::{Index, MemberId, Membership};
 
-use super::{Cluster, place};
+use super::{Cluster, index_of};
 use crate::checker::{Verdict, violation};
 use crate::replica::clients::Question;
 use crate::replica::event::SimEvent;
@@ -76,9 +76,9 @@ impl Cluster {
     /// permanently.
     pub(super) fn can_do_without(&self, at: usize) -> bool {
         let is_sound = |id: MemberId| {
-            let member = self.members.get(place(id.0));
+            let member = self.members.get(index_of(id.0));
             let sound = member.is_some_and(|member| {
-                place(id.0) != at && member.standing == Standing::Sound && !member.is_rotten
+                index_of(id.0) != at && member.standing == Standing::Sound && !member.is_rotten
             });
             Some(sound)
         };
@@ -131,7 +131,7 @@ impl Cluster {
             sound.map(|member| member.id).filter(|id| *id <= self.options.members).collect();
         for id in founders {
             self.heal_member(id)?;
-            if self.members[place(id)].is_up() {
+            if self.members[index_of(id)].is_up() {
                 return Ok(());
             }
         }
@@ -155,7 +155,7 @@ impl Cluster {
 
     /// Starts a member, with a working disk and clock.
     fn heal_member(&mut self, id: u64) -> Verdict {
-        let at = place(id);
+        let at = index_of(id);
         if self.members[at].standing != Standing::Sound || self.healed().contains(&id) {
             return Ok(());
         }
@@ -257,7 +257,7 @@ impl Cluster {
         let memberships = self.healed_memberships();
         // A member that never learnt of its removal waits in vain for a leader.
         let is_gone = |id: &u64| {
-            self.members[place(*id)].standing == Standing::Removed
+            self.members[index_of(*id)].standing == Standing::Removed
                 || !memberships.iter().any(|membership| membership.contains(MemberId(*id)))
         };
         let gone: Vec<u64> = before.iter().copied().filter(is_gone).collect();
@@ -286,14 +286,14 @@ impl Cluster {
     }
 
     fn applied(&self, id: u64) -> Index {
-        let process = self.members[place(id)].process.as_ref();
+        let process = self.members[index_of(id)].process.as_ref();
         process.map_or(Index::ZERO, |process| process.published.applied.index)
     }
 
     /// Describes what is still missing.
     fn missing(&self) -> String {
         let lines = self.healed().into_iter().map(|id| {
-            let Some(process) = &self.members[place(id)].process else {
+            let Some(process) = &self.members[index_of(id)].process else {
                 return format!("m{id} is down");
             };
             let (published, status) = (&process.published, process.replica.status());
@@ -342,7 +342,7 @@ impl Cluster {
         let applied: BTreeSet<Index> = healed.iter().map(|id| self.applied(*id)).collect();
         let leases_left = self.leases_can_expire()
             && healed.iter().any(|id| {
-                let process = self.members[place(*id)].process.as_ref();
+                let process = self.members[index_of(*id)].process.as_ref();
                 process.is_some_and(|process| !process.replica.leases().is_empty())
             });
         let is_in_step = self.is_in_step();
@@ -361,7 +361,7 @@ impl Cluster {
         }
         let task = TASKS.into_iter().find(|task| !rescue.done.contains(&(id, *task)));
         let Some(task) = task else { return Ok(()) };
-        let process = self.members[place(id)].process.as_ref();
+        let process = self.members[index_of(id)].process.as_ref();
         let takes_no_writes = process.is_some_and(|process| {
             !process.published.alarms.is_empty() || process.published.follow.is_active()
         });
@@ -389,13 +389,13 @@ impl Cluster {
         if let Some(rescue) = &mut self.rescue {
             rescue.asked.push((id, operation, u64::from(task)));
         }
-        self.request(place(id), operation)
+        self.request(index_of(id), operation)
     }
 
     /// Checks that all healed members have the contents of the history.
     fn check_healed(&mut self) -> Verdict {
         for id in self.healed() {
-            let Some(process) = &self.members[place(id)].process else { continue };
+            let Some(process) = &self.members[index_of(id)].process else { continue };
             self.history.contains(id, &process.published.view)?;
         }
         Ok(())

@@ -2,7 +2,7 @@
 
 use raft::{RoleKind, Term};
 
-use super::{Cluster, place};
+use super::{Cluster, index_of};
 use crate::checker::{Verdict, violation};
 use crate::replica::clients::Question;
 use crate::replica::probe::Probe;
@@ -33,7 +33,7 @@ impl Cluster {
     /// Returns the healed member that leads the latest term, and the term.
     fn healed_leader(&self) -> Option<(u64, Term)> {
         let leads = self.healed().into_iter().filter_map(|id| {
-            let published = &self.members[place(id)].process.as_ref()?.published;
+            let published = &self.members[index_of(id)].process.as_ref()?.published;
             (published.role == RoleKind::Leader).then_some((id, published.term))
         });
         leads.max_by_key(|(_, term)| *term)
@@ -46,11 +46,11 @@ impl Cluster {
             return violation("availability", "the healed members have no leader".to_owned());
         };
         self.note(|_| format!("the disk of m{victim} stalls for {stall} us"));
-        self.members[place(victim)].stalled_until = self.now + stall;
+        self.members[index_of(victim)].stalled_until = self.now + stall;
         self.probes.hit_if(Probe::LeaderDiskStalled, victim == before.0);
         for id in &healed {
             let operation = self.clients.begin(0, self.now, Question::Nothing);
-            self.request(place(*id), operation)?;
+            self.request(index_of(*id), operation)?;
         }
         self.run_until(self.now + stall + self.options.tick)?;
         let after = self.healed_leader();
@@ -66,7 +66,7 @@ impl Cluster {
     /// lead and commit within a number of syncs.
     fn elect_with_slow_disks(&mut self, sync: u64) -> Verdict {
         let Some((leader, before)) = self.healed_leader() else { return Ok(()) };
-        let at = place(leader);
+        let at = index_of(leader);
         if self.members[at].is_rotten {
             // The member may refuse to start.
             return Ok(());
@@ -81,7 +81,7 @@ impl Cluster {
         while self.now < limit {
             self.run_until(self.now + self.options.tick)?;
             let committed = self.healed_leader().is_some_and(|(id, term)| {
-                let process = self.members[place(id)].process.as_ref();
+                let process = self.members[index_of(id)].process.as_ref();
                 before < term
                     && process.is_some_and(|process| process.published.applied.term == term)
             });

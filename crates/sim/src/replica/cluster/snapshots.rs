@@ -4,7 +4,7 @@ use raft::{MemberId, Message};
 use replica::{Event, Fault as ReplicaFault, SnapshotReader, SnapshotReceiver};
 
 use super::turn::chain;
-use super::{Cluster, place};
+use super::{Cluster, index_of};
 use crate::checker::Verdict;
 use crate::replica::event::SimEvent;
 use crate::replica::options::Fault;
@@ -27,7 +27,7 @@ impl Cluster {
     /// Begins to transfer the snapshot that a message announces.
     pub(super) fn begin_transfer(&mut self, at: usize, message: Message) -> Verdict {
         let (from, to) = (self.members[at].id, message.to.0);
-        let target = place(to);
+        let target = index_of(to);
         let reaches = !self.wire.is_broken((from, to)) && target < self.members.len();
         if !reaches || !self.members[target].is_up() {
             self.members[at].process().refused.push(Event::SnapshotFailed(message.to));
@@ -80,7 +80,7 @@ impl Cluster {
             return self.end_transfer(transfer);
         }
         let most = transfer.rest.len().div_ceil(3).max(300).min(transfer.rest.len());
-        let length = 1 + self.nemesis.random.place(most);
+        let length = 1 + self.nemesis.random.index(most);
         let piece: Vec<u8> = transfer.rest.drain(..length).collect();
         if let Err(fault) = transfer.receiver.push(&piece) {
             self.break_off(transfer)?;
