@@ -1,5 +1,9 @@
 //! The program behind `cargo xtask cluster`, `demo` and `e2e`: a local Kubernetes, and the
 //! demonstration and the end-to-end tests that run on it.
+//!
+//! The module `cluster` starts and stops the Kubernetes, and makes its nodes fail. `demo` installs
+//! the operator there and shows failover and scaling. `e2e` runs the tests of the operator. None of
+//! them links the server or the operator: they use the built programs.
 
 mod cluster;
 mod demo;
