@@ -5,6 +5,7 @@
 //! programs are packages below `tests/`. They use this library, and are compiled when they first
 //! run.
 
+mod api;
 pub mod args;
 mod ci;
 pub mod command;
@@ -46,6 +47,7 @@ enum Subcommand {
     Test(Passed),
     /// Check the rules of docs/CONTRIBUTING.md that a program can check
     Tidy,
+    Api(api::Options),
     /// Run the simulator with ARGS; without ARGS it prints its usage
     Sim(Passed),
     Mutants(mutants::Options),
@@ -79,6 +81,7 @@ impl Task {
             Subcommand::Ci => ci::run(&workspace()?),
             Subcommand::Test(_) => ci::test(&workspace()?, as_typed()),
             Subcommand::Tidy => tidy::run(&workspace()?),
+            Subcommand::Api(options) => api::run(&workspace()?, &options),
             Subcommand::Sim(Passed { args }) => simulator::run(&workspace()?, args),
             Subcommand::Mutants(options) => mutants::run(&workspace()?, options),
             Subcommand::Tools(options) => tools::run(&options),

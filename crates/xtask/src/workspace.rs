@@ -103,7 +103,7 @@ fn relative(root: &Path, path: &Path) -> String {
 }
 
 /// Runs a command and returns its standard output.
-fn output(command: &mut Command) -> Result<String> {
+pub(crate) fn output(command: &mut Command) -> Result<String> {
     let shown = format!("{command:?}");
     let output = command.output().with_context(|| format!("cannot run {shown}"))?;
     ensure!(
