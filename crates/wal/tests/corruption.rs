@@ -20,6 +20,13 @@ enum Outcome {
     Cut,
 }
 
+/// Seed of the logs of most tests.
+const SEED: u64 = 11;
+
+fn close(wal: Wal) {
+    assert!(wal.close().is_ok(), "the disk is sound");
+}
+
 /// A log with a few segments, closed or not, and its contents.
 struct Corpus {
     disk: SimDisk,
@@ -31,17 +38,17 @@ struct Corpus {
 
 impl Corpus {
     fn closed(ops: u64) -> Corpus {
-        Corpus::of(ops, |wal| assert!(wal.close().is_ok(), "the disk is sound"))
+        Corpus::of(SEED, ops, close)
     }
 
     fn killed(ops: u64) -> Corpus {
-        Corpus::of(ops, drop)
+        Corpus::of(SEED, ops, drop)
     }
 
-    fn of(ops: u64, end: impl FnOnce(Wal)) -> Corpus {
-        let (disk, mut run) = corpus(11, ops);
+    fn of(seed: u64, ops: u64, end: impl FnOnce(Wal)) -> Corpus {
+        let (disk, mut run) = corpus(seed, ops);
         let (mut wal, _) = open(&disk).unwrap();
-        let mut rng = Rng::with_seed(12);
+        let mut rng = Rng::with_seed(seed + 1);
         for _ in 0..20 {
             let op = run.newest().draw(&mut rng);
             run.queue(&mut wal, &op).unwrap();
@@ -202,10 +209,12 @@ fn missing_swapped_and_doubled_segments_are_found() {
 
 #[test]
 fn missing_oldest_segment_is_found_by_the_entries_it_held() {
-    let corpus = Corpus::closed(12);
+    let corpus = (0..1000)
+        .map(|seed| Corpus::of(seed, 12, close))
+        .find(|corpus| corpus.acked.base.index.0 == 0 && corpus.files.len() > 1)
+        .expect("some log of several segments needs all its entries");
     let first = &corpus.files[0];
     assert!(first.ends_with("00000001.wal"), "nothing was released");
-    assert_eq!(corpus.acked.base.index.0, 0, "all entries are needed");
     let outcome = corpus.outcome("without the oldest", |disk| disk.take_away(first));
     let Outcome::Refused(corruption) = outcome else { panic!("{outcome:?}") };
     assert_eq!(corruption.expected, "the entries from index 1, in an earlier segment");
