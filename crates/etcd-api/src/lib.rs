@@ -19,6 +19,8 @@
 //! - [`Codec`] starts with buffers of 512 bytes, where tonic starts with 8 KiB per direction and
 //!   call. This saves most of the memory of idle watches.
 //!
+//! [`Refusal`] lists the errors that clients receive, with etcd's codes and texts.
+//!
 //! # Decisions
 //!
 //! - **Our own definitions, one file per service.** Package, names and numbers must match etcd's;
@@ -35,9 +37,11 @@
 
 mod codec;
 mod encoded;
+mod refusal;
 
 pub use codec::{Codec, Undecoded, malformed};
 pub use encoded::{Encode, Encoded};
+pub use refusal::{Refusal, unknown};
 
 /// Metadata key of `MemberAdd` requests: adds a learner without checking that enough members are
 /// healthy. The operator sets it, because it checks the health of all members itself.

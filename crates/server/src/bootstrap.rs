@@ -8,22 +8,20 @@
 mod existing;
 mod founding;
 mod ids;
-mod initial_cluster;
 mod peer_urls;
 
-pub use existing::{Admission, RemoteCluster, RemoteMember, admission, find_by_peer_urls};
-pub use founding::{Founders, Founding, founding, founding_of};
-pub use ids::{added_member_id, cluster_id, member_id, recovered_cluster_id, restored_cluster_id};
-pub use initial_cluster::{InitialCluster, InitialClusterError};
-pub use peer_urls::{Resolve, resolve, same_urls};
+pub(crate) use existing::{Admission, RemoteCluster, RemoteMember, admission, find_by_peer_urls};
+pub(crate) use founding::{Founders, founding, founding_of};
+pub(crate) use ids::{cluster_id, member_id, recovered_cluster_id, restored_cluster_id};
+pub(crate) use peer_urls::resolve;
 
 /// Minimum number of revisions that a restored or recovered cluster skips, which exceeds what
 /// clients may have seen of the old one. Also the default of `--bump-revision`.
-pub const REVISIONS_SKIPPED_MIN: u64 = 1_000_000_000;
+pub(crate) const REVISIONS_SKIPPED_MIN: u64 = 1_000_000_000;
 
 /// Why a member without data cannot start.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum BootstrapError {
+pub(crate) enum BootstrapError {
     /// The initial cluster does not contain this member.
     #[error(
         "couldn't find local name {name:?} in the initial cluster configuration ({initial}): set \

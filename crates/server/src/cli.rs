@@ -20,8 +20,6 @@
 //! Flags are parsed like those of a member, but an unknown flag is always an error.
 
 mod backup;
-mod etcd_file;
-mod etcd_log;
 mod follow;
 mod import;
 mod options;
@@ -38,12 +36,11 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, anyhow, bail};
-
-use crate::config::{Environment, print_help, print_version};
 use options::Options;
+use settings::{Environment, print_help, print_version};
 
 /// Runs a subcommand. Returns `None` if the arguments start a member instead.
-pub fn run(arguments: &[OsString], environment: &Environment) -> Option<Result<ExitCode>> {
+pub(crate) fn run(arguments: &[OsString], environment: &Environment) -> Option<Result<ExitCode>> {
     let words: Vec<_> = arguments.iter().map(|word| word.to_string_lossy()).collect();
     let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
     let mut out = io::stdout();

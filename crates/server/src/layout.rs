@@ -13,14 +13,16 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use disk::RealDisk;
 use replica::Replica;
-
-use crate::config::{Config, ConfigError, LogOutput};
+use settings::{Config, ConfigError, LogOutput};
 
 pub(crate) mod foreign;
 
+/// Beginning of the names of directories with old data, beside that of the member.
+pub(crate) const OLD: &str = "member.old-";
+
 /// Returns the member's directory in its data directory.
 #[must_use]
-pub fn member_dir(data_dir: &Path) -> PathBuf {
+pub(crate) fn member_dir(data_dir: &Path) -> PathBuf {
     data_dir.join("member")
 }
 
@@ -74,7 +76,7 @@ fn paths_of(config: &Config) -> Vec<&Path> {
 /// # Errors
 ///
 /// If a directory cannot be created, or the log is not in `wal_dir`.
-pub fn prepare(data_dir: &Path, wal_dir: Option<&Path>) -> Result<PathBuf, ConfigError> {
+pub(crate) fn prepare(data_dir: &Path, wal_dir: Option<&Path>) -> Result<PathBuf, ConfigError> {
     let dir = member_dir(data_dir);
     let unusable = |source| ConfigError::Directory {
         purpose: "--data-dir",
@@ -129,7 +131,6 @@ fn link(wal_dir: &Path, link: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config;
 
     /// Returns the path of an empty directory for one test.
     fn temporary(name: &str) -> PathBuf {
@@ -186,8 +187,8 @@ mod tests {
     fn config(data_dir: &Path, more: &[&str]) -> Config {
         let flag = format!("--data-dir={}", data_dir.display());
         let words: Vec<_> = [&[flag.as_str()], more].concat().iter().map(Into::into).collect();
-        let loaded = config::load(&words, &config::Environment::new()).unwrap();
-        let config::Loaded::Member(config, _) = loaded else { panic!("{loaded:?}") };
+        let loaded = settings::load(&words, &settings::Environment::new()).unwrap();
+        let settings::Loaded::Member(config, _) = loaded else { panic!("{loaded:?}") };
         *config
     }
 

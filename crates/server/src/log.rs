@@ -15,6 +15,7 @@ use std::panic;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
+use settings::{LogConfig, LogFormat, LogLevel, LogOutput, escaped};
 use tracing::field::{Field, Visit};
 use tracing::level_filters::LevelFilter;
 use tracing::{Event, Level, Subscriber};
@@ -26,16 +27,30 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::config::{LogConfig, LogFormat, LogLevel, LogOutput};
-use crate::escape::escaped;
-
 /// Our crates. Other crates are logged one level higher.
-const OUR_CRATES: [&str; 8] =
-    ["disk", "holdfast", "mvcc", "raft", "replica", "server", "store", "wal"];
+const OUR_CRATES: &[&str] = &[
+    "backup",
+    "disk",
+    "etcd_api",
+    "follow",
+    "holdfast",
+    "member",
+    "metrics",
+    "mvcc",
+    "raft",
+    "replica",
+    "server",
+    "services",
+    "settings",
+    "store",
+    "tls",
+    "transport",
+    "wal",
+];
 
 /// Errors while opening the log.
 #[derive(Debug, thiserror::Error)]
-pub enum LogError {
+pub(crate) enum LogError {
     /// A log file cannot be opened.
     #[error("the log file {path} of --log-outputs cannot be opened")]
     File {
@@ -54,7 +69,7 @@ pub enum LogError {
 static MEMBER: OnceLock<String> = OnceLock::new();
 
 /// Adds the member's ID to every following line, so that the logs of several members can be merged.
-pub fn set_member(id: u64) {
+pub(crate) fn set_member(id: u64) {
     // A process runs one member, so the ID never changes.
     let _ = MEMBER.set(format!("{id:x}"));
 }
@@ -64,7 +79,7 @@ pub fn set_member(id: u64) {
 /// # Errors
 ///
 /// If a file cannot be opened.
-pub fn init(config: &LogConfig) -> Result<(), LogError> {
+pub(crate) fn init(config: &LogConfig) -> Result<(), LogError> {
     let outputs = Outputs::open(&config.outputs)?;
     tracing_subscriber::registry()
         .with(filter(config.level))
@@ -87,7 +102,7 @@ fn filter(level: LogLevel) -> Targets {
         LogLevel::Warn => (LevelFilter::WARN, LevelFilter::WARN),
         LogLevel::Error => (LevelFilter::ERROR, LevelFilter::ERROR),
     };
-    Targets::new().with_default(others).with_targets(OUR_CRATES.map(|name| (name, ours)))
+    Targets::new().with_default(others).with_targets(OUR_CRATES.iter().map(|name| (*name, ours)))
 }
 
 /// Logs panics, and then calls the previous panic hook.

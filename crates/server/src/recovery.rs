@@ -17,21 +17,22 @@
 //! approval. For `retire` the last two are `0` and `-`. If the new cluster begins with a backup,
 //! its revision is a sixth field.
 
+pub(crate) mod force_new_cluster;
+
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
+use backup::lost::LostBackups;
 use disk::RealDisk;
 use mvcc::Revision;
 use replica::{Options, Replica};
+use settings::{Config, Url};
 use store::{MemberAttributes, StateMachine};
 
-use crate::backup::lost::LostBackups;
 use crate::bootstrap::recovered_cluster_id;
-use crate::config::{Config, Url};
-use crate::force_new_cluster;
 use crate::layout;
 
 /// Name of the file in the data directory.

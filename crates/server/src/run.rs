@@ -6,48 +6,37 @@
 //!                                      name and URLs published: "ready to serve client requests"
 //! ```
 
-use std::path::Path;
+use std::io;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use disk::{Disk, RealDisk};
-use etcd_api::holdfast::FormResponse;
 use etcd_api::holdfast::admission_server::AdmissionServer;
-use raft::{MemberId, ReadConfirmation};
-use replica::{EXECUTED_KEYS_MAX, Options, Replica, TransferRefusal};
+use member::peer::{self, Host, Incarnations, Local};
+use member::{Driver, Exit, Handle, Identity, Shared, background};
+use raft::MemberId;
+use replica::{Replica, TransferRefusal};
+use services::Authenticator;
+use settings::{ClusterStart, Config, ETCD_VERSION, Url};
+use tls::TlsFactory;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 use tracing::{info, warn};
+use transport::addresses::{self, client_listeners};
+use transport::pages::Pages;
+use transport::spans::Spans;
+use transport::{self, Routes, Shards, descriptors};
 
-use crate::addresses::{self, client_listeners};
-use crate::auth::Authenticator;
-use crate::backup::Backup;
-use crate::backup::lost::LostBackups;
-use crate::config::{ClusterStart, Config, Durability, ETCD_VERSION, Url};
-use crate::descriptors;
-use crate::follow::Follower;
-use crate::force_new_cluster;
-use crate::http::Pages;
-use crate::layout;
-use crate::log;
-use crate::member::{
-    Admitted, Decisions, Driver, Exit, Handle, Identity, MemberHealth, NewMember, Shared,
-    admission, background, known_peers, new_member,
-};
-use crate::metrics::Metrics;
-use crate::peer::{self, Host, Incarnations, Local};
-use crate::random;
-use crate::recovery;
-use crate::service;
-use crate::spans::Spans;
-use crate::systemd;
-use crate::tls::TlsFactory;
-use crate::transport::{self, Routes, Shards};
+use crate::admission::{Admitted, Decisions};
+use crate::health::MemberHealth;
+use crate::metrics_page::Metrics;
+use crate::parts::Parts;
+use crate::start::{CLOSE_TIMEOUT, known_peers, open};
+use crate::{layout, log, systemd};
 
 /// Time limit for handing over leadership before this member stops, in addition to two election
 /// timeouts. It equals the time limit of a request, because the successor's disk may be slow.
@@ -56,24 +45,30 @@ const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Polling interval for connections to other voters, while leadership is transferred.
 const CONNECTION_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Time that calls in progress have to finish when the member stops.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
-
 /// Time limit for sending the last spans to the collector when the member stops.
 const SPANS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Time limit for the read that a health probe makes.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Extra size of a command over the largest client request, for the command's own framing.
-const COMMAND_OVERHEAD_BYTES: usize = 512 << 10;
-
 /// Runs a member until it receives SIGTERM or SIGINT, is removed from the cluster, or fails.
 ///
 /// # Errors
 ///
 /// If the member cannot start.
-pub async fn run(config: Config) -> Result<ExitCode> {
+pub(crate) fn run(config: Config) -> Result<ExitCode> {
+    // One thread runs the driver and the peers, and clients' connections unless they have threads
+    // of their own. Blocking work has threads of its own.
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("the asynchronous runtime cannot be started")?;
+    let code = runtime.block_on(run_member(config));
+    runtime.shutdown_background();
+    code
+}
+
+async fn run_member(config: Config) -> Result<ExitCode> {
     descriptors::raise_limit();
     // This must come before the first write to the directory.
     layout::refuse_foreign_data(&config)?;
@@ -99,9 +94,8 @@ pub async fn run(config: Config) -> Result<ExitCode> {
         _ = terminate.recv() => return Ok(ExitCode::SUCCESS),
         _ = interrupt.recv() => return Ok(ExitCode::SUCCESS),
     };
-    let (handle, local, mut driver) = start(&config, replica, incarnations, &tls, metrics.clone())?;
-    metrics.show(handle.clone());
-    health.set(handle.clone());
+    let (handle, local, mut driver) =
+        start(&config, replica, incarnations, &tls, metrics.member.clone())?;
     host.set(local.clone());
     let known = known_peers(&config, tls.peer_client().as_ref())?;
     tokio::spawn(peer::discover_members(local, known));
@@ -111,15 +105,23 @@ pub async fn run(config: Config) -> Result<ExitCode> {
     let is_known = handle.published().members.contains_key(&handle.identity().member_id);
     let is_admitted_here = matches!(config.cluster.start, ClusterStart::Join(_));
     let (open, opened) = watch::channel(is_known || is_admitted_here);
-    let listening = (pages, opened, spans.clone());
-    let server = serve(&config, &handle, &decisions, &tls, &metrics, listening).await?;
-    background::start(&config, &handle);
-    if let Some(follow) = &config.follow {
-        handle.set_follower(Follower::start(follow, &handle));
-    }
-    if let Some(backup) = &config.backup {
-        handle.set_backup(Backup::start(backup, &handle)?);
-    }
+    // A member that cannot serve clients must fail before it stores backups or follows.
+    let listeners = transport::bind(&client_listeners(&config.urls)).await?;
+    let shards = Arc::new(shards()?);
+    let authenticator = Arc::new(Authenticator::new(&config.auth, handle.identity().cluster_id)?);
+    let parts = Parts::start(&config, handle.clone())?;
+    health.set(parts.clone());
+    let server = transport::serve(transport::Plan {
+        listeners,
+        shards,
+        routes: &|_| routes(&config, &parts, &authenticator, &decisions, &metrics.services),
+        pages,
+        tls: tls.client_server(),
+        metrics: Arc::clone(&metrics.clients),
+        options: addresses::options(&config),
+        spans: spans.clone(),
+        opened,
+    });
     tokio::spawn(announce(config.clone(), handle.clone(), open));
 
     let exit = tokio::select! {
@@ -130,9 +132,9 @@ pub async fn run(config: Config) -> Result<ExitCode> {
             server.shutdown(CLOSE_TIMEOUT).await;
             exit?
         }
-        _ = terminate.recv() => stop(&handle, server, driver).await?,
-        _ = interrupt.recv() => stop(&handle, server, driver).await?,
-        () = decisions.made() => stop(&handle, server, driver).await?,
+        _ = terminate.recv() => stop(&parts, server, driver).await?,
+        _ = interrupt.recv() => stop(&parts, server, driver).await?,
+        () = decisions.made() => stop(&parts, server, driver).await?,
     };
     if let Some(spans) = spans {
         spans.close(SPANS_TIMEOUT).await;
@@ -143,140 +145,13 @@ pub async fn run(config: Config) -> Result<ExitCode> {
     })
 }
 
-/// Opens the state of this member, or creates it on the first start.
-async fn open(
-    config: &Config,
-    tls: &TlsFactory,
-    pages: &Arc<Pages>,
-    metrics: &Metrics,
-    host: &Host,
-    backups: &LostBackups,
-) -> Result<(Replica, Incarnations)> {
-    let disk: Arc<dyn Disk> = Arc::new(match config.storage.durability {
-        Durability::Synced => RealDisk::new(),
-        Durability::Unsafe => RealDisk::unsynced(),
-    });
-    force_new_cluster::recover(&layout::member_dir(&config.data_dir))?;
-    recovery::carry_out(config, backups, |dir, member_id| options(config, dir, member_id)).await?;
-    let dir = layout::prepare(&config.data_dir, config.wal_dir.as_deref())?;
-    if Replica::exists(&*disk, &dir)? {
-        let identity = Replica::read_identity(&*disk, &dir)?;
-        let options = options(config, &dir, identity.member_id);
-        if config.cluster.force_new {
-            let peer_urls = config.urls.advertise_peer.iter().map(Url::to_string).collect();
-            force_new_cluster::force(&dir, options.clone(), &config.name, peer_urls)?;
-        }
-        let identity = Replica::read_identity(&*disk, &dir)?;
-        info!(
-            member = format!("{:x}", identity.member_id),
-            cluster = format!("{:x}", identity.cluster_id),
-            "opened existing data"
-        );
-        let incarnations = Incarnations::resume(disk.clone(), &dir)?;
-        let replica = Replica::open(disk, options)?;
-        if let Some(damage) = replica.damage() {
-            warn!(damage, "newest snapshot is damaged, recovered from an older one and the log");
-        }
-        if let Some(promise) = replica.earlier_promise() {
-            let millis = promise.as_millis();
-            info!(millis, "refusing votes at first: a leader may rely on a lease from before");
-        }
-        return Ok((replica, incarnations));
-    }
-    host.set_new();
-    let NewMember { member_id, bootstrap, order } =
-        create_member(config, tls, host, pages, metrics).await?;
-    info!(member = format!("{member_id:x}"), ?bootstrap, "created new member");
-    let incarnations = Incarnations::begin(disk.clone(), &dir)?;
-    let replica = Replica::create(disk, options(config, &dir, member_id), bootstrap)?;
-    if let Some(order) = order {
-        let cluster_id = replica.status().cluster_id;
-        // The caller may be gone.
-        drop(order.send(Ok(FormResponse { cluster_id, member_id })));
-    }
-    Ok((replica, incarnations))
-}
-
-/// Determines the identity of a new member. While a joining member waits for admission, it serves
-/// the admission API and the health pages at its client addresses.
-async fn create_member(
-    config: &Config,
-    tls: &TlsFactory,
-    host: &Host,
-    pages: &Arc<Pages>,
-    metrics: &Metrics,
-) -> Result<NewMember> {
-    let peer_tls = tls.peer_client();
-    if !matches!(config.cluster.start, ClusterStart::Join(_)) {
-        return new_member(config, peer_tls.as_ref(), host, None).await;
-    }
-    let (awaiting, orders) = admission::awaiting(LostBackups::new(config));
-    let routes = |_| Routes::new().add_service(AdmissionServer::new(awaiting.clone()));
-    let mut server = transport::serve(transport::Plan {
-        listeners: transport::bind(&client_listeners(&config.urls)).await?,
-        shards: Arc::new(Shards::here()),
-        routes: &routes,
-        pages: pages.clone(),
-        tls: tls.client_server(),
-        metrics: Arc::clone(&metrics.network),
-        options: addresses::options(config),
-        spans: None,
-        opened: watch::channel(true).1,
-    });
-    let member = new_member(config, peer_tls.as_ref(), host, Some(orders)).await?;
-    server.close().await;
-    // In the background, because the `Form` call is answered only when the state is on disk.
-    tokio::spawn(server.shutdown(CLOSE_TIMEOUT));
-    Ok(member)
-}
-
-fn options(config: &Config, dir: &Path, member_id: u64) -> Options {
-    let mut core = raft::Config::new(raft::MemberId(member_id), random::random());
-    core.election_ticks = config.timing.silent_ticks();
-    core.heartbeat_ticks = 1;
-    core.catch_up_entries = config.storage.catch_up_entries;
-    if config.timing.leader_lease_reads {
-        let drift_ticks = config.timing.lease_drift_ticks();
-        core.read_confirmation = ReadConfirmation::LeaderLease { drift_ticks };
-    }
-    let command_bytes_max = config.limits.request_bytes + COMMAND_OVERHEAD_BYTES;
-    // Room for several commands of the largest size.
-    core.uncommitted_bytes_max = core.uncommitted_bytes_max.max(4 * command_bytes_max);
-    let tick_millis = u32::try_from(config.timing.heartbeat.as_millis()).unwrap_or(u32::MAX);
-    let seconds_ticks = |seconds: u32| (seconds * 1000).div_ceil(tick_millis);
-    Options {
-        dir: dir.to_owned(),
-        request_ticks_max: seconds_ticks(5) + 2 * config.timing.election_ticks(),
-        core,
-        tick_millis,
-        segment_bytes: segment_bytes(command_bytes_max),
-        snapshot_log_bytes_min: config.storage.snapshot_log_bytes_min,
-        executed_keys_max: EXECUTED_KEYS_MAX,
-        command_bytes_max,
-        quota_bytes: Some(config.limits.quota_bytes).filter(|bytes| *bytes > 0),
-        strict_reconfiguration: config.cluster.strict_reconfiguration,
-        learners_max: config.cluster.learners_max,
-    }
-}
-
-/// Largest size of a preallocated log segment, in bytes. A larger command gets a segment of its
-/// own.
-const SEGMENT_BYTES_MAX: u64 = 128 << 20;
-
-/// Returns the size of a log segment in bytes. Most commands are much smaller.
-fn segment_bytes(command_bytes_max: usize) -> u64 {
-    const MEBIBYTE: u64 = 1 << 20;
-    let least = 2 * command_bytes_max as u64;
-    wal::Options::SEGMENT_BYTES.max(least.next_multiple_of(MEBIBYTE)).min(SEGMENT_BYTES_MAX)
-}
-
 /// Starts the driver of the replica.
 fn start(
     config: &Config,
     mut replica: Replica,
     incarnations: Incarnations,
     tls: &TlsFactory,
-    metrics: Arc<Metrics>,
+    metrics: Arc<member::Metrics>,
 ) -> Result<(Handle, Arc<Local>, JoinHandle<Exit>)> {
     // Like in etcd, a leader waits for its quorum for one election timeout.
     replica.set_patience_ticks(config.timing.election_ticks());
@@ -302,39 +177,25 @@ fn start(
     Ok((handle, local, tokio::spawn(driver.run())))
 }
 
-/// Starts to serve clients.
-async fn serve(
-    config: &Config,
-    handle: &Handle,
-    decisions: &Arc<Decisions>,
-    tls: &TlsFactory,
-    metrics: &Arc<Metrics>,
-    (pages, opened, spans): (Arc<Pages>, watch::Receiver<bool>, Option<Arc<Spans>>),
-) -> Result<transport::Server> {
-    let listeners = transport::bind(&client_listeners(&config.urls)).await?;
+/// Starts the threads that serve clients.
+fn shards() -> io::Result<Shards> {
     let cores = available_parallelism().map_or(1, usize::from);
     // On two processors, one thread is fastest: a second one would only wait for the first, or for
     // the clients.
-    let shards = if cores <= 2 { Shards::here() } else { Shards::spawn(cores - 1)? };
-    let authenticator = Authenticator::new(&config.auth, handle.identity().cluster_id)?;
-    let authenticator = Arc::new(authenticator);
-    let checks = service::Admission::new(handle.clone(), authenticator.clone());
-    let admitted = Admitted { checks, decisions: decisions.clone() };
-    let routes = |_| {
-        service::routes(config, handle, &authenticator, metrics)
-            .add_service(AdmissionServer::new(admitted.clone()))
-    };
-    Ok(transport::serve(transport::Plan {
-        listeners,
-        shards: Arc::new(shards),
-        routes: &routes,
-        pages,
-        tls: tls.client_server(),
-        metrics: Arc::clone(&metrics.network),
-        options: addresses::options(config),
-        spans,
-        opened,
-    }))
+    if cores <= 2 { Ok(Shards::here()) } else { Shards::spawn(cores - 1) }
+}
+
+/// Creates the services of one shard.
+fn routes(
+    config: &Config,
+    Parts { handle, follower, backup }: &Parts,
+    authenticator: &Arc<Authenticator>,
+    decisions: &Arc<Decisions>,
+    metrics: &Arc<services::Metrics>,
+) -> Routes {
+    let checks = services::Admission::new(handle.clone(), authenticator.clone(), follower.clone());
+    services::routes(config, handle, follower.clone(), backup.clone(), authenticator, metrics)
+        .add_service(AdmissionServer::new(Admitted { checks, decisions: decisions.clone() }))
 }
 
 /// Publishes the name and client URLs of this member in the cluster, then lets clients connect.
@@ -371,7 +232,7 @@ async fn until_no_voter_is_connected(handle: &Handle) {
 
 /// Shuts the member down. A leader first hands leadership to another member.
 async fn stop(
-    handle: &Handle,
+    Parts { handle, backup, .. }: &Parts,
     server: transport::Server,
     driver: JoinHandle<Exit>,
 ) -> Result<Exit> {
@@ -379,7 +240,7 @@ async fn stop(
     systemd::notify(systemd::State::Stopping);
     if handle.published().role == raft::RoleKind::Leader {
         // The others may be stopping too.
-        if let Some(backup) = handle.backup() {
+        if let Some(backup) = backup {
             backup.ship().await;
         }
         let handover_timeout = HANDOVER_TIMEOUT + 2 * handle.identity().election_timeout;

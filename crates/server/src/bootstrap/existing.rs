@@ -1,39 +1,40 @@
 //! Joining an existing cluster to which this member was added.
 
+use settings::{Config, Url};
+
 use super::BootstrapError;
 use super::founding::{check_duplicates, own_urls};
 use super::peer_urls::{Resolve, same_urls};
-use crate::config::{Config, Url};
 
 /// An existing cluster, as described by one of its members.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RemoteCluster {
+pub(crate) struct RemoteCluster {
     /// ID of the cluster.
-    pub cluster_id: u64,
+    pub(crate) cluster_id: u64,
     /// Members of the cluster.
-    pub members: Vec<RemoteMember>,
+    pub(crate) members: Vec<RemoteMember>,
 }
 
 /// A member of an existing cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RemoteMember {
+pub(crate) struct RemoteMember {
     /// ID of the member.
-    pub id: u64,
+    pub(crate) id: u64,
     /// Name of the member; empty if it has never started.
-    pub name: String,
+    pub(crate) name: String,
     /// Peer URLs. They are not parsed, because another server may have accepted invalid ones.
-    pub peer_urls: Vec<String>,
+    pub(crate) peer_urls: Vec<String>,
     /// Whether the member is a learner.
-    pub is_learner: bool,
+    pub(crate) is_learner: bool,
 }
 
 /// IDs of a member that joins an existing cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Admission {
+pub(crate) struct Admission {
     /// ID of the cluster.
-    pub cluster_id: u64,
+    pub(crate) cluster_id: u64,
     /// ID that the cluster has given this member.
-    pub member_id: u64,
+    pub(crate) member_id: u64,
 }
 
 /// Finds this member in an existing cluster. The cluster must have exactly the members of the
@@ -42,7 +43,7 @@ pub struct Admission {
 /// # Errors
 ///
 /// If the lists differ, or one of them is invalid.
-pub fn admission(
+pub(crate) fn admission(
     config: &Config,
     remote: &RemoteCluster,
     resolve: Resolve<'_>,
@@ -83,7 +84,7 @@ pub fn admission(
 
 /// Finds the member with these peer URLs. A joining member uses this to learn whether it was added,
 /// and its ID.
-pub fn find_by_peer_urls<'a>(
+pub(crate) fn find_by_peer_urls<'a>(
     remote: &'a RemoteCluster,
     peer_urls: &[Url],
     resolve: Resolve<'_>,

@@ -2,34 +2,34 @@
 
 use std::collections::BTreeMap;
 
+use settings::{Config, InitialCluster, Url, joined};
 use store::MemberAttributes;
 
 use super::peer_urls::{Resolve, same_urls};
-use super::{BootstrapError, InitialCluster, cluster_id, member_id};
-use crate::config::{Config, Url, joined};
+use super::{BootstrapError, cluster_id, member_id};
 
 /// A new cluster. All initial members compute the same value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Founding {
+pub(crate) struct Founding {
     /// ID of the cluster.
-    pub cluster_id: u64,
+    pub(crate) cluster_id: u64,
     /// ID of this member.
-    pub member_id: u64,
+    pub(crate) member_id: u64,
     /// All members, with their names and peer URLs.
-    pub members: BTreeMap<u64, MemberAttributes>,
+    pub(crate) members: BTreeMap<u64, MemberAttributes>,
 }
 
 /// The initial members of a new cluster, from the view of one of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Founders {
+pub(crate) struct Founders {
     /// Name of this member.
-    pub name: String,
+    pub(crate) name: String,
     /// All initial members.
-    pub initial: InitialCluster,
+    pub(crate) initial: InitialCluster,
     /// Peer URLs that this member advertises.
-    pub advertised: Vec<Url>,
+    pub(crate) advertised: Vec<Url>,
     /// Token that is hashed into the members' IDs.
-    pub token: String,
+    pub(crate) token: String,
 }
 
 /// Computes the new cluster from the settings.
@@ -38,7 +38,7 @@ pub struct Founders {
 ///
 /// If the initial cluster does not contain this member, has other URLs for it than it advertises,
 /// or contains a URL twice.
-pub fn founding(config: &Config, resolve: Resolve<'_>) -> Result<Founding, BootstrapError> {
+pub(crate) fn founding(config: &Config, resolve: Resolve<'_>) -> Result<Founding, BootstrapError> {
     let founders = Founders {
         name: config.name.clone(),
         initial: config.cluster.initial.clone(),
@@ -53,7 +53,10 @@ pub fn founding(config: &Config, resolve: Resolve<'_>) -> Result<Founding, Boots
 /// # Errors
 ///
 /// As for [`founding`].
-pub fn founding_of(founders: &Founders, resolve: Resolve<'_>) -> Result<Founding, BootstrapError> {
+pub(crate) fn founding_of(
+    founders: &Founders,
+    resolve: Resolve<'_>,
+) -> Result<Founding, BootstrapError> {
     let Founders { name, initial, advertised, token } = founders;
     let own = own_urls(initial, name)?;
     if !same_urls(own, advertised, resolve) {

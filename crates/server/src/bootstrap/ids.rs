@@ -5,14 +5,13 @@
 //! cluster = first 8 bytes, big-endian, of SHA-1(member IDs, sorted, 8 bytes big-endian each)
 //! ```
 
+use settings::Url;
 use sha1::{Digest, Sha1};
 use sha2::Sha256;
 
-use crate::config::Url;
-
 /// Returns the ID of an initial member.
 #[must_use]
-pub fn member_id(peer_urls: &[Url], token: &str) -> u64 {
+pub(crate) fn member_id(peer_urls: &[Url], token: &str) -> u64 {
     let mut sorted: Vec<&str> = peer_urls.iter().map(Url::as_str).collect();
     sorted.sort_unstable();
     hash(&[sorted.concat().as_bytes(), token.as_bytes()])
@@ -21,7 +20,7 @@ pub fn member_id(peer_urls: &[Url], token: &str) -> u64 {
 /// Returns the ID of a member that is added to an existing cluster at this time, in seconds since
 /// 1970. Because of the time, the ID differs from those of earlier members with the same URLs.
 #[must_use]
-pub fn added_member_id(peer_urls: &[String], unix_seconds: u64) -> u64 {
+pub(crate) fn added_member_id(peer_urls: &[String], unix_seconds: u64) -> u64 {
     let mut sorted: Vec<&str> = peer_urls.iter().map(String::as_str).collect();
     sorted.sort_unstable();
     hash(&[sorted.concat().as_bytes(), unix_seconds.to_string().as_bytes()])
@@ -29,7 +28,7 @@ pub fn added_member_id(peer_urls: &[String], unix_seconds: u64) -> u64 {
 
 /// Returns the ID of the cluster with these initial members.
 #[must_use]
-pub fn cluster_id(member_ids: impl IntoIterator<Item = u64>) -> u64 {
+pub(crate) fn cluster_id(member_ids: impl IntoIterator<Item = u64>) -> u64 {
     let mut ids: Vec<u64> = member_ids.into_iter().collect();
     ids.sort_unstable();
     let bytes: Vec<u8> = ids.into_iter().flat_map(u64::to_be_bytes).collect();
@@ -40,7 +39,7 @@ pub fn cluster_id(member_ids: impl IntoIterator<Item = u64>) -> u64 {
 /// members would have without a snapshot. The result is the same on all members, and differs from
 /// the ID of the old cluster even if the members are the same.
 #[must_use]
-pub fn restored_cluster_id(founded: u64, snapshot_hash: &[u8; 32]) -> u64 {
+pub(crate) fn restored_cluster_id(founded: u64, snapshot_hash: &[u8; 32]) -> u64 {
     hash(&[&founded.to_le_bytes(), snapshot_hash])
 }
 
@@ -48,7 +47,7 @@ pub fn restored_cluster_id(founded: u64, snapshot_hash: &[u8; 32]) -> u64 {
 /// little-endian, of SHA-256(ID of the lost cluster, 8 bytes little-endian; approval). The operator
 /// computes the same ID.
 #[must_use]
-pub fn recovered_cluster_id(lost: u64, approval: &str) -> u64 {
+pub(crate) fn recovered_cluster_id(lost: u64, approval: &str) -> u64 {
     let digest = Sha256::new().chain_update(lost.to_le_bytes()).chain_update(approval).finalize();
     u64::from_le_bytes(*digest.first_chunk::<8>().expect("SHA-256 has 32 bytes"))
 }

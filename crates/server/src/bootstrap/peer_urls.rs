@@ -3,24 +3,24 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 
-use crate::config::{Scheme, Url};
+use settings::{Scheme, Url};
 
 /// Function that resolves a host name to its IP addresses.
-pub type Resolve<'a> = &'a mut dyn FnMut(&str) -> io::Result<Vec<IpAddr>>;
+pub(crate) type Resolve<'a> = &'a mut dyn FnMut(&str) -> io::Result<Vec<IpAddr>>;
 
 /// Resolves a host name with the system's resolver, which may block for seconds.
 ///
 /// # Errors
 ///
 /// If the host is unknown, or no name server answers.
-pub fn resolve(host: &str) -> io::Result<Vec<IpAddr>> {
+pub(crate) fn resolve(host: &str) -> io::Result<Vec<IpAddr>> {
     Ok((host, 0).to_socket_addrs()?.map(|address| address.ip()).collect())
 }
 
 /// Returns whether both lists name the same addresses, in any order. Two URLs match if their texts
 /// are equal, or if their ports are equal and their hosts have an IP address in common. A name that
 /// cannot be resolved matches only itself; `localhost` is never resolved.
-pub fn same_urls(left: &[Url], right: &[Url], resolve: Resolve<'_>) -> bool {
+pub(crate) fn same_urls(left: &[Url], right: &[Url], resolve: Resolve<'_>) -> bool {
     if left.len() != right.len() {
         return false;
     }

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;
 
+use settings::{Config, Loaded, Url, load};
+
 use super::*;
-use crate::config::{Config, Loaded, Url, load};
 
 fn config(words: &[&str]) -> Config {
     let words: Vec<_> = words.iter().map(Into::into).collect();

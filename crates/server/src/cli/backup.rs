@@ -11,18 +11,19 @@ use std::process::ExitCode;
 use std::time::SystemTime;
 
 use anyhow::{Context, Result, bail, ensure};
+use backup::directory::Directory;
+use backup::place::Place;
+use backup::restore::{Moment, Restored, restore};
 use mvcc::Revision;
 use serde_json::json;
+use settings::flag::{Flag, Kind, flag};
+use settings::{BACKUP_PLACE, Environment, Group, PlaceConfig};
 
 use super::options::{OUTPUT, Options, Output};
-use super::restore::{MARK_COMPACTED, PLACE_FLAGS, Restoration, print};
-use super::snapshot::Snapshot;
+use super::restore::{MARK_COMPACTED, PLACE_FLAGS, print};
 use super::{block_on, only_word, table};
-use crate::backup::directory::Directory;
-use crate::backup::place::Place;
-use crate::backup::restore::{Moment, Restored, restore};
-use crate::config::flag::{Flag, Kind, flag};
-use crate::config::{BACKUP_PLACE, Environment, Group, PlaceConfig};
+use crate::import::Snapshot;
+use crate::start::restoration::Restoration;
 
 const STATUS_USAGE: &str = "backup status URL [-w table|json|simple]\n    Show what the backups at \
                             a place hold.";

@@ -12,15 +12,13 @@ use etcd_api::holdfast::{
     RestartRequest,
 };
 use serde_json::{Value, json};
+use settings::flag::switch;
+use settings::{Environment, Group, escaped};
 use tokio::time::timeout;
+use transport::channel::{Channel, Endpoint};
 
 use super::options::{CALLING, Options, Output};
 use super::{block_on, table};
-use crate::channel::{Channel, Endpoint};
-use crate::config::Environment;
-use crate::config::Group;
-use crate::config::flag::switch;
-use crate::escape::escaped;
 
 const STATUS_USAGE: &str = "follow status --endpoints URLS [-w table|json|simple]\n    Show how \
                             far each member is behind the followed cluster.";

@@ -7,15 +7,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use http::Uri;
-use tokio::time::timeout;
-
-use crate::channel::{Channel, Credentials, Endpoint};
-use crate::config::flag::{Flag, Kind, flag, path, switch};
-use crate::config::settings::{Settings, Source};
-use crate::config::{
-    CertificateFiles, Environment, Group, Scheme, Url, parse_arguments, print_flags,
+use settings::flag::{Flag, Kind, flag, path, switch};
+use settings::{
+    CertificateFiles, Environment, Group, Scheme, Settings, Source, Url, parse_arguments,
+    print_flags,
 };
-use crate::tls::{CallerTls, Tool};
+use tls::{CallerTls, Tool};
+use tokio::time::timeout;
+use transport::channel::{Channel, Credentials, Endpoint};
 
 /// Flags of subcommands that call members. They are those of etcdctl.
 pub(super) const CALLING: &[Group] = &[Group { title: "Members", flags: CALLING_FLAGS }, OUTPUT];

@@ -1,12 +1,8 @@
-//! `holdfast snapshot save` and `status`, and reading of snapshot files.
-//!
-//! A snapshot file holds what `Maintenance.Snapshot` sends: etcd's database file, and its SHA-256.
-//! Members of the first releases send the chunks of a snapshot in the format of `store` instead,
-//! with zeros up to a multiple of 512 bytes.
+//! `holdfast snapshot save` and `status`.
 
 use std::ffi::OsString;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, BufReader, Read, Write};
+use std::fs::{self, OpenOptions};
+use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -15,50 +11,17 @@ use anyhow::{Context, Result, bail, ensure};
 use etcd_api::etcdserverpb::SnapshotRequest;
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use serde_json::json;
-use sha2::{Digest, Sha256};
-use store::{CHUNK_HEADER_BYTES, StateMachine};
+use settings::{Environment, escaped_path};
 use tokio::time::timeout;
 
 use super::options::{CALLING, Options, Output, PRINTING};
-use super::{block_on, etcd_file, only_word, table};
-use crate::chunks::ChunkLoader;
-use crate::config::Environment;
-use crate::escape::escaped_path;
+use super::{block_on, only_word, table};
+use crate::import::{HashCheck, Snapshot, read_snapshot};
 
 const SAVE_USAGE: &str = "snapshot save FILE --endpoints URL\n    Save a snapshot of a cluster, \
                           taken from one of its members.";
 const STATUS_USAGE: &str = "snapshot status FILE [-w table|json|simple]\n    Verify and describe a \
                             snapshot.";
-
-/// Block size in bytes. The length of a snapshot without its hash is a multiple of it.
-pub(super) const BLOCK_BYTES: u64 = 512;
-
-/// Length of the hash in bytes.
-pub(super) const HASH_BYTES: u64 = 32;
-
-/// Whether the hash at the end of a snapshot is checked.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum HashCheck {
-    /// The hash must match.
-    Done,
-    /// The hash is ignored. Each chunk still has its own checksum.
-    Skipped,
-}
-
-/// A snapshot that was read and verified.
-#[derive(Debug)]
-pub(super) struct Snapshot {
-    /// The data.
-    pub(super) state_machine: StateMachine,
-    /// SHA-256 at the end of the file, which identifies the snapshot.
-    pub(super) hash: [u8; 32],
-    /// Size of the file in bytes.
-    pub(super) bytes: u64,
-    /// Number of keys whose lease did not exist in the snapshot.
-    pub(super) detached: usize,
-}
-
-// === Saving ===
 
 /// Saves a snapshot. The file gets its name only when it is complete and on disk.
 pub(super) fn save(
@@ -76,7 +39,7 @@ pub(super) fn save(
     let part = PathBuf::from(part);
     let saved = block_on(receive(&options, &part)).and_then(|version| {
         // Verify the file by reading it back.
-        let snapshot = read(&part, HashCheck::Done)?;
+        let snapshot = read_snapshot(&part, HashCheck::Done)?;
         fs::rename(&part, &path)
             .with_context(|| format!("{} cannot be written", path.display()))?;
         Ok((version, snapshot))
@@ -144,7 +107,7 @@ pub(super) fn status(
         return Ok(ExitCode::SUCCESS);
     };
     let path = Path::new(only_word(&options, "a snapshot file")?);
-    let Snapshot { state_machine, bytes, .. } = read(path, HashCheck::Done)?;
+    let Snapshot { state_machine, bytes, .. } = read_snapshot(path, HashCheck::Done)?;
     let revision = state_machine.view().revision().0;
     let keys = state_machine.view().sizes().keys;
     let digest = format!("{:016x}", state_machine.digest());
@@ -171,95 +134,4 @@ pub(super) fn status(
         }
     }
     Ok(ExitCode::SUCCESS)
-}
-
-// === Reading ===
-
-/// Reads and verifies a snapshot.
-pub(super) fn read(path: &Path, check: HashCheck) -> Result<Snapshot> {
-    let unreadable = || format!("the snapshot {} cannot be read", path.display());
-    let file = File::open(path).with_context(unreadable)?;
-    let metadata = file.metadata().with_context(unreadable)?;
-    ensure!(!metadata.is_dir(), "{} is a directory, not a snapshot", path.display());
-    let bytes = metadata.len();
-    if etcd_file::is_one(&file) {
-        return etcd_file::read(path, &file, bytes, check);
-    }
-    ensure!(
-        bytes % BLOCK_BYTES == HASH_BYTES && BLOCK_BYTES < bytes,
-        "{} is incomplete or not a snapshot: its size is {bytes} bytes, but must be a multiple of \
-         {BLOCK_BYTES} plus {HASH_BYTES}",
-        path.display()
-    );
-    let mut content = Hashing {
-        reader: BufReader::with_capacity(1 << 20, file),
-        hash: Sha256::new(),
-        left: bytes - HASH_BYTES,
-    };
-    let state_machine = content.state_machine(path)?;
-    let computed: [u8; 32] = content.hash.finalize().into();
-    let mut hash = [0; 32];
-    content.reader.read_exact(&mut hash).with_context(unreadable)?;
-    ensure!(
-        check == HashCheck::Skipped || computed == hash,
-        "{} is damaged: its SHA-256 is {}, but {} was expected",
-        path.display(),
-        hex(&computed),
-        hex(&hash)
-    );
-    Ok(Snapshot { state_machine, hash, bytes, detached: 0 })
-}
-
-pub(super) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-/// A reader that hashes what it reads.
-struct Hashing<R> {
-    reader: R,
-    hash: Sha256,
-    /// Bytes that are left to read.
-    left: u64,
-}
-
-impl<R: Read> Hashing<R> {
-    fn fill(&mut self, buffer: &mut [u8]) -> io::Result<()> {
-        self.reader.read_exact(buffer)?;
-        self.hash.update(&*buffer);
-        self.left -= buffer.len() as u64;
-        Ok(())
-    }
-
-    /// Reads the chunks of the snapshot and the padding of the last block.
-    fn state_machine(&mut self, path: &Path) -> Result<StateMachine> {
-        let unreadable = || format!("the snapshot {} cannot be read", path.display());
-        let damaged = || format!("{} is damaged", path.display());
-        let mut loader = ChunkLoader::default();
-        let mut buffer = vec![0; 1 << 20];
-        while 0 < self.left && loader.end().is_none_or(|end| end.len() < CHUNK_HEADER_BYTES) {
-            let len = self.left.min(buffer.len() as u64);
-            let piece = &mut buffer[..usize::try_from(len)?];
-            self.fill(piece).with_context(unreadable)?;
-            loader.push(piece).with_context(damaged)?;
-        }
-        let end = loader.end();
-        let end = end.with_context(|| format!("{} ends within a chunk", path.display()))?;
-        ensure!(
-            loader.is_begun(),
-            "{} is neither a snapshot of etcd nor of Holdfast: it begins with {}",
-            path.display(),
-            hex(end.get(..4).unwrap_or(end))
-        );
-        let mut rest = end.to_vec();
-        let begun = rest.len();
-        rest.resize(begun + usize::try_from(self.left)?, 0);
-        self.fill(&mut rest[begun..]).with_context(unreadable)?;
-        ensure!(
-            (rest.len() as u64) < BLOCK_BYTES && rest.iter().all(|byte| *byte == 0),
-            "{} has {} bytes after the data, where fewer than {BLOCK_BYTES} zeros are expected",
-            path.display(),
-            rest.len()
-        );
-        loader.finish_padded().with_context(damaged)
-    }
 }

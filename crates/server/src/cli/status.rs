@@ -9,14 +9,13 @@ use anyhow::{Context, Result};
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::{StatusRequest, StatusResponse};
 use serde_json::{Value, json};
+use settings::{Environment, escaped};
+use tls::CallerTls;
 use tokio::time::timeout;
+use transport::channel::{Channel, Credentials, Endpoint};
 
 use super::options::{CALLING, Options, Output};
 use super::{block_on, table};
-use crate::channel::{Channel, Credentials, Endpoint};
-use crate::config::Environment;
-use crate::escape::escaped;
-use crate::tls::CallerTls;
 
 const USAGE: &str = "status --endpoints URLS [-w table|json|simple]\n    Show the status of the \
                      members at these URLs.";

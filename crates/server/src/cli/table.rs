@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::io::{self, Write};
 
-use crate::escape::escaped;
+use settings::escaped;
 
 /// Prints rows under headings. Each column is as wide as its longest cell.
 pub(super) fn print(

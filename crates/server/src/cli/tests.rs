@@ -6,17 +6,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use disk::RealDisk;
+use member::random;
 use raft::MemberId;
 use replica::Replica;
+use settings::{Group, flag};
 use sha2::{Digest, Sha256};
 use store::{Command, Put, StateMachine};
 use tempfile::TempDir;
+use transport::channel::Credentials;
 
 use super::options::{CALLING, Output, PRINTING};
 use super::*;
-use crate::channel::Credentials;
-use crate::config::{Group, flag};
-use crate::random;
 
 /// Members of the new cluster.
 const MEMBERS: &str = "a=http://10.0.0.1:2380,b=http://10.0.0.2:2380";
@@ -194,7 +194,7 @@ fn members_are_restored_to_one_cluster_that_is_new() {
     let replicas = ["a", "b"].map(|name| open(&dir.path().join(name)));
     let [a, b] = replicas.each_ref().map(Replica::identity);
     assert_eq!(a.cluster_id, b.cluster_id);
-    let founders = crate::bootstrap::InitialCluster::parse(MEMBERS).unwrap();
+    let founders = settings::InitialCluster::parse(MEMBERS).unwrap();
     let ids: Vec<u64> = founders
         .members()
         .map(|(_, urls)| crate::bootstrap::member_id(urls, "etcd-cluster"))

@@ -7,14 +7,13 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 use disk::RealDisk;
+use member::peer;
 use replica::Replica;
+use settings::{Environment, escaped_path};
 
 use super::only_word;
 use super::options::Options;
-use crate::config::Environment;
-use crate::escape::escaped_path;
 use crate::layout::foreign;
-use crate::peer;
 
 const USAGE: &str = "verify DIR\n    Verify all checksums in a member's data directory. The member \
                      must be stopped.";

@@ -2,11 +2,10 @@
 //! start empty beside it.
 
 use std::ffi::OsStr;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use crate::force_new_cluster::OLD;
+use crate::layout::OLD;
 
 /// Description of etcd's data.
 const ETCD: &str = "the data of an etcd member";

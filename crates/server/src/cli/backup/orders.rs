@@ -8,14 +8,14 @@ use std::time::{Duration, UNIX_EPOCH};
 use anyhow::{Context, Result, anyhow};
 use etcd_api::holdfast::backups_client::BackupsClient;
 use etcd_api::holdfast::{CreateBackupRequest, ReleaseBackupRequest};
+use settings::flag::{Kind, flag};
+use settings::{Environment, Group};
 use tokio::time::timeout;
 use tonic::{Code, Status};
+use transport::channel::{Channel, Endpoint};
 
 use super::super::options::{CALLING, Options};
 use super::super::{block_on, only_word, table};
-use crate::channel::{Channel, Endpoint};
-use crate::config::flag::{Kind, flag};
-use crate::config::{Environment, Group};
 
 const CREATE_USAGE: &str = "backup create NAME --keep 365d --endpoints URLS\n    Store a snapshot \
                             beside the other backups, and keep it.";

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, ensure};
+use backup::restore::{Moment, restore};
 use etcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use etcd_api::etcdserverpb::kv_client::KvClient;
 use etcd_api::etcdserverpb::request_op::Request;
@@ -18,16 +19,14 @@ use etcd_api::etcdserverpb::{
 };
 use mvcc::{KeyRange, RangeRequest as Keys, Version, View};
 use serde_json::json;
+use settings::flag::{Kind, flag, path, switch};
+use settings::{Environment, Group, escaped_path};
 use store::History;
+use transport::channel::{Channel, Endpoint};
 
 use super::super::block_on;
 use super::super::options::{CALLING, Options, Output};
 use super::{CLUSTER_ID, MOMENT, PLACE, directory, moment, place};
-use crate::backup::restore::{Moment, restore};
-use crate::channel::{Channel, Endpoint};
-use crate::config::flag::{Kind, flag, path, switch};
-use crate::config::{Environment, Group};
-use crate::escape::escaped_path;
 
 const USAGE: &str = "backup revert URL --endpoints URLS --time TIME [--prefix KEY] [--dry-run]\n\
                      \x20   Put the keys of a living cluster back to a moment, by ordinary writes.";

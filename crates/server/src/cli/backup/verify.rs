@@ -6,13 +6,13 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use anyhow::Result;
+use backup::verify::{Verified, verify};
 use serde_json::json;
+use settings::{Environment, Group};
 
 use super::super::options::{OUTPUT, Options, Output};
 use super::super::{block_on, table};
 use super::{CLUSTER_ID, PLACE, directory, place};
-use crate::backup::verify::{Verified, verify};
-use crate::config::{Environment, Group};
 
 const USAGE: &str = "backup verify URL [-o json]\n    Restore the latest moment in memory, and \
                      compare every digest on the way.";

@@ -1,0 +1,55 @@
+//! Loads snapshots that come in pieces of any size, as from a file or an object store.
+
+use anyhow::{Result, ensure};
+use store::{CHUNK_HEADER_BYTES, SnapshotLoader, StateMachine, chunk_bytes};
+
+/// Splits a stream of bytes into the chunks of a snapshot, and loads them.
+#[derive(Debug, Default)]
+pub struct ChunkLoader {
+    loader: SnapshotLoader,
+    /// The beginning of a chunk, or what follows the last one.
+    rest: Vec<u8>,
+    /// Number of loaded chunks.
+    loaded: usize,
+}
+
+impl ChunkLoader {
+    /// Adds bytes.
+    pub fn push(&mut self, bytes: &[u8]) -> Result<()> {
+        self.rest.extend_from_slice(bytes);
+        let mut begin = 0;
+        while let Some(header) = self.rest[begin..].first_chunk::<CHUNK_HEADER_BYTES>()
+            && let Some(len) = chunk_bytes(header)
+            && let Some(chunk) = self.rest[begin..].get(..usize::try_from(len)?)
+        {
+            self.loader.push(chunk)?;
+            self.loaded += 1;
+            begin += chunk.len();
+        }
+        self.rest.drain(..begin);
+        Ok(())
+    }
+
+    /// Returns whether a chunk was loaded.
+    pub fn is_begun(&self) -> bool {
+        0 < self.loaded
+    }
+
+    /// Returns the bytes after the last chunk; `None` if another chunk begins with them.
+    pub fn end(&self) -> Option<&[u8]> {
+        let header = self.rest.first_chunk::<CHUNK_HEADER_BYTES>();
+        header.and_then(chunk_bytes).is_none().then_some(&self.rest)
+    }
+
+    /// Returns the state machine, if the stream consisted only of chunks.
+    pub(crate) fn finish(self) -> Result<StateMachine> {
+        ensure!(0 < self.loaded, "it is no snapshot");
+        ensure!(self.rest.is_empty(), "it ends too early");
+        self.finish_padded()
+    }
+
+    /// Returns the state machine, whatever follows the last chunk.
+    pub fn finish_padded(self) -> Result<StateMachine> {
+        Ok(self.loader.finish()?)
+    }
+}

@@ -1,0 +1,196 @@
+//! Places where backups of clusters are stored.
+
+use std::fmt;
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path as FilePath, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context, Result, ensure};
+use object_store::ObjectStore;
+use object_store::local::LocalFileSystem;
+use object_store::path::Path;
+use parking_lot::Mutex;
+use settings::{CredentialSource, Location, PlaceConfig};
+use tls::CallerTls;
+use tracing::info;
+
+use crate::credentials::Credentials;
+use crate::directory::Directory;
+use crate::http::Connector;
+use crate::object_store::{aws, azure, google};
+use crate::refusal::Refusal;
+use crate::sealed::Keys;
+
+/// A place for the backups of clusters.
+#[derive(Clone)]
+pub struct Place(Arc<Shared>);
+
+struct Shared {
+    config: PlaceConfig,
+    connector: Connector,
+    keys: Option<Keys>,
+    opened: Mutex<Opened>,
+}
+
+/// A store, and the credentials with which it was opened.
+struct Opened {
+    credentials: Credentials,
+    store: Arc<dyn ObjectStore>,
+}
+
+impl Place {
+    /// Opens a place. Nothing is sent to an object store yet.
+    ///
+    /// # Errors
+    ///
+    /// If there are no credentials, a file cannot be used, or the directory does not exist.
+    pub fn open(config: &PlaceConfig) -> Result<Place> {
+        let connector =
+            Connector::new(CallerTls::of_object_store(config.trusted_ca.clone())?.into());
+        let keys = config.encryption_keys.as_deref().map(Keys::read).transpose()?;
+        let credentials = Credentials::read(config)?;
+        let store = open(config, &credentials, connector.clone())?;
+        let opened = Mutex::new(Opened { credentials, store });
+        Ok(Place(Arc::new(Shared { config: config.clone(), connector, keys, opened })))
+    }
+
+    /// Returns the keys with which files are encrypted, if they are.
+    pub fn keys(&self) -> Option<&Keys> {
+        self.0.keys.as_ref()
+    }
+
+    /// Returns the URL.
+    #[must_use]
+    pub fn url(&self) -> &str {
+        &self.0.config.url
+    }
+
+    /// Returns the directory in which everything is stored, if the place is one.
+    pub(crate) fn local(&self) -> Option<PathBuf> {
+        match &self.0.config.location {
+            Location::Directory(path) => Some(path.join(&self.0.config.prefix)),
+            Location::S3 { .. } | Location::Google { .. } | Location::Azure { .. } => None,
+        }
+    }
+
+    /// Returns the store. If its credentials have changed, opens it again.
+    pub(crate) fn store(&self) -> Result<Arc<dyn ObjectStore>> {
+        let Shared { config, connector, opened, .. } = &*self.0;
+        let mut opened = opened.lock();
+        match config.credentials {
+            CredentialSource::Directory(_) => {
+                let credentials = Credentials::read(config)?;
+                if credentials != opened.credentials {
+                    info!(url = config.url, "using new credentials for backups");
+                    let store = open(config, &credentials, connector.clone())?;
+                    *opened = Opened { credentials, store };
+                }
+            }
+            CredentialSource::Environment | CredentialSource::Platform => {}
+        }
+        Ok(Arc::clone(&opened.store))
+    }
+
+    /// Returns the backups of a cluster.
+    #[must_use]
+    pub fn directory(&self, cluster_id: u64) -> Directory {
+        Directory { place: self.clone(), cluster_id }
+    }
+
+    /// Lists the clusters that have backups.
+    ///
+    /// # Errors
+    ///
+    /// If the place cannot be read.
+    pub async fn clusters(&self) -> Result<Vec<Directory>> {
+        let found = self.store()?.list_with_delimiter(None).await.map_err(Refusal::from);
+        let found = found.with_context(|| format!("{} cannot be listed", self.url()))?;
+        let ids = found.common_prefixes.iter().filter_map(Path::filename);
+        let ids = ids.filter(|name| name.len() == 16);
+        Ok(ids
+            .filter_map(|name| u64::from_str_radix(name, 16).ok())
+            .map(|cluster_id| self.directory(cluster_id))
+            .collect())
+    }
+}
+
+/// Returns the directory with the latest backup.
+///
+/// # Errors
+///
+/// If there is none, or the place cannot be read.
+pub async fn latest(place: &Place) -> Result<Directory> {
+    let mut latest = None;
+    for directory in place.clusters().await? {
+        let newest = directory.newest().await?;
+        if latest.as_ref().is_none_or(|(found, _)| *found < newest) {
+            latest = Some((newest, directory));
+        }
+    }
+    let found = latest.filter(|(newest, _)| newest.is_some()).map(|(_, directory)| directory);
+    found.with_context(|| match &*place.0.config.prefix {
+        "" => format!("there are no backups at {}", place.url()),
+        prefix => format!("there are no backups at {} below {prefix}", place.url()),
+    })
+}
+
+impl fmt::Debug for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Place").field("url", &self.url()).finish_non_exhaustive()
+    }
+}
+
+fn open(
+    config: &PlaceConfig,
+    credentials: &Credentials,
+    connector: Connector,
+) -> Result<Arc<dyn ObjectStore>> {
+    let below = |path: &str| match (path, &*config.prefix) {
+        ("", path) | (path, "") => path.to_owned(),
+        (path, prefix) => format!("{path}/{prefix}"),
+    };
+    match &config.location {
+        Location::Directory(path) => local(path, &config.prefix),
+        Location::S3 { bucket, path } => {
+            aws(config, (bucket, &below(path)), credentials, connector)
+        }
+        Location::Google { bucket, path } => {
+            google(config, (bucket, &below(path)), credentials, connector)
+        }
+        Location::Azure { account, container, path } => {
+            azure(config, (account, container, &below(path)), credentials, connector)
+        }
+    }
+}
+
+fn local(path: &FilePath, prefix: &str) -> Result<Arc<dyn ObjectStore>> {
+    // The directory itself is not created: a volume that is not mounted would stay unnoticed.
+    ensure!(
+        path.is_dir(),
+        "the directory {} for backups does not exist, or its volume is not mounted",
+        path.display()
+    );
+    let path = &path.join(prefix);
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(path);
+    created.with_context(|| format!("{} cannot be created", path.display()))?;
+    let store = LocalFileSystem::new_with_prefix(path).map_err(Refusal::from);
+    let store = store
+        .with_context(|| format!("the directory {} for backups cannot be used", path.display()))?;
+    Ok(Arc::new(store.with_fsync(true)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_directory_is_not_created() {
+        let directory = tempfile::tempdir().unwrap();
+        let missing = directory.path().join("volume");
+        let config = PlaceConfig::new(format!("file://{}", missing.display())).unwrap();
+        let error = Place::open(&config).unwrap_err();
+        assert!(error.to_string().contains("volume"), "{error}");
+        assert!(!missing.exists());
+    }
+}

@@ -1,0 +1,119 @@
+//! Errors of places for backups, in words that stay the same as long as the cause does.
+//!
+//! The texts of the crate `object_store` contain durations, request IDs and whole XML documents.
+
+use std::error::Error;
+
+use object_store::Error as StoreError;
+use thiserror::Error;
+
+/// Longest text of an answer that is repeated, in bytes.
+const TEXT_BYTES_MAX: usize = 200;
+
+/// How texts of answers that report an error begin.
+const STATUS: [&str; 2] =
+    ["Server returned non-2xx status code: ", "Server returned error response: "];
+
+/// Why a place for backups did not do what it was asked for.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{text}")]
+pub(crate) struct Refusal {
+    /// The cause, for people.
+    pub(crate) text: String,
+    /// What kind of cause it is.
+    pub(crate) kind: Kind,
+}
+
+/// Kinds of causes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// The credentials are wrong, or lack a permission.
+    Denied,
+    /// There is no such file or bucket.
+    Missing,
+    /// Anything else.
+    Other,
+}
+
+impl From<StoreError> for Refusal {
+    fn from(error: StoreError) -> Refusal {
+        let is_denied = matches!(
+            error,
+            StoreError::PermissionDenied { .. } | StoreError::Unauthenticated { .. }
+        );
+        let is_missing = matches!(error, StoreError::NotFound { .. });
+        let kind = match (is_denied, is_missing) {
+            (true, _) => Kind::Denied,
+            (false, true) => Kind::Missing,
+            (false, false) => Kind::Other,
+        };
+        let mut cause: &dyn Error = &error;
+        loop {
+            let text = cause.to_string();
+            if let Some(answer) = STATUS.iter().find_map(|begin| text.strip_prefix(begin)) {
+                return Refusal { text: summary(answer), kind };
+            }
+            match cause.source() {
+                Some(deeper) => cause = deeper,
+                None => return Refusal { text: shortened(&text), kind },
+            }
+        }
+    }
+}
+
+/// Returns the status, code and message of an answer.
+fn summary(answer: &str) -> String {
+    let (status, body) = answer.split_once(": ").unwrap_or(("", answer));
+    let element = |name: &str| {
+        let (_, rest) = body.split_once(&format!("<{name}>"))?;
+        let (text, _) = rest.split_once(&format!("</{name}>"))?;
+        // Azure adds the number of the request and the time.
+        text.lines().next()
+    };
+    let in_json = || {
+        let json: serde_json::Value = serde_json::from_str(body).ok()?;
+        Some(json.pointer("/error/message")?.as_str()?.to_owned())
+    };
+    let said = match (element("Code"), element("Message")) {
+        (Some(code), Some(message)) => format!("{code}: {message}"),
+        (Some(text), None) | (None, Some(text)) => text.to_owned(),
+        (None, None) => in_json().unwrap_or_else(|| body.lines().next().unwrap_or("").to_owned()),
+    };
+    let parts: Vec<&str> =
+        [status, said.as_str()].into_iter().filter(|part| !part.is_empty()).collect();
+    shortened(&parts.join(": "))
+}
+
+fn shortened(text: &str) -> String {
+    let text = text.trim_end_matches(['.', ' ', '\n']);
+    match text.char_indices().find(|(at, _)| TEXT_BYTES_MAX <= *at) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn answers_are_summarised() {
+        for (answer, text) in [
+            (
+                "403 Forbidden: <?xml?><Error><Code>AccessDenied</Code><Message>Access Denied.\
+                 </Message><RequestId>1</RequestId></Error>",
+                "403 Forbidden: AccessDenied: Access Denied",
+            ),
+            (
+                "403 Forbidden: <Error><Code>A</Code><Message>b\nRequestId:1</Message></Error>",
+                "403 Forbidden: A: b",
+            ),
+            (r#"404 Not Found: {"error":{"message":"no bucket"}}"#, "404 Not Found: no bucket"),
+            ("500 Internal Server Error: ", "500 Internal Server Error"),
+            ("502 Bad Gateway: a\nb", "502 Bad Gateway: a"),
+        ] {
+            assert_eq!(summary(answer), text);
+        }
+        assert_eq!(shortened(&"ä".repeat(200)), format!("{}…", "ä".repeat(100)));
+    }
+}

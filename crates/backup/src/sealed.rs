@@ -1,0 +1,355 @@
+//! Encrypted files.
+//!
+//! ```text
+//! file     0       4        8         16        48
+//!          "HFEF"  format   key ID    salt      pieces
+//!                  (u32)    (8 bytes) (32 bytes)
+//!
+//! piece    up to 64 KiB, encrypted with AES-256-GCM, and a tag of 16 bytes
+//! nonce    0                       8                    11
+//!          number of the piece     zero                 whether it is the last one (u8)
+//!          (u64)
+//! ```
+//!
+//! Each file has its own key, which is derived from the given one (HKDF with SHA-256), the head and
+//! the path of the file. So no piece can be changed, left out, or moved to another place or file.
+//! The key ID tells which key is needed. Numbers are little-endian.
+
+use std::fs;
+use std::path::{Path as FilePath, PathBuf};
+
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+use ring::digest::{SHA256, digest};
+use ring::hkdf::{HKDF_SHA256, Salt};
+use ring::rand::{SecureRandom, SystemRandom};
+
+const MAGIC: [u8; 4] = *b"HFEF";
+const FORMAT: u32 = 1;
+const HEAD_BYTES: usize = 48;
+const SALT_AT: usize = 16;
+const PIECE_BYTES: usize = 64 << 10;
+const TAG_BYTES: usize = 16;
+const KEY_BYTES: usize = 32;
+
+/// The keys of a file: the first one encrypts, and all decrypt.
+#[derive(Clone)]
+pub struct Keys {
+    path: PathBuf,
+    keys: Vec<[u8; KEY_BYTES]>,
+}
+
+impl Keys {
+    /// Reads keys: one of 32 bytes, or lines with keys in hexadecimal or base64.
+    pub(crate) fn read(path: &FilePath) -> Result<Keys> {
+        let place = || format!("--backup-encryption-key-file {}", path.display());
+        let bytes = fs::read(path).with_context(|| format!("{} cannot be read", place()))?;
+        let keys = match <[u8; KEY_BYTES]>::try_from(&bytes[..]) {
+            Ok(key) => vec![key],
+            Err(_) => {
+                let text = String::from_utf8(bytes).ok();
+                let lines = text.iter().flat_map(|text| text.lines()).map(str::trim);
+                lines
+                    .filter(|line| !line.is_empty())
+                    .map(read_key)
+                    .collect::<Option<_>>()
+                    .unwrap_or_default()
+            }
+        };
+        ensure!(
+            !keys.is_empty(),
+            "{} holds no key: write 32 random bytes to it, or their hexadecimal or base64 text",
+            place()
+        );
+        Ok(Keys { path: path.to_owned(), keys })
+    }
+
+    /// Begins to encrypt a file. Returns its head.
+    fn seal(&self, path: &str) -> Result<(Vec<u8>, Sealer)> {
+        let mut head = [&MAGIC[..], &FORMAT.to_le_bytes(), &id(&self.keys[0])].concat();
+        head.resize(HEAD_BYTES, 0);
+        let filled = SystemRandom::new().fill(&mut head[SALT_AT..]);
+        filled.map_err(|_| anyhow!("the system has no random numbers"))?;
+        let key = file_key(&self.keys[0], &head, path);
+        Ok((head, Sealer(Pieces { key, rest: Vec::new(), number: 0 })))
+    }
+}
+
+/// The content of a file as it is stored, in pieces.
+pub(crate) type Content = Box<dyn Iterator<Item = Vec<u8>> + Send>;
+
+/// Encrypts a content, if there are keys.
+pub(crate) fn seal(keys: Option<&Keys>, path: &str, content: Content) -> Result<Content> {
+    let Some(keys) = keys else { return Ok(content) };
+    let (head, sealer) = keys.seal(path)?;
+    Ok(Box::new(Sealed { head: Some(head), content, sealer: Some(sealer) }))
+}
+
+struct Sealed {
+    head: Option<Vec<u8>>,
+    content: Content,
+    sealer: Option<Sealer>,
+}
+
+impl Iterator for Sealed {
+    type Item = Vec<u8>;
+
+    fn next(&mut self) -> Option<Vec<u8>> {
+        if let Some(head) = self.head.take() {
+            return Some(head);
+        }
+        match self.content.next() {
+            Some(bytes) => self.sealer.as_mut().map(|sealer| sealer.push(&bytes)),
+            None => self.sealer.take().map(Sealer::finish),
+        }
+    }
+}
+
+fn read_key(text: &str) -> Option<[u8; KEY_BYTES]> {
+    if text.len() == 2 * KEY_BYTES {
+        let byte = |at: usize| u8::from_str_radix(text.get(2 * at..2 * at + 2)?, 16).ok();
+        return (0..KEY_BYTES).map(byte).collect::<Option<Vec<_>>>()?.try_into().ok();
+    }
+    BASE64_STANDARD.decode(text).ok()?.try_into().ok()
+}
+
+/// Returns what identifies a key without disclosing it.
+fn id(key: &[u8]) -> [u8; 8] {
+    let hash = digest(&SHA256, &[b"holdfast backup key ", key].concat());
+    hash.as_ref()[..8].try_into().expect("the hash has 32 bytes")
+}
+
+fn file_key(key: &[u8; KEY_BYTES], head: &[u8], path: &str) -> LessSafeKey {
+    let secret = Salt::new(HKDF_SHA256, &head[SALT_AT..]).extract(key);
+    let info = [&head[..SALT_AT], path.as_bytes()];
+    let expanded = secret.expand(&info, &AES_256_GCM).expect("the key is short enough");
+    LessSafeKey::new(UnboundKey::from(expanded))
+}
+
+/// The pieces of a file.
+struct Pieces {
+    key: LessSafeKey,
+    /// Bytes that do not fill a piece yet.
+    rest: Vec<u8>,
+    number: u64,
+}
+
+/// Position of a piece.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Piece {
+    Inner,
+    Last,
+}
+
+impl Pieces {
+    fn nonce(&mut self, piece: Piece) -> Nonce {
+        let mut nonce = [0; 12];
+        nonce[..8].copy_from_slice(&self.number.to_le_bytes());
+        nonce[11] = u8::from(piece == Piece::Last);
+        self.number += 1;
+        Nonce::assume_unique_for_key(nonce)
+    }
+}
+
+/// Encrypts a file.
+struct Sealer(Pieces);
+
+impl Sealer {
+    /// Adds bytes. Returns complete pieces.
+    fn push(&mut self, bytes: &[u8]) -> Vec<u8> {
+        self.0.rest.extend_from_slice(bytes);
+        let mut out = Vec::new();
+        // The last piece is marked, so one is always held back.
+        while PIECE_BYTES < self.0.rest.len() {
+            let rest = self.0.rest.split_off(PIECE_BYTES);
+            let piece = std::mem::replace(&mut self.0.rest, rest);
+            out.extend(self.seal(piece, Piece::Inner));
+        }
+        out
+    }
+
+    /// Returns the last piece.
+    fn finish(mut self) -> Vec<u8> {
+        let piece = std::mem::take(&mut self.0.rest);
+        self.seal(piece, Piece::Last)
+    }
+
+    fn seal(&mut self, mut bytes: Vec<u8>, piece: Piece) -> Vec<u8> {
+        let nonce = self.0.nonce(piece);
+        let sealed = self.0.key.seal_in_place_append_tag(nonce, Aad::empty(), &mut bytes);
+        sealed.expect("a piece is short enough");
+        bytes
+    }
+}
+
+/// Reads a file, encrypted or not.
+pub(crate) struct Opener {
+    keys: Option<Keys>,
+    path: String,
+    state: State,
+}
+
+enum State {
+    /// The beginning of the file.
+    Begun(Vec<u8>),
+    Plain,
+    Sealed(Box<Pieces>),
+}
+
+impl Opener {
+    pub(crate) fn new(keys: Option<Keys>, path: &str) -> Opener {
+        Opener { keys, path: path.to_owned(), state: State::Begun(Vec::new()) }
+    }
+
+    /// Adds bytes. Returns what they contain.
+    pub(crate) fn push(&mut self, bytes: &[u8]) -> Result<Vec<u8>> {
+        match &mut self.state {
+            State::Plain => return Ok(bytes.to_vec()),
+            State::Sealed(pieces) => pieces.rest.extend_from_slice(bytes),
+            State::Begun(begun) => {
+                begun.extend_from_slice(bytes);
+                let is_sealed = begun.starts_with(&MAGIC);
+                if is_sealed && HEAD_BYTES <= begun.len() {
+                    let rest = begun.split_off(HEAD_BYTES);
+                    let key = self.key()?;
+                    self.state = State::Sealed(Box::new(Pieces { key, rest, number: 0 }));
+                } else if !is_sealed && MAGIC.len() <= begun.len() {
+                    let begun = std::mem::take(begun);
+                    self.state = State::Plain;
+                    return Ok(begun);
+                }
+            }
+        }
+        let State::Sealed(pieces) = &mut self.state else { return Ok(Vec::new()) };
+        let mut out = Vec::new();
+        while PIECE_BYTES + TAG_BYTES < pieces.rest.len() {
+            let rest = pieces.rest.split_off(PIECE_BYTES + TAG_BYTES);
+            let piece = std::mem::replace(&mut pieces.rest, rest);
+            out.extend(open(pieces, piece, Piece::Inner)?);
+        }
+        Ok(out)
+    }
+
+    /// Returns the end of the content.
+    pub(crate) fn finish(self) -> Result<Vec<u8>> {
+        match self.state {
+            State::Begun(begun) => Ok(begun),
+            State::Plain => Ok(Vec::new()),
+            State::Sealed(mut pieces) => {
+                let piece = std::mem::take(&mut pieces.rest);
+                open(&mut pieces, piece, Piece::Last)
+            }
+        }
+    }
+
+    /// Returns the key of the file whose head was read.
+    fn key(&self) -> Result<LessSafeKey> {
+        let State::Begun(head) = &self.state else { bail!("the head was read before") };
+        let format = u32::from_le_bytes(head[4..8].try_into()?);
+        ensure!(format == FORMAT, "it has format {format}: use a newer release");
+        let wanted = &head[8..SALT_AT];
+        let name: String = wanted.iter().map(|byte| format!("{byte:02x}")).collect();
+        let Some(keys) = &self.keys else {
+            bail!("it is encrypted with key {name}: name its file by --backup-encryption-key-file");
+        };
+        let key = keys.keys.iter().find(|key| id(*key) == wanted).with_context(|| {
+            format!("it is encrypted with key {name}, which {} does not hold", keys.path.display())
+        })?;
+        Ok(file_key(key, head, &self.path))
+    }
+}
+
+fn open(pieces: &mut Pieces, mut piece: Vec<u8>, position: Piece) -> Result<Vec<u8>> {
+    let nonce = pieces.nonce(position);
+    let opened = pieces.key.open_in_place(nonce, Aad::empty(), &mut piece);
+    let len = opened.map_err(|_| anyhow!("it is incomplete, damaged or another file"))?.len();
+    piece.truncate(len);
+    Ok(piece)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn keys(directory: &FilePath, content: &[u8]) -> Result<Keys> {
+        let path = directory.join("key");
+        fs::write(&path, content).unwrap();
+        Keys::read(&path)
+    }
+
+    fn sealed(keys: &Keys, path: &str, content: &[u8]) -> Vec<u8> {
+        let parts: Vec<_> = content.chunks(99_999).map(<[u8]>::to_vec).collect();
+        seal(Some(keys), path, Box::new(parts.into_iter())).unwrap().flatten().collect()
+    }
+
+    fn opened(keys: Option<&Keys>, path: &str, bytes: &[u8], step: usize) -> Result<Vec<u8>> {
+        let mut opener = Opener::new(keys.cloned(), path);
+        let mut out = Vec::new();
+        for part in bytes.chunks(step) {
+            out.extend(opener.push(part)?);
+        }
+        out.extend(opener.finish()?);
+        Ok(out)
+    }
+
+    #[test]
+    fn files_of_any_size_are_read_in_any_pieces() {
+        let directory = tempfile::tempdir().unwrap();
+        let keys = keys(directory.path(), &[7; 32]).unwrap();
+        for len in [0, 1, PIECE_BYTES - 1, PIECE_BYTES, PIECE_BYTES + 1, 3 * PIECE_BYTES] {
+            let content: Vec<u8> = (0..=250).cycle().take(len).collect();
+            let sealed = sealed(&keys, "a", &content);
+            for step in [1_000, 70_000, usize::MAX] {
+                assert!(
+                    opened(Some(&keys), "a", &sealed, step).unwrap() == content,
+                    "{len} {step}"
+                );
+                assert!(opened(None, "a", &content, step).unwrap() == content, "{len} {step}");
+            }
+        }
+    }
+
+    #[test]
+    fn changed_and_moved_pieces_are_refused() {
+        let directory = tempfile::tempdir().unwrap();
+        let keys = keys(directory.path(), &[7; 32]).unwrap();
+        let whole = sealed(&keys, "a", &[1; 3 * PIECE_BYTES]);
+        let piece = PIECE_BYTES + TAG_BYTES;
+        let (first, second) =
+            (HEAD_BYTES..HEAD_BYTES + piece, HEAD_BYTES + piece..HEAD_BYTES + 2 * piece);
+        let mut swapped = whole.clone();
+        swapped[first.clone()].copy_from_slice(&whole[second.clone()]);
+        swapped[second].copy_from_slice(&whole[first]);
+        let mut flipped = whole.clone();
+        flipped[20] ^= 1;
+        let without_end = whole[..HEAD_BYTES + 2 * piece].to_vec();
+        for damaged in [swapped, flipped, without_end, whole[..HEAD_BYTES].to_vec()] {
+            assert!(opened(Some(&keys), "a", &damaged, usize::MAX).is_err());
+        }
+        assert!(opened(Some(&keys), "b", &whole, usize::MAX).is_err(), "it has another name");
+    }
+
+    #[test]
+    fn keys_are_bytes_or_lines_and_wrong_ones_are_named() {
+        let directory = tempfile::tempdir().unwrap();
+        let keys = |content: &[u8]| keys(directory.path(), content);
+        let file = sealed(&keys(&[7; 32]).unwrap(), "a", b"x");
+        let (hex, base64) = ("07".repeat(32), BASE64_STANDARD.encode([7; 32]));
+        let other = "08".repeat(32);
+        for text in [format!("{hex}\n"), base64, format!("{other}\n{hex}\n")] {
+            let keys = keys(text.as_bytes()).unwrap();
+            assert_eq!(opened(Some(&keys), "a", &file, 9).unwrap(), b"x");
+        }
+        let wrong = keys(other.as_bytes()).unwrap();
+        let error = opened(Some(&wrong), "a", &file, 9).unwrap_err().to_string();
+        assert!(error.starts_with("it is encrypted with key ") && error.contains("does not hold"));
+        let error = opened(None, "a", &file, 9).unwrap_err().to_string();
+        assert!(error.ends_with("--backup-encryption-key-file"), "{error}");
+        for content in [&b""[..], b"short", &[0xff; 33]] {
+            let error = keys(content).err().unwrap().to_string();
+            assert!(error.contains("holds no key"), "{error}");
+        }
+    }
+}

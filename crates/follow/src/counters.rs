@@ -1,0 +1,44 @@
+//! Metrics of a cluster that follows another one.
+
+use etcd_api::holdfast::FollowState;
+use metrics::{Page, Type};
+
+use crate::Lag;
+
+const STATES: [FollowState; 7] = [
+    FollowState::NotFollowing,
+    FollowState::Copying,
+    FollowState::Following,
+    FollowState::CutOff,
+    FollowState::CopyingAgain,
+    FollowState::Parted,
+    FollowState::Promoted,
+];
+
+/// Adds the state of following to the page.
+pub fn describe_metrics(lag: &Lag, page: &mut Page) {
+    let name = "holdfast_follow_state";
+    page.family(name, Type::Gauge, "1 for the state of following another cluster, 0 for others.");
+    for state in STATES {
+        let label = state.as_str_name().to_lowercase();
+        page.series(name, &[("state", &label)], u64::from(state == lag.state));
+    }
+    page.value(
+        "holdfast_follow_source_revision",
+        "Revision of the followed cluster when it last answered.",
+        lag.source_revision,
+    );
+    page.value(
+        "holdfast_follow_compared_revision",
+        "Last revision at which this member found the followed cluster to have the same hash.",
+        lag.compared_revision,
+    );
+    if let Some(age) = lag.age {
+        page.fraction(
+            "holdfast_follow_lag_seconds",
+            Type::Gauge,
+            "How old the state of this member is, compared with the followed cluster.",
+            age.as_secs_f64(),
+        );
+    }
+}

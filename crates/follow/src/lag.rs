@@ -1,0 +1,205 @@
+//! How far this member is behind the source.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use etcd_api::holdfast::FollowState;
+use replica::Published;
+use store::FollowStage;
+use tokio::time::{MissedTickBehavior, interval};
+
+use crate::Follower;
+use crate::source::Source;
+
+/// How often each member asks the source for its revision.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long the source may be silent before it counts as cut off.
+const SILENCE_MAX: Duration = Duration::from_secs(5);
+
+/// What a member has seen of the source.
+#[derive(Debug, Default)]
+pub(crate) struct Seen {
+    /// Revision of the source when it last answered.
+    revision: u64,
+    answered_at: Option<Instant>,
+    /// Questions, with the revision in their answer, that this member had not reached when it last
+    /// looked.
+    open: VecDeque<(Instant, u64)>,
+    /// When the last question was asked whose answer this member has reached.
+    in_step_at: Option<Instant>,
+    /// Last revision at which the hashes were equal.
+    pub(crate) compared: u64,
+    /// Why the leader could not follow, if it is this member.
+    pub(crate) fault: Option<String>,
+}
+
+/// How far a member is behind the source.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Lag {
+    /// What the cluster does.
+    pub state: FollowState,
+    /// The same in a sentence for people.
+    pub explanation: String,
+    /// Revision of this member.
+    pub revision: u64,
+    /// Revision of the source when it last answered; 0 if it never did.
+    pub source_revision: u64,
+    /// How old the state of this member is, if that is known.
+    pub age: Option<Duration>,
+    /// Bytes of the current copy that have arrived.
+    pub copied_bytes: u64,
+    /// Last revision at which the hashes were equal; 0 if this member compared none.
+    pub compared_revision: u64,
+}
+
+impl Seen {
+    /// Records the answer to a question of `asked`.
+    fn on_answer(&mut self, asked: Instant, revision: u64) {
+        self.revision = revision;
+        self.answered_at = Some(Instant::now());
+        self.open.push_back((asked, revision));
+    }
+
+    /// Records that this member has reached a revision.
+    fn on_reached(&mut self, ours: u64) {
+        while let Some((asked, _)) = self.open.pop_front_if(|(_, revision)| *revision <= ours) {
+            self.in_step_at = Some(asked);
+        }
+    }
+
+    fn is_silent(&self) -> bool {
+        self.answered_at.is_none_or(|at| SILENCE_MAX < at.elapsed())
+    }
+}
+
+impl Follower {
+    /// Asks the source for its revision, as long as this cluster follows.
+    pub(crate) async fn observe(self: Arc<Self>) {
+        let mut clock = interval(INTERVAL);
+        clock.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut source = None;
+        for attempt in 0.. {
+            clock.tick().await;
+            if self.is_promoted() {
+                return;
+            }
+            if source.is_none() {
+                source = Source::connect(&self.config, attempt).await.ok();
+            }
+            let Some(connected) = &source else { continue };
+            let asked = Instant::now();
+            match connected.revision_of_member().await {
+                Ok(revision) => {
+                    let ours = self.handle.published().view.revision().0;
+                    let mut seen = self.seen.lock();
+                    seen.on_answer(asked, revision);
+                    seen.on_reached(ours);
+                }
+                Err(_) => source = None,
+            }
+        }
+    }
+
+    /// Returns how far this member is behind.
+    #[must_use]
+    pub fn lag(&self) -> Lag {
+        let published = self.handle.published();
+        let mut seen = self.seen.lock();
+        seen.on_reached(published.view.revision().0);
+        let mut lag = lag_of(&published);
+        if lag.state == FollowState::Promoted {
+            return lag;
+        }
+        lag.source_revision = seen.revision;
+        lag.age = seen.in_step_at.map(|at| at.elapsed());
+        lag.compared_revision = seen.compared;
+        let fault = seen.fault.clone().unwrap_or_default();
+        let is_silent = seen.is_silent();
+        drop(seen);
+        match lag.state {
+            FollowState::NotFollowing | FollowState::Copying if !fault.is_empty() => {
+                lag.explanation = fault;
+            }
+            FollowState::Following if is_silent => {
+                lag.state = FollowState::CutOff;
+                let why = if fault.is_empty() { String::new() } else { format!(": {fault}") };
+                lag.explanation = format!("the source does not answer{why}");
+            }
+            FollowState::Following if !fault.is_empty() => lag.explanation = fault,
+            FollowState::NotFollowing
+            | FollowState::Copying
+            | FollowState::Following
+            | FollowState::CutOff
+            | FollowState::CopyingAgain
+            | FollowState::Parted
+            | FollowState::Promoted => {}
+        }
+        lag
+    }
+
+    /// Returns the URLs of the source.
+    pub fn urls(&self) -> impl Iterator<Item = String> {
+        self.config.urls.iter().map(ToString::to_string)
+    }
+}
+
+/// Returns what the replicated state tells about following.
+#[must_use]
+pub fn lag_of(published: &Published) -> Lag {
+    let revision = published.view.revision().0;
+    let copied_bytes = published.follow.copied_bytes();
+    let (state, explanation) = match published.follow.stage() {
+        FollowStage::Never => {
+            (FollowState::NotFollowing, "this cluster does not follow another one".to_owned())
+        }
+        FollowStage::Copying => {
+            (FollowState::Copying, "the first copy of the source is on its way".to_owned())
+        }
+        FollowStage::Following if 0 < copied_bytes => (
+            FollowState::CopyingAgain,
+            "this cluster was too far behind, and copies the source again".to_owned(),
+        ),
+        FollowStage::Following => {
+            (FollowState::Following, "this cluster has what the source has".to_owned())
+        }
+        FollowStage::Parted(why) => (FollowState::Parted, why.to_string()),
+        FollowStage::Promoted(revision) => (
+            FollowState::Promoted,
+            format!("this cluster is one of its own since revision {revision}"),
+        ),
+    };
+    Lag {
+        state,
+        explanation,
+        revision,
+        source_revision: 0,
+        age: None,
+        copied_bytes,
+        compared_revision: 0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn member_is_as_old_as_the_last_answer_that_it_has_reached() {
+        let begun = Instant::now();
+        let at = |seconds| begun + Duration::from_secs(seconds);
+        let mut seen = Seen::default();
+        assert!(seen.is_silent());
+        for (seconds, revision) in [(0, 5), (1, 5), (2, 8), (3, 9)] {
+            seen.on_answer(at(seconds), revision);
+        }
+        assert!(!seen.is_silent());
+        seen.on_reached(4);
+        assert_eq!(seen.in_step_at, None);
+        seen.on_reached(7);
+        assert_eq!(seen.in_step_at, Some(at(1)));
+        seen.on_reached(9);
+        assert_eq!((seen.in_step_at, seen.open.len()), (Some(at(3)), 0));
+    }
+}

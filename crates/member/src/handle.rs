@@ -1,0 +1,440 @@
+//! The interface through which services use this member.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use arc_swap::ArcSwap;
+use parking_lot::Mutex;
+use raft::membership::Change;
+use raft::{EntryId, MemberId};
+use replica::{
+    Event, LeaseTtl, MembershipRefusal, Published, Replica, Reply, Status, TransferRefusal,
+    Unavailable,
+};
+use store::{Applied, Attached, Command, LeaseKeys, LeaseTable, MembershipContext};
+use tokio::sync::{oneshot, watch};
+
+use crate::bulk::Bulk;
+use crate::counters::RequestMetrics;
+use crate::inbox::Inbox;
+use crate::peer_faults::PeerFaults;
+use crate::reached::Reached;
+use crate::remembered::Remembered;
+use crate::weight::weight;
+
+/// Number of leases that the driver lists before it processes other events.
+const LEASES_LISTED_AT_ONCE: usize = 5_000;
+
+/// What a peer supports. Later releases support everything that earlier ones do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Release {
+    /// The first release.
+    First,
+    /// Transactions that are nested deeper.
+    Second,
+    /// Commands about users, roles and following another cluster.
+    Third,
+}
+
+/// A handle to the running member. Cheap to clone, and usable from every thread.
+#[derive(Clone, Debug)]
+pub struct Handle {
+    shared: Arc<Shared>,
+}
+
+/// The member's IDs, and the settings that services need.
+#[derive(Clone, Debug)]
+pub struct Identity {
+    /// The cluster's ID.
+    pub cluster_id: u64,
+    /// This member's ID.
+    pub member_id: u64,
+    /// The shortest election timeout.
+    pub election_timeout: Duration,
+    /// The quota for live bytes. Zero means no quota.
+    pub quota_bytes: u64,
+}
+
+/// State shared by the driver and all handles.
+#[derive(Debug)]
+pub struct Shared {
+    pub(crate) identity: Identity,
+    pub(crate) inbox: Inbox,
+    /// Why peers cannot be reached.
+    pub(crate) peer_faults: PeerFaults,
+    /// Since when each peer is connected.
+    pub(crate) reached: Reached,
+    bulk: Bulk,
+    /// What the peers support that have called.
+    releases: Mutex<BTreeMap<u64, Release>>,
+    request_metrics: RequestMetrics,
+    published: ArcSwap<Published>,
+    pub(crate) remembered: Remembered,
+    status: ArcSwap<Status>,
+    /// When this member last heard from a leader, if it has none now, in milliseconds since 1970.
+    leader_lost_at: AtomicI64,
+    /// Number of publications so far.
+    changes: watch::Sender<u64>,
+    /// Whether streams must end.
+    closing: watch::Sender<bool>,
+}
+
+/// The outcome of an executed command.
+#[derive(Clone, Debug)]
+pub struct Executed {
+    /// The response, and the revision for its header.
+    pub applied: Applied,
+    /// The position of the command in the log. Its term goes into the header.
+    pub at: EntryId,
+}
+
+impl Shared {
+    /// Creates the shared state of a replica that was just opened.
+    pub fn new(identity: Identity, published: Arc<Published>, status: Status) -> Shared {
+        Shared {
+            identity,
+            inbox: Inbox::default(),
+            peer_faults: PeerFaults::default(),
+            reached: Reached::default(),
+            bulk: Bulk::default(),
+            releases: Mutex::default(),
+            request_metrics: RequestMetrics::default(),
+            remembered: Remembered::default(),
+            published: ArcSwap::new(published),
+            status: ArcSwap::from_pointee(status),
+            leader_lost_at: AtomicI64::new(0),
+            changes: watch::Sender::new(0),
+            closing: watch::Sender::new(false),
+        }
+    }
+
+    /// Returns the state that reads are served from.
+    pub fn published(&self) -> Arc<Published> {
+        self.published.load_full()
+    }
+
+    /// Publishes a newer state.
+    pub(crate) fn publish(&self, published: Arc<Published>) {
+        self.published.store(published);
+        self.changes.send_modify(|count| *count += 1);
+    }
+
+    /// Records what a calling peer supports.
+    pub(crate) fn on_release(&self, peer: u64, release: Release) {
+        self.releases.lock().insert(peer, release);
+    }
+
+    /// Records that this member has lost its leader, which was silent for an election timeout.
+    pub(crate) fn on_leader_lost(&self) {
+        let heard = unix_millis(SystemTime::now() - self.identity.election_timeout);
+        self.leader_lost_at.store(heard, Ordering::Relaxed);
+    }
+
+    /// Publishes a newer status.
+    pub(crate) fn publish_status(&self, status: Status) {
+        self.status.store(Arc::new(status));
+    }
+}
+
+impl Handle {
+    /// Creates a handle.
+    pub fn new(shared: Arc<Shared>) -> Handle {
+        Handle { shared }
+    }
+
+    /// Returns the member's identity.
+    #[must_use]
+    pub fn identity(&self) -> &Identity {
+        &self.shared.identity
+    }
+
+    /// Returns the state that serializable reads are served from.
+    #[must_use]
+    pub fn published(&self) -> Arc<Published> {
+        self.shared.published.load_full()
+    }
+
+    /// Returns the revisions at which clients may read another page.
+    pub fn remembered(&self) -> &Remembered {
+        &self.shared.remembered
+    }
+
+    /// Returns the member's status, at most one tick old.
+    #[must_use]
+    pub fn status(&self) -> Arc<Status> {
+        self.shared.status.load_full()
+    }
+
+    /// Returns when this member last heard from a leader, in milliseconds since 1970. 0 if it has
+    /// not since it started.
+    pub fn leader_heard_at(&self) -> i64 {
+        match self.published().leader {
+            Some(_) => unix_millis(SystemTime::now()),
+            None => self.shared.leader_lost_at.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Returns how long this member has been connected to a peer, to the tick. `None` if it is not.
+    #[must_use]
+    pub fn connected_for(&self, peer: u64) -> Option<Duration> {
+        self.shared.reached.duration(peer)
+    }
+
+    /// Returns a channel that changes after each publication. Watches follow it.
+    #[must_use]
+    pub fn changes(&self) -> watch::Receiver<u64> {
+        self.shared.changes.subscribe()
+    }
+
+    /// Returns the limits for large responses.
+    pub fn bulk(&self) -> &Bulk {
+        &self.shared.bulk
+    }
+
+    /// Returns whether every member can read transactions that are nested deeper than the first
+    /// release supports. A member that has not called since this one started counts as one that
+    /// cannot.
+    #[must_use]
+    pub fn all_read_deep_txns(&self) -> bool {
+        self.all_have(Release::Second)
+    }
+
+    /// Returns whether every member can execute commands about users, roles and following another
+    /// cluster. A member that has not called since this one started counts as one that cannot.
+    #[must_use]
+    pub fn all_are_third_release(&self) -> bool {
+        self.all_have(Release::Third)
+    }
+
+    fn all_have(&self, release: Release) -> bool {
+        let releases = self.shared.releases.lock();
+        let me = self.shared.identity.member_id;
+        let members = self.published().membership.members();
+        let has =
+            |member: &MemberId| releases.get(&member.0).is_some_and(|other| release <= *other);
+        members.iter().all(|member| member.0 == me || has(member))
+    }
+
+    /// Waits until this member has a role. Returns false if the member has stopped.
+    pub async fn until_role(&self, is_wanted: impl Fn(raft::RoleKind) -> bool) -> bool {
+        let mut changes = self.changes();
+        while !is_wanted(self.published().role) {
+            if changes.changed().await.is_err() {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Returns the metrics of requests to the driver.
+    pub fn request_metrics(&self) -> &RequestMetrics {
+        &self.shared.request_metrics
+    }
+
+    /// Returns the number of requests that wait for a response.
+    #[must_use]
+    pub fn waiting_len(&self) -> usize {
+        self.shared.inbox.waiting_len()
+    }
+
+    /// Has the cluster execute a command, whichever member leads.
+    ///
+    /// # Errors
+    ///
+    /// See [`Unavailable`]: each variant says whether the command may still be executed. If the
+    /// state machine rejects the command, that is not an error here: see [`Applied::result`].
+    pub async fn propose(&self, command: Command) -> Result<Executed, Unavailable> {
+        let bytes = weight(&command);
+        let answer = self.ask(bytes, |ticket| Event::Propose { ticket, command }).await;
+        let reply = answer.inspect_err(|why| self.request_metrics().on_proposed(Err(*why)))?;
+        let Reply::Applied { applied, at } = reply else { return unexpected(&reply) };
+        self.request_metrics().on_proposed(Ok(&applied.result));
+        Ok(Executed { applied, at })
+    }
+
+    /// Waits until this member's state includes everything that any member had acknowledged before
+    /// this call, and returns that state.
+    ///
+    /// # Errors
+    ///
+    /// If no leader answers in time.
+    pub async fn read_index(&self) -> Result<Arc<Published>, Unavailable> {
+        let asked_at = Instant::now();
+        let answer = self.ask(0, Event::Read).await;
+        self.request_metrics()
+            .on_read(answer.as_ref().map(|_| ()).map_err(|why| *why), asked_at.elapsed());
+        // As in etcd, a read reports a timeout if there is no leader.
+        let in_etcds_words =
+            |why| if why == Unavailable::NoLeader { Unavailable::Timeout } else { why };
+        let reply = answer.map_err(in_etcds_words)?;
+        let Reply::ReadReady = reply else { return unexpected(&reply) };
+        Ok(self.published())
+    }
+
+    /// Changes the configuration.
+    ///
+    /// # Errors
+    ///
+    /// The outer result is an error only if no answer came. A refusal is in the inner result.
+    pub async fn change_membership(
+        &self,
+        changes: Vec<Change>,
+        context: MembershipContext,
+    ) -> Result<Result<(), MembershipRefusal>, Unavailable> {
+        let event = |ticket| Event::ChangeMembership { ticket, changes, context };
+        let reply = self.ask(0, event).await?;
+        let Reply::Membership(outcome) = reply else { return unexpected(&reply) };
+        Ok(outcome)
+    }
+
+    /// Transfers leadership. Only the leader can do this.
+    ///
+    /// # Errors
+    ///
+    /// The outer result is an error only if no answer came. A refusal is in the inner result.
+    pub async fn transfer(
+        &self,
+        to: Option<MemberId>,
+    ) -> Result<Result<(), TransferRefusal>, Unavailable> {
+        let reply = self.ask(0, |ticket| Event::Transfer { ticket, to }).await?;
+        let Reply::Transferred(outcome) = reply else { return unexpected(&reply) };
+        Ok(outcome)
+    }
+
+    /// Renews a lease at the leader.
+    ///
+    /// # Errors
+    ///
+    /// If no leader answers in time.
+    pub async fn lease_renew(&self, id: i64) -> Result<LeaseTtl, Unavailable> {
+        let reply = self.ask(0, |ticket| Event::LeaseRenew { ticket, id }).await?;
+        let Reply::LeaseRenewed(ttl) = reply else { return unexpected(&reply) };
+        self.request_metrics().on_renewed(&ttl);
+        Ok(ttl)
+    }
+
+    /// Asks the leader for a lease's time to live. [`Handle::lease_keys`] returns its keys.
+    ///
+    /// # Errors
+    ///
+    /// If no leader answers in time.
+    pub async fn lease_time_to_live(&self, id: i64) -> Result<LeaseTtl, Unavailable> {
+        let reply = self.ask(0, |ticket| Event::LeaseTimeToLive { ticket, id }).await?;
+        let Reply::LeaseTimeToLive(ttl) = reply else { return unexpected(&reply) };
+        Ok(ttl)
+    }
+
+    /// Returns all leases that this member knows and, if it leads, their IDs in the order in which
+    /// they expire.
+    ///
+    /// # Errors
+    ///
+    /// Only if the member stops.
+    pub async fn leases(&self) -> Result<(LeaseTable, Vec<i64>), Unavailable> {
+        let leases = self.inspect(Replica::leases).await?;
+        let mut order = Vec::new();
+        let mut after = None;
+        loop {
+            // The driver processes other events between two parts.
+            let part = self
+                .inspect(move |replica| replica.leases_by_deadline(after, LEASES_LISTED_AT_ONCE));
+            let part = part.await?;
+            order.extend(part.iter().map(|(_, id)| *id));
+            if part.len() < LEASES_LISTED_AT_ONCE {
+                return Ok((leases, order));
+            }
+            after = part.last().copied();
+        }
+    }
+
+    /// Returns all leases that this member knows.
+    ///
+    /// # Errors
+    ///
+    /// Only if the member stops.
+    pub async fn lease_table(&self) -> Result<LeaseTable, Unavailable> {
+        self.inspect(Replica::leases).await
+    }
+
+    /// Returns the keys that are attached to a lease, as this member knows them. Empty if there is
+    /// no such lease.
+    ///
+    /// # Errors
+    ///
+    /// Only if the member stops.
+    pub async fn lease_keys(&self, id: i64) -> Result<LeaseKeys, Unavailable> {
+        self.inspect(move |replica| replica.lease_keys(id)).await
+    }
+
+    /// Returns the keys of all leases, as this member knows them.
+    ///
+    /// # Errors
+    ///
+    /// Only if the member stops.
+    pub async fn attached(&self) -> Result<Attached, Unavailable> {
+        self.inspect(|replica| replica.attached().clone()).await
+    }
+
+    /// Returns a snapshot of everything that this member stores.
+    ///
+    /// # Errors
+    ///
+    /// Only if the member stops.
+    pub async fn snapshot(&self) -> Result<store::Snapshot, Unavailable> {
+        self.inspect(Replica::snapshot).await
+    }
+
+    async fn inspect<T: Send + 'static>(
+        &self,
+        at: impl FnOnce(&Replica) -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        let (sender, seen) = oneshot::channel();
+        self.shared.inbox.inspect(Box::new(move |replica| {
+            // The caller may have stopped waiting.
+            drop(sender.send(at(replica)));
+        }));
+        seen.await.map_err(|_| Unavailable::Stopped)
+    }
+
+    /// Returns a line for each peer that cannot be reached, with the reason.
+    pub fn peer_faults(&self) -> Vec<String> {
+        self.shared.peer_faults.lines()
+    }
+
+    /// Tells streams, which would otherwise never end, that the member is about to stop.
+    pub fn close(&self) {
+        self.shared.closing.send_replace(true);
+    }
+
+    /// Returns a channel that becomes true when streams must end.
+    #[must_use]
+    pub fn closing(&self) -> watch::Receiver<bool> {
+        self.shared.closing.subscribe()
+    }
+
+    /// Asks the driver to stop. Requests that wait for a response fail with
+    /// [`Unavailable::Stopped`].
+    pub fn stop(&self) {
+        self.shared.inbox.ask_to_stop();
+    }
+
+    async fn ask(
+        &self,
+        bytes: usize,
+        event: impl FnOnce(replica::Ticket) -> Event,
+    ) -> Result<Reply, Unavailable> {
+        self.shared.inbox.ask(bytes, event)?.answer().await
+    }
+}
+
+fn unix_millis(time: SystemTime) -> i64 {
+    let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
+    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
+}
+
+/// Panics: the driver must answer each request with a reply of its kind.
+fn unexpected<T>(reply: &Reply) -> Result<T, Unavailable> {
+    panic!("reply does not match the request: {reply:?}")
+}

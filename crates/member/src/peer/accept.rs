@@ -1,0 +1,388 @@
+//! Connections that peers make to this member.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use raft::{Body, MemberId};
+use replica::{Event, PeerMessage};
+use store::Command;
+use tokio::io::{AsyncRead, AsyncWriteExt};
+use tokio::sync::oneshot;
+use tokio::task::spawn_blocking;
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tracing::{debug, info, warn};
+
+use super::frame::{PeerFrame, THIRD_RELEASE, put_introduction, put_pong, read_frame};
+use super::hello::{self, Hello, ListedMember, MemberList, Purpose, Verdict};
+use super::net::{Frames, HELLO_TIMEOUT, HelloError, Silence, Stream, read_hello};
+use super::outbox::Outbox;
+use super::wire::put_frame;
+use super::{Dismissal, Local, snapshot};
+use crate::counters::PeerMetrics;
+use crate::random::jitter;
+use crate::{Handle, Release};
+
+/// Average time that a leader has to reconnect after its connections broke, before it is considered
+/// dead. The actual time is random, so that not all members campaign at once.
+const LEADER_GONE_AFTER: Duration = Duration::from_millis(25);
+
+/// How long a caller may be silent, in seconds. Callers send a ping every second. The limit
+/// tolerates a caller whose disk stalls for some seconds.
+const SILENT_SECONDS_MAX: u32 = 10;
+
+/// Answers at the peer addresses. It runs as soon as the member listens on them, even if the member
+/// must still find out its ID.
+#[derive(Debug, Default)]
+pub struct Host {
+    local: OnceLock<Arc<Local>>,
+    is_new: AtomicBool,
+    question: Mutex<Option<Question>>,
+}
+
+/// A question of a member without data to the next member that calls it.
+#[derive(Debug)]
+struct Question {
+    greeting: Hello,
+    answer: oneshot::Sender<Verdict>,
+}
+
+impl Host {
+    /// Marks the member as one without data, which has met no other member.
+    pub fn set_new(&self) {
+        self.is_new.store(true, Ordering::Relaxed);
+    }
+
+    /// Sets the member once it has started. From then on it answers callers.
+    pub fn set(&self, local: Arc<Local>) {
+        assert!(self.local.set(local).is_ok(), "a process runs one member");
+    }
+
+    /// Sends a greeting to the next member that calls, as if this member had called it, and returns
+    /// its answer. Only the latest greeting is kept.
+    pub async fn ask_caller(&self, greeting: Hello) -> Verdict {
+        let (answer, answered) = oneshot::channel();
+        *self.question.lock() = Some(Question { greeting, answer });
+        match answered.await {
+            Ok(verdict) => verdict,
+            // The caller closed the connection without an answer.
+            Err(_) => Verdict::NotReady,
+        }
+    }
+
+    /// Serves one connection from a peer, until it ends.
+    pub(crate) async fn serve(&self, mut stream: Stream) {
+        let hello = match timeout(HELLO_TIMEOUT, open(self, &mut stream)).await {
+            Ok(Ok(Some(hello))) => hello,
+            Ok(Ok(None)) => return,
+            Ok(Err(error)) => return debug!(%error, "closed the connection of a peer"),
+            Err(_) => return debug!("closed the connection of a peer: no greeting in time"),
+        };
+        let local = self.local.get().expect("only a started member welcomes callers");
+        let ended = match hello.purpose {
+            Purpose::Messages => {
+                local.introduce(hello.from, &hello.urls);
+                let release = if hello.is_duplex() { Release::Second } else { Release::First };
+                local.shared.on_release(hello.from, release);
+                messages(local, stream, &hello).await
+            }
+            Purpose::Snapshot => snapshot::receive(local, stream, hello.from).await,
+            Purpose::Fetch => {
+                local.hand_over(hello.from, stream);
+                Ok(())
+            }
+            Purpose::Members | Purpose::Claim | Purpose::Founding => Ok(()),
+        };
+        if let Err(error) = ended {
+            let (peer, error) = (format!("{:x}", hello.from), format!("{error:#}"));
+            warn!(peer, error, "closed the connection of a peer");
+        }
+    }
+}
+
+/// Reads the caller's greeting and answers it. Returns the greeting if the connection continues.
+async fn open(host: &Host, stream: &mut Stream) -> Result<Option<Hello>, HelloError> {
+    let hello = hello::hello(read_hello(stream).await?)?;
+    let verdict = match host.local.get() {
+        Some(local) => judge(local, &hello).await,
+        None if hello.purpose == Purpose::Founding && host.is_new.load(Ordering::Relaxed) => {
+            Verdict::Stranger
+        }
+        None if hello.is_duplex() => return ask(host, stream).await.map(|()| None),
+        None => Verdict::NotReady,
+    };
+    send_verdict(stream, &verdict).await?;
+    match verdict {
+        Verdict::Welcome => return Ok(Some(hello)),
+        Verdict::Members(_) | Verdict::NotReady | Verdict::Stranger | Verdict::Ask(_) => {}
+        Verdict::OtherCluster { .. }
+        | Verdict::OtherMember { .. }
+        | Verdict::Removed
+        | Verdict::NotYours => {
+            let local = host.local.get().expect("only a started member refuses callers");
+            local.report_refused(&hello, &verdict);
+        }
+    }
+    stream.shutdown().await?;
+    Ok(None)
+}
+
+/// Answers a caller while this member has no data. The answer is this member's question, if there
+/// is one.
+async fn ask(host: &Host, stream: &mut Stream) -> Result<(), HelloError> {
+    let question = host.question.lock().take();
+    let Some(question) = question.filter(|question| !question.answer.is_closed()) else {
+        send_verdict(stream, &Verdict::NotReady).await?;
+        return Ok(stream.shutdown().await?);
+    };
+    send_verdict(stream, &Verdict::Ask(Box::new(question.greeting))).await?;
+    let verdict = hello::verdict(read_hello(stream).await?)?;
+    // This member may have found another way meanwhile.
+    drop(question.answer.send(verdict));
+    Ok(())
+}
+
+/// Answers the question of a member without data that this member connected to.
+pub(super) async fn answer(local: &Arc<Local>, mut stream: Stream, question: &Hello) {
+    let answered = async {
+        let verdict = judge(local, question).await;
+        send_verdict(&mut stream, &verdict).await?;
+        stream.shutdown().await
+    };
+    if let Ok(Err(error)) = timeout(HELLO_TIMEOUT, answered).await {
+        debug!(%error, "cannot answer a member without data");
+    }
+}
+
+async fn send_verdict(stream: &mut Stream, verdict: &Verdict) -> std::io::Result<()> {
+    let mut frame = Vec::new();
+    put_frame(&mut frame, |out| hello::put_verdict(out, verdict));
+    stream.write_all(&frame).await?;
+    stream.flush().await
+}
+
+async fn judge(local: &Arc<Local>, hello: &Hello) -> Verdict {
+    let (cluster_id, member_id) = (local.identity.cluster_id, local.identity.member_id);
+    match hello.purpose {
+        Purpose::Members => return member_list(local).await,
+        Purpose::Claim if hello.cluster_id == cluster_id => return claim(local, hello).await,
+        Purpose::Claim
+        | Purpose::Founding
+        | Purpose::Messages
+        | Purpose::Snapshot
+        | Purpose::Fetch => {}
+    }
+    if hello.cluster_id != cluster_id {
+        return Verdict::OtherCluster { cluster_id };
+    }
+    if hello.purpose == Purpose::Founding {
+        return if local.knows_incarnation_of(hello.from) {
+            Verdict::NotYours
+        } else {
+            Verdict::Stranger
+        };
+    }
+    if hello.to != member_id {
+        return Verdict::OtherMember { member_id };
+    }
+    check_peer(local, hello.from, hello.incarnation).await
+}
+
+/// Decides whether this member accepts messages from this incarnation of a peer.
+pub(super) async fn check_peer(local: &Arc<Local>, peer: u64, incarnation: u64) -> Verdict {
+    if local.shared.published().removed.contains(&peer) {
+        return Verdict::Removed;
+    }
+    meet(local, peer, incarnation).await
+}
+
+/// Accepts a peer only in the incarnation in which this member first met it.
+async fn meet(local: &Arc<Local>, peer: u64, incarnation: u64) -> Verdict {
+    if let Some(known) = local.incarnations.met(peer) {
+        return if known == incarnation { Verdict::Welcome } else { Verdict::NotYours };
+    }
+    let here = local.clone();
+    let met = spawn_blocking(move || here.incarnations.meet(peer, incarnation)).await;
+    match met {
+        Ok(Ok(true)) => Verdict::Welcome,
+        Ok(Ok(false)) => Verdict::NotYours,
+        Ok(Err(error)) => {
+            let peer = format!("{peer:x}");
+            warn!(peer, %error, "connection refused for now: cannot save the peer's incarnation");
+            Verdict::NotReady
+        }
+        Err(_) => Verdict::NotReady,
+    }
+}
+
+/// Returns the current list of members, if the leader can be asked. With an outdated list, a new
+/// member might not find itself.
+async fn member_list(local: &Local) -> Verdict {
+    if local.shared.published().leader.is_none() {
+        return Verdict::NotReady;
+    }
+    let Ok(published) = Handle::new(local.shared.clone()).read_index().await else {
+        return Verdict::NotReady;
+    };
+    let members = published.members.iter().map(|(id, attributes)| ListedMember {
+        id: *id,
+        is_learner: published.is_learner(*id),
+        attributes: attributes.clone(),
+    });
+    let members = members.collect();
+    Verdict::Members(MemberList { cluster_id: local.identity.cluster_id, members })
+}
+
+/// Records that a new member uses its ID, unless the ID was used before.
+async fn claim(local: &Local, hello: &Hello) -> Verdict {
+    let handle = Handle::new(local.shared.clone());
+    let Ok(published) = handle.read_index().await else { return Verdict::NotReady };
+    match published.members.get(&hello.from) {
+        // The first members have a name from the beginning, and never claim their ID.
+        Some(known) if known.client_urls.is_empty() && known.name.is_empty() => {}
+        Some(_) | None => return Verdict::NotYours,
+    }
+    let command = Command::Publish {
+        member: hello.from,
+        name: hello.name.clone(),
+        client_urls: hello.urls.clone(),
+    };
+    match handle.propose(command).await {
+        Ok(executed) if executed.applied.result.is_ok() => Verdict::Welcome,
+        Ok(_) => Verdict::NotYours,
+        Err(_) => Verdict::NotReady,
+    }
+}
+
+async fn messages(local: &Arc<Local>, stream: Stream, hello: &Hello) -> anyhow::Result<()> {
+    let from = hello.from;
+    let (listening, speaking) = tokio::io::split(stream);
+    let outbox = Arc::new(Outbox::default());
+    outbox.connect(Box::new(speaking));
+    if hello.is_duplex() {
+        outbox.post_frame(|out| put_introduction(out, local.incarnations.own()));
+        outbox.flush();
+    }
+    local.connected(from);
+    let metrics = local.metrics.network.peer(from);
+    let caller = Caller { local, from, outbox: &outbox, metrics };
+    let outcome = tokio::select! {
+        outcome = caller.listen(listening) => outcome,
+        () = outbox.drain() => Ok(()),
+        // The peer learns of its removal when it connects again.
+        () = local.removal_of(from) => Ok(()),
+    };
+    if local.reverse.close(from, &outbox) {
+        local.shared.inbox.push(Event::Unreachable(MemberId(from)));
+    }
+    on_disconnected(local, from);
+    outcome
+}
+
+/// A peer that has connected to send messages.
+struct Caller<'a> {
+    local: &'a Local,
+    from: u64,
+    outbox: &'a Arc<Outbox>,
+    metrics: Arc<PeerMetrics>,
+}
+
+impl Caller<'_> {
+    async fn listen(&self, mut listening: impl AsyncRead + Unpin) -> anyhow::Result<()> {
+        let mut frames = Frames::default();
+        let mut silence = Silence::default();
+        let mut clock = interval(Duration::from_secs(1));
+        clock.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                read = frames.read(&mut listening) => {
+                    let Some(bodies) = read? else { return Ok(()) };
+                    self.on_frames(bodies)?;
+                }
+                _ = clock.tick() => {
+                    let seconds = silence.ticks(&frames);
+                    let is_alive = seconds <= SILENT_SECONDS_MAX;
+                    anyhow::ensure!(is_alive, "the peer was silent for {seconds} s");
+                }
+            }
+        }
+    }
+
+    fn on_frames(&self, bodies: Vec<Bytes>) -> anyhow::Result<()> {
+        let (local, from) = (self.local, MemberId(self.from));
+        let mut events = Vec::with_capacity(bodies.len());
+        for body in bodies {
+            self.metrics.received_bytes.add(body.len() as u64);
+            match read_frame(body)? {
+                PeerFrame::Ping(number) => {
+                    if number == THIRD_RELEASE {
+                        local.shared.on_release(self.from, Release::Third);
+                    }
+                    self.outbox.post_frame(|out| put_pong(out, number));
+                    self.outbox.flush();
+                }
+                PeerFrame::Message(message) => {
+                    check_message(&message, self.from)?;
+                    events.push(Event::Peer { from, message });
+                }
+                PeerFrame::Verdict(verdict) => match verdict {
+                    Verdict::Welcome => local.reverse.open(self.from, self.outbox.clone()),
+                    Verdict::Removed => local.dismiss(from, Dismissal::Removed),
+                    Verdict::NotYours => local.dismiss(from, Dismissal::DataLost),
+                    // The caller cannot decide now. The next connection brings a new verdict.
+                    Verdict::NotReady => {}
+                    Verdict::OtherCluster { .. }
+                    | Verdict::OtherMember { .. }
+                    | Verdict::Members(_)
+                    | Verdict::Stranger
+                    | Verdict::Ask(_) => {
+                        anyhow::bail!("the peer sent a verdict that does not fit an introduction")
+                    }
+                },
+                PeerFrame::Pong(_) | PeerFrame::Introduction { .. } | PeerFrame::SnapshotWaits => {
+                    anyhow::bail!("the caller sent a frame that only the called peer may send")
+                }
+            }
+        }
+        if !events.is_empty() {
+            local.shared.inbox.extend(events);
+        }
+        Ok(())
+    }
+}
+
+/// Checks that a peer speaks only for itself, and does not send snapshots among its messages.
+pub(super) fn check_message(message: &PeerMessage, from: u64) -> anyhow::Result<()> {
+    let PeerMessage::Raft(message) = message else { return Ok(()) };
+    anyhow::ensure!(
+        message.from == MemberId(from),
+        "peer {from:x} sent a message in the name of {:x}",
+        message.from.0
+    );
+    anyhow::ensure!(
+        !matches!(message.body, Body::InstallSnapshot { .. }),
+        "the peer announced a snapshot on the connection for messages"
+    );
+    Ok(())
+}
+
+/// Handles the end of a connection on which a peer sent messages.
+pub(super) fn on_disconnected(local: &Arc<Local>, from: u64) {
+    let left = local.disconnected(from);
+    if left == 0 && local.shared.published().leader == Some(MemberId(from)) {
+        tokio::spawn(campaign_if_leader_gone(local.clone(), from));
+    }
+}
+
+/// Starts an election soon if the leader's connections broke and it does not reconnect. This is how
+/// a killed process looks, so there is no need to wait for the election timeout.
+async fn campaign_if_leader_gone(local: Arc<Local>, leader: u64) {
+    sleep(jitter(LEADER_GONE_AFTER)).await;
+    let is_followed = local.shared.published().leader == Some(MemberId(leader));
+    if is_followed && local.connections(leader) == 0 {
+        info!(leader = format!("{leader:x}"), "lost all connections of the leader");
+        local.shared.inbox.push(Event::LeaderGone);
+    }
+}

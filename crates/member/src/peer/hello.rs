@@ -1,0 +1,381 @@
+//! The greeting at the start of a connection between members: who connects, and for which purpose.
+//!
+//! ```text
+//! caller   frame   "HOLDPEER", version 4, purpose 1, cluster 8, from 8, to 8, incarnation 8, name,
+//!                 URLs
+//! called   frame   verdict 1, and its fields
+//! ```
+//!
+//! The caller then sends messages, which the called member only reads. So each pair of members has
+//! two connections for messages, one for each direction, and one more during the transfer of a
+//! snapshot.
+//!
+//! A caller whose greeting has "duplex" in place of a name also accepts messages on its connection:
+//! see the module `frame`. In this place, members of the first release send an empty name, and
+//! ignore the name that they receive.
+
+use bytes::Bytes;
+use store::MemberAttributes;
+
+use super::bytes::{Reader, WireError, put_bytes, put_list, put_u8, put_u32, put_u64};
+
+const MAGIC: u64 = u64::from_le_bytes(*b"HOLDPEER");
+const VERSION: u32 = 1;
+
+/// Marks, in place of the name, a caller that also accepts messages on its connection.
+const DUPLEX: &str = "duplex";
+
+/// The purpose of a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// A stream of messages from the caller.
+    Messages,
+    /// A snapshot from the caller.
+    Snapshot,
+    /// The caller asks for the cluster's members. It has no ID yet and may not know the cluster's
+    /// ID, so both are zero.
+    Members,
+    /// The caller was added under the ID `from` and is about to run for the first time. Before the
+    /// cluster agrees, it records that the ID is in use, with the member's name and client URLs,
+    /// because an ID whose data was lost must not be used again. `to` is zero: any member can
+    /// answer.
+    Claim,
+    /// The caller is about to found the cluster as the member `from`, and asks whether the called
+    /// member has met that member before. `to` is zero.
+    Founding,
+    /// The caller fetches a snapshot from the called member, which could not connect to it. Sent
+    /// only to members that asked for it.
+    Fetch,
+}
+
+impl Purpose {
+    /// Returns whether this greeting may be sent to two addresses of the same member at once.
+    pub(crate) fn is_repeatable(self) -> bool {
+        match self {
+            Purpose::Messages | Purpose::Members | Purpose::Founding => true,
+            // A second claim would find the ID in use, and a snapshot is delivered only once.
+            Purpose::Claim | Purpose::Snapshot | Purpose::Fetch => false,
+        }
+    }
+}
+
+/// The greeting: the first frame from the caller.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Hello {
+    /// Why the caller connects.
+    pub purpose: Purpose,
+    /// ID of the caller's cluster.
+    pub cluster_id: u64,
+    /// ID of the caller.
+    pub from: u64,
+    /// ID of the called member.
+    pub to: u64,
+    /// The incarnation of the caller (module `incarnations`). Zero before it begins.
+    pub incarnation: u64,
+    /// In a claim, the caller's name. On a connection for messages, the caller's offer.
+    pub name: String,
+    /// In a claim, the caller's client URLs. Otherwise its peer URLs: a member without a snapshot
+    /// knows no other members, and could not answer without them.
+    pub urls: Vec<String>,
+}
+
+impl Hello {
+    /// Creates a greeting for a known member.
+    pub fn to_member(purpose: Purpose, cluster_id: u64, from: u64, to: u64) -> Hello {
+        Hello {
+            purpose,
+            cluster_id,
+            from,
+            to,
+            incarnation: 0,
+            name: String::new(),
+            urls: Vec::new(),
+        }
+    }
+
+    /// Offers to accept messages on this connection too.
+    pub(crate) fn offer_duplex(&mut self) {
+        DUPLEX.clone_into(&mut self.name);
+    }
+
+    /// Returns whether the caller also accepts messages on this connection.
+    pub(crate) fn is_duplex(&self) -> bool {
+        self.purpose == Purpose::Messages && self.name == DUPLEX
+    }
+
+    /// Creates a greeting that asks any member for the cluster's members.
+    pub fn ask_members() -> Hello {
+        Hello::to_member(Purpose::Members, 0, 0, 0)
+    }
+}
+
+/// The answer to a greeting.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// The caller may continue.
+    Welcome,
+    /// The called member belongs to another cluster.
+    OtherCluster {
+        /// Its ID.
+        cluster_id: u64,
+    },
+    /// The called member is not the one that the caller expected.
+    OtherMember {
+        /// Its ID.
+        member_id: u64,
+    },
+    /// The caller was permanently removed from the cluster.
+    Removed,
+    /// The cluster's members.
+    Members(MemberList),
+    /// The called member has not joined the cluster yet, or cannot decide in time.
+    NotReady,
+    /// The ID is not the caller's: it was already claimed or never assigned, or another incarnation
+    /// used it before and its data was lost.
+    NotYours,
+    /// The called member has never met the founding member.
+    Stranger,
+    /// The called member has no data yet and cannot reach the cluster. The caller must answer this
+    /// greeting as if it had been called. Sent only to callers that offer "duplex".
+    Ask(Box<Hello>),
+}
+
+impl Verdict {
+    /// Returns whether no other address of the same peer could give a better answer.
+    pub(crate) fn settles(&self) -> bool {
+        match self {
+            Verdict::Welcome
+            | Verdict::Removed
+            | Verdict::Members(_)
+            | Verdict::NotYours
+            | Verdict::Stranger
+            | Verdict::Ask(_) => true,
+            Verdict::OtherCluster { .. } | Verdict::OtherMember { .. } | Verdict::NotReady => false,
+        }
+    }
+}
+
+/// The members of a cluster, as one of them knows them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MemberList {
+    /// ID of the cluster.
+    pub cluster_id: u64,
+    /// Its members.
+    pub members: Vec<ListedMember>,
+}
+
+/// One member in a member list.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedMember {
+    /// ID of the member.
+    pub id: u64,
+    /// Whether it is a learner that is not about to become a voter.
+    pub is_learner: bool,
+    /// Its name and URLs.
+    pub attributes: MemberAttributes,
+}
+
+pub(crate) fn put_hello(out: &mut Vec<u8>, hello: &Hello) {
+    put_u64(out, MAGIC);
+    put_u32(out, VERSION);
+    put_u8(
+        out,
+        match hello.purpose {
+            Purpose::Messages => 1,
+            Purpose::Snapshot => 2,
+            Purpose::Members => 3,
+            Purpose::Claim => 4,
+            Purpose::Founding => 5,
+            Purpose::Fetch => 6,
+        },
+    );
+    put_u64(out, hello.cluster_id);
+    put_u64(out, hello.from);
+    put_u64(out, hello.to);
+    put_u64(out, hello.incarnation);
+    put_bytes(out, hello.name.as_bytes());
+    put_texts(out, &hello.urls);
+}
+
+pub(crate) fn hello(body: Bytes) -> Result<Hello, WireError> {
+    let mut from = Reader::new(body);
+    let hello = read_hello(&mut from)?;
+    from.finish()?;
+    Ok(hello)
+}
+
+fn read_hello(from: &mut Reader) -> Result<Hello, WireError> {
+    let magic = from.u64()?;
+    if magic != MAGIC {
+        return Err(WireError::Unknown { what: "the greeting of a Holdfast member", found: magic });
+    }
+    let version = from.u32()?;
+    if version != VERSION {
+        let found = u64::from(version);
+        return Err(WireError::Unknown { what: "version 1 of the peer protocol", found });
+    }
+    let purpose = match from.u8()? {
+        1 => Purpose::Messages,
+        2 => Purpose::Snapshot,
+        3 => Purpose::Members,
+        4 => Purpose::Claim,
+        5 => Purpose::Founding,
+        6 => Purpose::Fetch,
+        found => {
+            return Err(WireError::Unknown {
+                what: "the purpose of a connection",
+                found: u64::from(found),
+            });
+        }
+    };
+    Ok(Hello {
+        purpose,
+        cluster_id: from.u64()?,
+        from: from.u64()?,
+        to: from.u64()?,
+        incarnation: from.u64()?,
+        name: from.text()?,
+        urls: from.list(Reader::text)?,
+    })
+}
+
+pub(crate) fn put_verdict(out: &mut Vec<u8>, verdict: &Verdict) {
+    match verdict {
+        Verdict::Welcome => put_u8(out, 1),
+        Verdict::OtherCluster { cluster_id } => {
+            put_u8(out, 2);
+            put_u64(out, *cluster_id);
+        }
+        Verdict::OtherMember { member_id } => {
+            put_u8(out, 3);
+            put_u64(out, *member_id);
+        }
+        Verdict::Removed => put_u8(out, 4),
+        Verdict::Members(member_list) => {
+            put_u8(out, 5);
+            put_u64(out, member_list.cluster_id);
+            put_list(out, member_list.members.iter(), put_member);
+        }
+        Verdict::NotReady => put_u8(out, 6),
+        Verdict::NotYours => put_u8(out, 7),
+        Verdict::Stranger => put_u8(out, 8),
+        Verdict::Ask(hello) => {
+            put_u8(out, 9);
+            put_hello(out, hello);
+        }
+    }
+}
+
+pub(crate) fn verdict(body: Bytes) -> Result<Verdict, WireError> {
+    let mut from = Reader::new(body);
+    let verdict = match from.u8()? {
+        1 => Verdict::Welcome,
+        2 => Verdict::OtherCluster { cluster_id: from.u64()? },
+        3 => Verdict::OtherMember { member_id: from.u64()? },
+        4 => Verdict::Removed,
+        5 => Verdict::Members(MemberList { cluster_id: from.u64()?, members: from.list(member)? }),
+        6 => Verdict::NotReady,
+        7 => Verdict::NotYours,
+        8 => Verdict::Stranger,
+        9 => Verdict::Ask(Box::new(read_hello(&mut from)?)),
+        found => {
+            return Err(WireError::Unknown { what: "a verdict", found: u64::from(found) });
+        }
+    };
+    from.finish()?;
+    Ok(verdict)
+}
+
+fn put_texts(out: &mut Vec<u8>, texts: &[String]) {
+    put_list(out, texts.iter(), |out, text| put_bytes(out, text.as_bytes()));
+}
+
+fn put_member(out: &mut Vec<u8>, member: &ListedMember) {
+    put_u64(out, member.id);
+    put_u8(out, u8::from(member.is_learner));
+    put_bytes(out, member.attributes.name.as_bytes());
+    put_texts(out, &member.attributes.peer_urls);
+    put_texts(out, &member.attributes.client_urls);
+}
+
+fn member(from: &mut Reader) -> Result<ListedMember, WireError> {
+    Ok(ListedMember {
+        id: from.u64()?,
+        is_learner: from.u8()? != 0,
+        attributes: MemberAttributes {
+            name: from.text()?,
+            peer_urls: from.list(Reader::text)?,
+            client_urls: from.list(Reader::text)?,
+            ..MemberAttributes::default()
+        },
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn bytes(put: impl FnOnce(&mut Vec<u8>)) -> Bytes {
+        let mut out = Vec::new();
+        put(&mut out);
+        out.into()
+    }
+
+    #[test]
+    fn greetings_are_read_back() {
+        for purpose in [
+            Purpose::Messages,
+            Purpose::Snapshot,
+            Purpose::Members,
+            Purpose::Claim,
+            Purpose::Founding,
+            Purpose::Fetch,
+        ] {
+            let mut said = Hello::to_member(purpose, 7, 1, 2);
+            said.incarnation = 3;
+            said.name = "one".into();
+            said.urls = vec!["http://a:2379".into()];
+            assert_eq!(hello(bytes(|out| put_hello(out, &said))), Ok(said));
+        }
+    }
+
+    #[test]
+    fn verdicts_are_read_back() {
+        let attributes = MemberAttributes {
+            name: "one".into(),
+            peer_urls: vec!["http://a:1".into()],
+            ..MemberAttributes::default()
+        };
+        let member = ListedMember { id: 1, is_learner: true, attributes };
+        for said in [
+            Verdict::Welcome,
+            Verdict::OtherCluster { cluster_id: 3 },
+            Verdict::OtherMember { member_id: 4 },
+            Verdict::Removed,
+            Verdict::Members(MemberList { cluster_id: 3, members: vec![member] }),
+            Verdict::NotReady,
+            Verdict::NotYours,
+            Verdict::Stranger,
+            Verdict::Ask(Box::new(Hello::ask_members())),
+        ] {
+            assert_eq!(verdict(bytes(|out| put_verdict(out, &said))), Ok(said));
+        }
+    }
+
+    #[test]
+    fn greeting_of_the_first_release_offers_nothing() {
+        let mut said = Hello::to_member(Purpose::Messages, 7, 1, 2);
+        assert!(!said.is_duplex());
+        said.offer_duplex();
+        let understood = hello(bytes(|out| put_hello(out, &said))).unwrap();
+        assert!(understood.is_duplex());
+        let claim = Hello { purpose: Purpose::Claim, ..understood };
+        assert!(!claim.is_duplex(), "in a claim, this field is the member's name");
+    }
+
+    #[test]
+    fn stranger_is_told_from_a_member() {
+        let request = Bytes::from_static(b"GET /version HTTP/1.1\r\n\r\n");
+        assert!(matches!(hello(request), Err(WireError::Unknown { .. })));
+    }
+}

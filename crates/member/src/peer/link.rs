@@ -1,0 +1,313 @@
+//! The connection on which this member sends messages to one peer. It is re-established as long as
+//! both are members.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, bail};
+use bytes::Bytes;
+use raft::MemberId;
+use replica::{Event, PeerMessage};
+use settings::{Url, joined};
+use tokio::io::AsyncRead;
+use tokio::sync::watch;
+use tokio::time::{MissedTickBehavior, interval, sleep};
+use tracing::{info, warn};
+
+use super::accept::{answer, check_message, check_peer, on_disconnected};
+use super::dial::Answer;
+use super::frame::{PeerFrame, THIRD_RELEASE, put_ping, put_verdict, read_frame};
+use super::hello::{Purpose, Verdict};
+use super::net::{Frames, Silence, Stream};
+use super::outbox::{Outbox, Posted};
+use super::{Dismissal, Local, snapshot};
+use crate::counters::PeerMetrics;
+use crate::random::jitter;
+
+/// Shortest and longest pause between two attempts to connect.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
+
+/// Pause after a peer has refused the connection. A wrong cluster ID or member ID takes time to
+/// correct.
+const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(2);
+
+/// Interval between two pings.
+const PING_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Number of unanswered pings in a row after which the peer is considered gone.
+const SILENT_PINGS_MAX: u32 = 5;
+
+/// The connection to one peer.
+#[derive(Debug)]
+pub(crate) struct Link {
+    id: MemberId,
+    local: Arc<Local>,
+    outbox: Outbox,
+    /// The peer's URLs. Empty once the link has ended.
+    urls: watch::Sender<Vec<Url>>,
+    gone: AtomicBool,
+    metrics: Arc<PeerMetrics>,
+    began: Instant,
+}
+
+impl Link {
+    /// Starts to connect to the peer.
+    pub(crate) fn start(id: MemberId, urls: Vec<Url>, local: Arc<Local>) -> Arc<Link> {
+        let link = Arc::new(Link {
+            id,
+            outbox: Outbox::default(),
+            urls: watch::Sender::new(urls),
+            gone: AtomicBool::new(false),
+            metrics: local.metrics.network.peer(id.0),
+            began: Instant::now(),
+            local,
+        });
+        tokio::spawn(link.clone().keep_connected());
+        link
+    }
+
+    /// Sets the peer's current URLs.
+    pub(crate) fn move_to(&self, urls: Vec<Url>) {
+        self.urls.send_if_modified(|before| {
+            let is_other = *before != urls;
+            *before = urls;
+            is_other
+        });
+    }
+
+    /// Returns the peer's URLs.
+    pub(crate) fn urls(&self) -> Vec<Url> {
+        self.urls.borrow().clone()
+    }
+
+    /// Ends the link, because the peer is no longer a member.
+    pub(crate) fn end(&self) {
+        self.gone.store(true, Ordering::Relaxed);
+        self.urls.send_replace(Vec::new());
+    }
+
+    /// Adds a message to the outbox. If this member has no connection of its own, the message is
+    /// sent on the one that the peer made.
+    pub(crate) fn post(&self, message: &PeerMessage) -> Posted {
+        let mut posted = self.outbox.post(message);
+        if posted == Posted::Dropped && !self.outbox.is_connected() {
+            posted = self.local.reverse.post(self.id.0, message);
+        }
+        if posted == Posted::Dropped {
+            self.metrics.sent_failures.increment();
+        }
+        posted
+    }
+
+    /// Sends as much as possible without waiting.
+    pub(crate) fn flush(&self) {
+        let sent = self.outbox.flush();
+        self.metrics.sent_bytes.add(sent as u64);
+    }
+
+    /// Returns whether the peer can be reached on a connection of either side.
+    pub(crate) fn is_connected(&self) -> bool {
+        self.has_called() || self.local.reverse.is_open(self.id.0)
+    }
+
+    /// Returns whether there is a connection that this member made.
+    pub(crate) fn has_called(&self) -> bool {
+        self.outbox.is_connected()
+    }
+
+    async fn keep_connected(self: Arc<Link>) {
+        let mut urls = self.urls.subscribe();
+        let mut pause = PAUSES.0;
+        while !self.gone.load(Ordering::Relaxed) {
+            let known = urls.borrow_and_update().clone();
+            if known.is_empty() {
+                if urls.changed().await.is_err() {
+                    return;
+                }
+                continue;
+            }
+            let began = Instant::now();
+            let wait = self.attempt(&known, &mut urls).await;
+            if Duration::from_secs(1) < began.elapsed() {
+                // The connection lasted for some time, so the pauses start from the shortest again.
+                pause = PAUSES.0;
+            }
+            tokio::select! {
+                () = sleep(wait.unwrap_or(jitter(pause))) => {}
+                _ = urls.changed() => {}
+            }
+            pause = (pause * 2).min(PAUSES.1);
+        }
+    }
+
+    /// Connects once, and serves the connection while it lasts. Returns how long to wait before the
+    /// next attempt, if not the usual time.
+    async fn attempt(
+        &self,
+        known: &[Url],
+        urls: &mut watch::Receiver<Vec<Url>>,
+    ) -> Option<Duration> {
+        let local = &self.local;
+        let mut hello = local.hello(Purpose::Messages, self.id.0);
+        hello.offer_duplex();
+        let Answer { verdict, url, stream } = match local.dialer.call(known, &hello).await {
+            Ok(answer) => answer,
+            Err(error) => {
+                self.report(&joined(known), &error.to_string());
+                return None;
+            }
+        };
+        match verdict {
+            Verdict::Welcome => {
+                self.serve(stream, &url, urls).await;
+                None
+            }
+            Verdict::Removed => {
+                local.dismiss(self.id, Dismissal::Removed);
+                Some(PAUSE_AFTER_REFUSAL)
+            }
+            Verdict::NotYours => {
+                local.dismiss(self.id, Dismissal::DataLost);
+                Some(PAUSE_AFTER_REFUSAL)
+            }
+            Verdict::Ask(question) => {
+                answer(local, stream, &question).await;
+                None
+            }
+            Verdict::NotReady => None,
+            Verdict::OtherCluster { cluster_id } => {
+                let reason = format!("{url} belongs to another cluster, {cluster_id:x}");
+                self.report(url.as_str(), &reason);
+                Some(PAUSE_AFTER_REFUSAL)
+            }
+            Verdict::OtherMember { member_id } => {
+                let reason = format!("{url} is another member, {member_id:x}");
+                self.report(url.as_str(), &reason);
+                Some(PAUSE_AFTER_REFUSAL)
+            }
+            Verdict::Members(_) | Verdict::Stranger => {
+                self.report(
+                    url.as_str(),
+                    &format!("{url} sent an answer that does not fit the greeting"),
+                );
+                Some(PAUSE_AFTER_REFUSAL)
+            }
+        }
+    }
+
+    /// Logs why the peer cannot be reached.
+    fn report(&self, url: &str, reason: &str) {
+        if self.local.shared.peer_faults.record(self.id.0, reason) {
+            let peer = format!("{:x}", self.id.0);
+            let uses_reverse_connection = self.local.reverse.is_open(self.id.0);
+            warn!(peer, url, reason, uses_reverse_connection, "cannot connect to a peer");
+        }
+    }
+
+    async fn serve(&self, stream: Stream, url: &Url, urls: &mut watch::Receiver<Vec<Url>>) {
+        let peer = format!("{:x}", self.id.0);
+        info!(peer, url = url.as_str(), "connected to a peer");
+        self.local.shared.peer_faults.clear(self.id.0);
+        self.metrics.connected.set(1);
+        let (listening, speaking) = tokio::io::split(stream);
+        self.outbox.connect(Box::new(speaking));
+        self.outbox.post_frame(|out| put_ping(out, THIRD_RELEASE));
+        self.outbox.flush();
+        let mut is_introduced = false;
+        tokio::select! {
+            () = self.outbox.drain() => {}
+            ended = self.listen(listening, &mut is_introduced) => {
+                if let Err(error) = ended {
+                    warn!(peer, error = format!("{error:#}"), "closed the connection to a peer");
+                }
+            }
+            _ = urls.changed() => {}
+        }
+        self.outbox.disconnect();
+        self.metrics.connected.set(0);
+        self.metrics.disconnected.increment();
+        info!(peer, "lost the connection to a peer");
+        self.local.shared.inbox.push(Event::Unreachable(self.id));
+        if is_introduced {
+            on_disconnected(&self.local, self.id.0);
+        }
+    }
+
+    /// Reads the peer's frames on this connection and sends a ping every second, until the peer has
+    /// been silent for too long.
+    async fn listen(
+        &self,
+        mut listening: impl AsyncRead + Unpin,
+        is_introduced: &mut bool,
+    ) -> Result<()> {
+        let mut frames = Frames::default();
+        let mut silence = Silence::default();
+        let mut clock = interval(PING_INTERVAL);
+        clock.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                _ = clock.tick() => {
+                    if SILENT_PINGS_MAX < silence.ticks(&frames) {
+                        return Ok(());
+                    }
+                    self.outbox.post_frame(|out| put_ping(out, self.now_micros()));
+                    self.outbox.flush();
+                }
+                read = frames.read(&mut listening) => {
+                    // A broken connection is not an error. The caller reports it to the replica.
+                    let Ok(Some(bodies)) = read else { return Ok(()) };
+                    self.on_frames(bodies, is_introduced).await?;
+                }
+            }
+        }
+    }
+
+    async fn on_frames(&self, bodies: Vec<Bytes>, is_introduced: &mut bool) -> Result<()> {
+        let (local, peer) = (&self.local, self.id.0);
+        let mut events = Vec::new();
+        for body in bodies {
+            let len = body.len() as u64;
+            match read_frame(body)? {
+                PeerFrame::Pong(THIRD_RELEASE) => {}
+                PeerFrame::Pong(sent) => {
+                    let micros = self.now_micros().saturating_sub(sent);
+                    self.metrics.round_trip.observe(Duration::from_micros(micros));
+                }
+                PeerFrame::Introduction { incarnation } => {
+                    let verdict = check_peer(local, peer, incarnation).await;
+                    if verdict == Verdict::Welcome && !*is_introduced {
+                        *is_introduced = true;
+                        local.connected(peer);
+                    }
+                    self.outbox.post_frame(|out| put_verdict(out, &verdict));
+                    self.outbox.flush();
+                }
+                PeerFrame::Message(message) if *is_introduced => {
+                    check_message(&message, peer)?;
+                    self.metrics.received_bytes.add(len);
+                    events.push(Event::Peer { from: self.id, message });
+                }
+                PeerFrame::SnapshotWaits if *is_introduced => {
+                    snapshot::fetch(local, self.urls(), self.id)
+                }
+                PeerFrame::Message(_)
+                | PeerFrame::SnapshotWaits
+                | PeerFrame::Ping(_)
+                | PeerFrame::Verdict(_) => {
+                    bail!(
+                        "the peer sent a frame that is not allowed here or before its introduction"
+                    )
+                }
+            }
+        }
+        if !events.is_empty() {
+            local.shared.inbox.extend(events);
+        }
+        Ok(())
+    }
+
+    fn now_micros(&self) -> u64 {
+        u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX)
+    }
+}

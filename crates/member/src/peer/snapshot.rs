@@ -1,0 +1,188 @@
+//! Transfer of snapshots between members, each on a separate connection. The sender connects. If it
+//! cannot, it asks the receiver to connect (module `frame`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use raft::{MemberId, Message};
+use replica::{Event, PeerMessage, SnapshotReader};
+use settings::Url;
+use tokio::io::AsyncWriteExt;
+use tokio::sync::mpsc;
+use tokio::task::{spawn_blocking, yield_now};
+use tokio::time::timeout;
+use tracing::{info, warn};
+
+use super::dial::Answer;
+use super::frame::put_snapshot_waits;
+use super::hello::{Purpose, Verdict};
+use super::net::{Frames, Stream, read_hello};
+use super::wire::{message, put_frame, put_message};
+use super::{Link, Local};
+use crate::priority;
+
+/// Time without progress after which a transfer is aborted.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long a peer has to connect after it was asked to fetch a snapshot.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Maximum length of a piece of the snapshot in one frame, in bytes.
+const PIECE_BYTES_MAX: usize = 1 << 20;
+
+/// Number of frames that are encoded before they can be sent.
+const FRAMES_AHEAD: usize = 8;
+
+/// First byte of a frame with a piece of the snapshot.
+const PIECE: u8 = 1;
+/// Marks the end of the snapshot.
+const END: u8 = 2;
+/// The receiver's answer once the snapshot is on its disk.
+const RECEIVED: u8 = 3;
+
+/// Sends a snapshot in the background. If that fails, the replica gets an event.
+pub(crate) fn send(local: &Arc<Local>, link: &Arc<Link>, announced: Message) {
+    let (local, link) = (local.clone(), link.clone());
+    tokio::spawn(async move {
+        let to = announced.to;
+        let peer = format!("{:x}", to.0);
+        match send_whole(&local, &link, announced).await {
+            Ok(bytes) => info!(peer, bytes, "sent a snapshot to a peer"),
+            Err(error) => {
+                warn!(peer, error = format!("{error:#}"), "cannot send a snapshot to a peer");
+                local.shared.inbox.push(Event::SnapshotFailed(to));
+            }
+        }
+    });
+}
+
+async fn send_whole(local: &Local, link: &Link, announced: Message) -> Result<u64> {
+    let mut frames = encode(local.snapshot_store.read(&announced)?);
+    let mut stream = open(local, link, announced.to).await?;
+    let mut first = Vec::new();
+    put_message(&mut first, &PeerMessage::Raft(announced));
+    let (mut next, mut sent) = (Some(first), 0);
+    while let Some(frame) = next {
+        timeout(STALL_TIMEOUT, stream.write_all(&frame))
+            .await
+            .context("the peer stopped reading")??;
+        sent += frame.len() as u64;
+        // Requests of clients are served between two frames.
+        yield_now().await;
+        next = frames.recv().await;
+    }
+    stream.flush().await?;
+    let answer = timeout(STALL_TIMEOUT, read_hello(&mut stream))
+        .await
+        .context("no confirmation from the peer")??;
+    ensure!(*answer == [RECEIVED], "the peer did not accept the snapshot");
+    Ok(sent)
+}
+
+/// Turns a snapshot into frames on another thread, which also frees it.
+fn encode(mut reader: SnapshotReader) -> mpsc::Receiver<Vec<u8>> {
+    let (sender, frames) = mpsc::channel(FRAMES_AHEAD);
+    let work = move || {
+        let send = |kind, payload: &[u8]| {
+            let mut frame = Vec::new();
+            put_frame(&mut frame, |out| {
+                out.push(kind);
+                out.extend_from_slice(payload);
+            });
+            sender.blocking_send(frame).ok()
+        };
+        let mut read = Vec::new();
+        while reader.read_into(&mut read) {
+            read.chunks(PIECE_BYTES_MAX).try_for_each(|piece| send(PIECE, piece))?;
+            read.clear();
+        }
+        send(END, &[])
+    };
+    spawn_blocking(|| priority::run_low(work));
+    frames
+}
+
+/// Opens a connection for a snapshot. If this member cannot connect, the peer is asked to.
+async fn open(local: &Local, link: &Link, to: MemberId) -> Result<Stream> {
+    let mut failure = anyhow!("this member cannot connect to the peer");
+    if link.has_called() {
+        let hello = local.hello(Purpose::Snapshot, to.0);
+        failure = match local.dialer.call(&link.urls(), &hello).await {
+            Ok(Answer { verdict: Verdict::Welcome, stream, .. }) => return Ok(stream),
+            Ok(Answer { verdict, url, .. }) => anyhow!("{url} refused the connection: {verdict:?}"),
+            Err(error) => error.into(),
+        };
+    }
+    if !local.reverse.is_open(to.0) {
+        return Err(failure);
+    }
+    let fetched = local.await_fetch(to.0);
+    local.reverse.post_frame(to.0, put_snapshot_waits);
+    let stream = timeout(FETCH_TIMEOUT, fetched).await;
+    stream
+        .ok()
+        .and_then(Result::ok)
+        .ok_or(failure)
+        .context("the peer did not connect to fetch it either")
+}
+
+/// Fetches a snapshot in the background from a peer that cannot connect to this member.
+pub(super) fn fetch(local: &Arc<Local>, urls: Vec<Url>, from: MemberId) {
+    let local = local.clone();
+    tokio::spawn(async move {
+        let fetched = async {
+            let hello = local.hello(Purpose::Fetch, from.0);
+            let Answer { verdict, url, stream } = local.dialer.call(&urls, &hello).await?;
+            ensure!(verdict == Verdict::Welcome, "{url} refused the connection: {verdict:?}");
+            receive(&local, stream, from.0).await
+        };
+        if let Err(error) = fetched.await {
+            let (peer, error) = (format!("{:x}", from.0), format!("{error:#}"));
+            warn!(peer, error, "cannot fetch a snapshot from a peer");
+        }
+    });
+}
+
+/// Receives a snapshot, and passes it to the replica once it is on disk.
+pub(crate) async fn receive(local: &Arc<Local>, mut stream: Stream, from: u64) -> Result<()> {
+    let mut frames = Frames::default();
+    let mut pieces = next(&mut frames, &mut stream).await?.into_iter();
+    let first = pieces.next().context("the peer sent an empty first frame")?;
+    let PeerMessage::Raft(announced) = message(first)? else {
+        bail!("the first frame does not announce a snapshot")
+    };
+    ensure!(announced.from == MemberId(from), "the snapshot is announced in another member's name");
+    let snapshot_store = local.snapshot_store.clone();
+    let mut receiver = spawn_blocking(move || snapshot_store.receive(&announced)).await??;
+    loop {
+        for piece in pieces {
+            match piece.first() {
+                Some(&PIECE) => {
+                    receiver = spawn_blocking(move || {
+                        receiver.push(&piece[1..])?;
+                        Ok::<_, replica::Fault>(receiver)
+                    })
+                    .await??;
+                }
+                Some(&END) => {
+                    let message = spawn_blocking(move || receiver.finish()).await??;
+                    local.shared.inbox.push(Event::SnapshotReceived { message });
+                    let mut receipt = Vec::new();
+                    put_frame(&mut receipt, |out| out.push(RECEIVED));
+                    stream.write_all(&receipt).await?;
+                    stream.shutdown().await?;
+                    return Ok(());
+                }
+                found => bail!("unknown kind of snapshot frame: {found:?}"),
+            }
+        }
+        pieces = next(&mut frames, &mut stream).await?.into_iter();
+    }
+}
+
+async fn next(frames: &mut Frames, stream: &mut Stream) -> Result<Vec<bytes::Bytes>> {
+    let read =
+        timeout(STALL_TIMEOUT, frames.read(stream)).await.context("the peer stopped sending")?;
+    read?.context("the connection ended before the snapshot was complete")
+}

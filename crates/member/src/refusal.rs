@@ -1,0 +1,127 @@
+//! Maps the errors of the replica and the store to the errors that clients receive.
+
+use etcd_api::Refusal;
+use mvcc::ReadError;
+use replica::{MembershipRefusal, Resource, TransferRefusal, Unavailable};
+use store::Rejection;
+use tonic::Status;
+
+/// An error that has a counterpart in etcd's API.
+pub trait IntoRefusal {
+    /// Returns the error that the client receives.
+    fn into_refusal(self) -> Refusal;
+}
+
+/// Converts an error to a gRPC status.
+pub fn refused(why: impl IntoRefusal) -> Status {
+    Status::from(why.into_refusal())
+}
+
+impl IntoRefusal for Refusal {
+    fn into_refusal(self) -> Refusal {
+        self
+    }
+}
+
+impl IntoRefusal for Rejection {
+    fn into_refusal(self) -> Refusal {
+        match self {
+            Rejection::EmptyKey => Refusal::EmptyKey,
+            Rejection::KeyNotFound => Refusal::KeyNotFound,
+            Rejection::ValueProvided => Refusal::ValueProvided,
+            Rejection::LeaseProvided => Refusal::LeaseProvided,
+            Rejection::TooManyOperations => Refusal::TooManyOperations,
+            Rejection::MemberExists => Refusal::MemberExists,
+            Rejection::DuplicateKey => Refusal::DuplicateKey,
+            Rejection::Compacted => Refusal::Compacted,
+            Rejection::FutureRevision => Refusal::FutureRevision,
+            Rejection::LeaseNotFound => Refusal::LeaseNotFound,
+            Rejection::LeaseExists => Refusal::LeaseExists,
+            Rejection::LeaseTtlTooLarge => Refusal::LeaseTtlTooLarge,
+            Rejection::NoSpace => Refusal::NoSpace,
+            Rejection::Corrupt => Refusal::Corrupt,
+            Rejection::MemberNotFound => Refusal::MemberNotFound,
+            Rejection::PeerUrlExists => Refusal::PeerUrlExists,
+            Rejection::DowngradeInProgress => Refusal::DowngradeInProgress,
+            Rejection::NoDowngrade => Refusal::NoDowngrade,
+            Rejection::Follows => Refusal::Follows,
+            Rejection::NotEmpty => Refusal::NotEmpty,
+            Rejection::OutOfStep => Refusal::OutOfStep,
+            Rejection::UserNameEmpty => Refusal::UserNameEmpty,
+            Rejection::RoleNameEmpty => Refusal::RoleNameEmpty,
+            Rejection::PermissionDenied => Refusal::PermissionDenied,
+            Rejection::OldAuthRevision => Refusal::OldAuthRevision,
+            Rejection::UserExists => Refusal::UserExists,
+            Rejection::UserNotFound => Refusal::UserNotFound,
+            Rejection::RoleExists => Refusal::RoleExists,
+            Rejection::RoleNotFound => Refusal::RoleNotFound,
+            Rejection::RoleNotGranted => Refusal::RoleNotGranted,
+            Rejection::PermissionNotGiven => Refusal::PermissionNotGiven,
+            Rejection::PermissionNotGranted => Refusal::PermissionNotGranted,
+            Rejection::InvalidAuthManagement => Refusal::InvalidAuthManagement,
+            Rejection::RootUserNotFound => Refusal::RootUserNotFound,
+            Rejection::RootRoleNotGranted => Refusal::RootRoleNotGranted,
+        }
+    }
+}
+
+impl IntoRefusal for ReadError {
+    fn into_refusal(self) -> Refusal {
+        match self {
+            ReadError::Compacted(_) => Refusal::Compacted,
+            ReadError::Future(_) => Refusal::FutureRevision,
+        }
+    }
+}
+
+impl IntoRefusal for Unavailable {
+    fn into_refusal(self) -> Refusal {
+        match self {
+            Unavailable::NoLeader => Refusal::NeverProposed,
+            Unavailable::Busy => Refusal::TooManyRequests,
+            Unavailable::Timeout => Refusal::Timeout,
+            Unavailable::TimeoutLeaderLost => Refusal::TimeoutLeaderLost,
+            Unavailable::TimeoutConnectionLost => Refusal::TimeoutConnectionLost,
+            Unavailable::TooLarge => Refusal::RequestTooLarge,
+            Unavailable::Stopped => Refusal::Stopped,
+        }
+    }
+}
+
+impl IntoRefusal for MembershipRefusal {
+    fn into_refusal(self) -> Refusal {
+        match self {
+            MembershipRefusal::Exists => Refusal::MemberExists,
+            MembershipRefusal::NotFound | MembershipRefusal::Removed => Refusal::MemberNotFound,
+            MembershipRefusal::NotLearner => Refusal::MemberNotLearner,
+            MembershipRefusal::LearnerNotReady => Refusal::LearnerNotReady,
+            MembershipRefusal::LastVoter => Refusal::NotEnoughStarted,
+            // The services request one change at a time, which cannot contradict itself.
+            MembershipRefusal::Unhealthy | MembershipRefusal::Contradictory => Refusal::Unhealthy,
+            // etcd drops the second change, and its client waits until it times out.
+            MembershipRefusal::Pending => Refusal::Timeout,
+            MembershipRefusal::PeerUrlExists => Refusal::PeerUrlExists,
+            MembershipRefusal::TooManyLearners => Refusal::TooManyLearners,
+        }
+    }
+}
+
+impl IntoRefusal for TransferRefusal {
+    fn into_refusal(self) -> Refusal {
+        match self {
+            TransferRefusal::NotLeader => Refusal::NotLeader,
+            TransferRefusal::NotVoter => Refusal::BadTransferee,
+            TransferRefusal::NoCandidate => Refusal::Unhealthy,
+            TransferRefusal::Timeout => Refusal::TimeoutTransfer,
+        }
+    }
+}
+
+/// Describes why a member cannot write its files.
+#[must_use]
+pub fn describe_shortage(shortage: &replica::Shortage) -> String {
+    match shortage.of {
+        Resource::Space => format!("the disk is full: {}", shortage.error),
+        Resource::Other => shortage.error.to_string(),
+    }
+}

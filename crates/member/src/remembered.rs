@@ -1,0 +1,50 @@
+//! Keeps the keys of revisions at which clients list in pages, so that later pages are counted as
+//! fast as the first.
+
+use std::time::{Duration, Instant};
+
+use mvcc::{RecentViews, Revision, View};
+use parking_lot::Mutex;
+
+use crate::priority;
+
+/// Number of revisions that are kept: how many lists can be read at a time with fast counts.
+const REVISIONS_MAX: usize = 64;
+
+/// A revision is kept for one to two periods.
+const PERIOD: Duration = Duration::from_secs(60);
+
+/// The remembered revisions. They keep the versions alive that are overwritten meanwhile.
+#[derive(Debug, Default)]
+pub struct Remembered(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    views: RecentViews,
+    /// When the current period began, and the revision at that time.
+    period: Option<(Instant, Revision)>,
+}
+
+impl Remembered {
+    /// Remembers a view from which a client is likely to read another page.
+    pub fn push(&self, view: &View) {
+        self.0.lock().views.push(view);
+    }
+
+    /// Returns what is remembered for a read at a past revision.
+    pub fn excerpt(&self, revision: Revision) -> RecentViews {
+        self.0.lock().views.excerpt(revision)
+    }
+
+    /// Forgets the revisions that are too many, too old, or compacted in the current view.
+    pub(crate) fn trim(&self, view: &View) {
+        let mut state = self.0.lock();
+        let ended = state.period.take_if(|(began, _)| PERIOD < began.elapsed());
+        state.period.get_or_insert_with(|| (Instant::now(), view.revision()));
+        let first = ended.map(|(_, revision)| revision).max(view.compacted());
+        if let Some(old) = state.views.trim(first.unwrap_or_default(), REVISIONS_MAX) {
+            // In a busy store, freeing a single revision takes many milliseconds.
+            tokio::task::spawn_blocking(move || priority::run_low(|| drop(old)));
+        }
+    }
+}

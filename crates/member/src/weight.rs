@@ -1,0 +1,43 @@
+//! How much memory commands occupy while they wait.
+
+use store::{Command, Operation, Txn};
+
+/// Estimates how many bytes of memory a command occupies while it waits.
+pub fn weight(command: &Command) -> usize {
+    const OVERHEAD: usize = 128;
+    OVERHEAD
+        + match command.content() {
+            Command::Put(put) => put.key.len() + put.value.len(),
+            Command::Txn(txn) => txn_weight(txn),
+            Command::DeleteRange(delete) => delete.key.len() + delete.range_end.len(),
+            Command::Follow(change) => change.bytes_hint(),
+            Command::Compact { .. }
+            | Command::LeaseGrant { .. }
+            | Command::LeaseRevoke { .. }
+            | Command::LeaseExpire { .. }
+            | Command::LeaseCheckpoint { .. }
+            | Command::Alarm { .. }
+            | Command::Publish { .. }
+            | Command::MemberUpdate { .. }
+            | Command::ClusterVersion { .. }
+            | Command::Downgrade { .. }
+            | Command::Auth(_)
+            | Command::By(..)
+            | Command::Nothing => 0,
+        }
+}
+
+fn txn_weight(txn: &Txn) -> usize {
+    const OVERHEAD: usize = 64;
+    let operation = |operation: &Operation| {
+        OVERHEAD
+            + match operation {
+                Operation::Put(put) => put.key.len() + put.value.len(),
+                Operation::Txn(txn) => txn_weight(txn),
+                Operation::Range(range) => range.key.len(),
+                Operation::DeleteRange(delete) => delete.key.len(),
+            }
+    };
+    OVERHEAD * txn.compare.len()
+        + txn.success.iter().chain(&txn.failure).map(operation).sum::<usize>()
+}

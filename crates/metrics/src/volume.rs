@@ -1,0 +1,50 @@
+//! Size of the volume with the member's data, from the file system.
+
+use std::path::{Path, PathBuf};
+
+use rustix::fs::statvfs;
+
+use crate::text::Page;
+
+/// The volume with the data directory.
+#[derive(Debug)]
+pub struct Volume {
+    data_dir: PathBuf,
+}
+
+impl Volume {
+    /// Describes the volume that holds this directory.
+    #[must_use]
+    pub fn new(data_dir: &Path) -> Volume {
+        Volume { data_dir: data_dir.to_owned() }
+    }
+
+    /// Adds the sizes to the page, unless the file system does not tell them.
+    pub fn describe(&self, page: &mut Page) {
+        // The data directory does not exist before the member has data.
+        let mut places = self.data_dir.ancestors().filter(|place| !place.as_os_str().is_empty());
+        let Some(found) = places.find_map(|place| statvfs(place).ok()) else { return };
+        let name = "holdfast_volume_bytes";
+        page.value(name, "Size of the volume in bytes.", found.f_blocks * found.f_frsize);
+        let name = "holdfast_volume_free_bytes";
+        page.value(name, "Free space on the volume in bytes.", found.f_bavail * found.f_frsize);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn size_of_the_volume_is_shown_before_the_data_directory_exists() {
+        let mut page = Page::default();
+        Volume::new(&std::env::temp_dir().join("absent/deeper")).describe(&mut page);
+        let page = page.into_text();
+        let value = |name: &str| -> u64 {
+            let mut lines = page.lines().filter_map(|line| line.strip_prefix(name));
+            lines.next().expect("it is shown").trim().parse().expect("it is a number")
+        };
+        let size = value("holdfast_volume_bytes ");
+        assert!(0 < size && value("holdfast_volume_free_bytes ") <= size);
+    }
+}

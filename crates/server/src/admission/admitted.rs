@@ -1,0 +1,236 @@
+//! The gRPC service `Admission` of `proto/holdfast`, once this member has joined a cluster.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use backup::lost::LostBackups;
+use etcd_api::holdfast::admission_server::Admission;
+use etcd_api::holdfast::{
+    FormRequest, FormResponse, LatestBackupRequest, LatestBackupResponse, RecoverRequest,
+    RecoverResponse, RetireRequest, RetireResponse, StateRequest, StateResponse,
+};
+use member::Identity;
+use mvcc::Revision;
+use replica::Published;
+use services::Sender;
+use settings::{ClusterStart, Config};
+use tokio::sync::{Mutex, Notify};
+use tonic::{Request, Response, Status};
+use tracing::warn;
+
+use crate::admission::first_members;
+use crate::bootstrap;
+use crate::recovery::{self, Decision, Fate};
+
+/// Maximum length of an approval in bytes.
+const APPROVAL_BYTES_MAX: usize = 64;
+
+/// The service once the member has joined a cluster.
+#[derive(Clone, Debug)]
+pub(crate) struct Admitted {
+    pub(crate) checks: services::Admission,
+    pub(crate) decisions: Arc<Decisions>,
+}
+
+/// Records what is to become of this member, if its cluster is lost.
+#[derive(Debug)]
+pub(crate) struct Decisions {
+    data_dir: PathBuf,
+    /// Whether this member waits for admission if it starts without data.
+    can_wait: bool,
+    /// The recorded decision. There can be only one, because the process ends.
+    made: Mutex<Option<Decision>>,
+    ending: Notify,
+    pub(crate) backups: LostBackups,
+}
+
+impl Decisions {
+    pub(crate) fn new(config: &Config) -> Decisions {
+        Decisions {
+            data_dir: config.data_dir.clone(),
+            can_wait: matches!(config.cluster.start, ClusterStart::Join(_)),
+            made: Mutex::default(),
+            ending: Notify::new(),
+            backups: LostBackups::new(config),
+        }
+    }
+
+    /// Waits until a decision is on disk. The process must end then.
+    pub(crate) async fn made(&self) {
+        self.ending.notified().await;
+    }
+
+    async fn make(&self, decision: Decision) -> Result<(), Status> {
+        let mut made = self.made.lock().await;
+        if let Some(made) = &*made {
+            return if *made == decision {
+                Ok(())
+            } else {
+                Err(refusal("another decision about this member was recorded, and it is stopping"))
+            };
+        }
+        let (data_dir, recorded) = (self.data_dir.clone(), decision.clone());
+        let written = tokio::task::spawn_blocking(move || recovery::record(&data_dir, &recorded));
+        match written.await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => return Err(Status::internal(format!("holdfast: {error}"))),
+            Err(_) => return Err(Status::aborted("holdfast: the member is stopping")),
+        }
+        warn!(?decision, "stopping: the next start carries out this decision");
+        *made = Some(decision);
+        self.ending.notify_one();
+        Ok(())
+    }
+}
+
+fn refusal(text: &str) -> Status {
+    Status::failed_precondition(format!("holdfast: {text}"))
+}
+
+impl Admitted {
+    fn identity(&self) -> &Identity {
+        self.checks.handle().identity()
+    }
+
+    /// Checks that the caller is an administrator, and that this member has lost its cluster.
+    fn check(&self, sender: &Sender, published: &Published) -> Result<(), Status> {
+        self.checks.check_admin(published, sender)?;
+        match published.leader {
+            Some(leader) => Err(refusal(&format!(
+                "the cluster is not lost: this member follows the leader {:x}",
+                leader.0
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks that a request is meant for this member.
+    fn check_identity(&self, cluster: u64, member: u64) -> Result<(), Status> {
+        let Identity { cluster_id, member_id, .. } = self.identity();
+        if (cluster, member) == (*cluster_id, *member_id) {
+            return Ok(());
+        }
+        Err(refusal(&format!(
+            "the request is for member {member:x} of cluster {cluster:x}, and this is member \
+             {member_id:x} of cluster {cluster_id:x}"
+        )))
+    }
+}
+
+#[tonic::async_trait]
+impl Admission for Admitted {
+    async fn state(
+        &self,
+        _request: Request<StateRequest>,
+    ) -> Result<Response<StateResponse>, Status> {
+        let handle = self.checks.handle();
+        let (published, last) = (handle.published(), handle.status().core.last);
+        Ok(Response::new(StateResponse {
+            cluster_id: self.identity().cluster_id,
+            member_id: self.identity().member_id,
+            awaiting: String::new(),
+            last_term: last.term.0,
+            last_index: last.index.0,
+            revision: i64::try_from(published.view.revision().0).unwrap_or(i64::MAX),
+            voters: published.membership.voters().map(|voter| voter.0).collect(),
+            has_leader: published.leader.is_some(),
+            leader_heard_at: handle.leader_heard_at(),
+            is_restoring: false,
+        }))
+    }
+
+    async fn form(&self, request: Request<FormRequest>) -> Result<Response<FormResponse>, Status> {
+        let Identity { cluster_id, member_id, .. } = *self.identity();
+        let request = request.into_inner();
+        let members = first_members(&request)?;
+        let ids = members.members().map(|(_, urls)| bootstrap::member_id(urls, &request.token));
+        let asked = bootstrap::cluster_id(ids);
+        // The ID of a cluster that began with a backup also follows from the backup.
+        if asked != cluster_id && request.restore.is_none() {
+            return Err(Status::failed_precondition(format!(
+                "member {member_id:x} already belongs to cluster {cluster_id:x} and cannot found \
+                 cluster {asked:x}"
+            )));
+        }
+        Ok(Response::new(FormResponse { cluster_id, member_id }))
+    }
+
+    async fn latest_backup(
+        &self,
+        request: Request<LatestBackupRequest>,
+    ) -> Result<Response<LatestBackupResponse>, Status> {
+        self.checks.check_admin(&self.checks.handle().published(), &Sender::of(&request))?;
+        self.decisions.backups.latest(request.get_ref().cluster_id).await.map(Response::new)
+    }
+
+    async fn recover(
+        &self,
+        request: Request<RecoverRequest>,
+    ) -> Result<Response<RecoverResponse>, Status> {
+        let sender = Sender::of(&request);
+        let published = self.checks.handle().published();
+        let request = request.into_inner();
+        let is_plain = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
+        let approval = request.approval;
+        if approval.is_empty()
+            || APPROVAL_BYTES_MAX < approval.len()
+            || !approval.bytes().all(is_plain)
+        {
+            return Err(Status::invalid_argument(
+                "holdfast: approval must have 1 to 64 lower-case letters, digits and hyphens",
+            ));
+        }
+        let cluster_id = bootstrap::recovered_cluster_id(request.cluster_id, &approval);
+        if (cluster_id, request.member_id)
+            == (self.identity().cluster_id, self.identity().member_id)
+        {
+            self.checks.check_admin(&published, &sender)?;
+            return Ok(Response::new(RecoverResponse { cluster_id }));
+        }
+        self.check(&sender, &published)?;
+        self.check_identity(request.cluster_id, request.member_id)?;
+        let last = self.checks.handle().status().core.last;
+        if (request.last_term, request.last_index) != (last.term.0, last.index.0) {
+            return Err(refusal(&format!(
+                "the log ends at index {} of term {} now: ask for the state again",
+                last.index.0, last.term.0
+            )));
+        }
+        let skip_revisions = request.skip_revisions.max(bootstrap::REVISIONS_SKIPPED_MIN);
+        let revision = published.view.revision().0.checked_add(skip_revisions);
+        if revision.is_none_or(|revision| i64::MAX as u64 / 2 < revision) {
+            return Err(Status::invalid_argument("holdfast: skip_revisions is too large"));
+        }
+        let backup = u64::try_from(request.backup_revision)
+            .map_err(|_| Status::invalid_argument("holdfast: backup_revision is negative"))?;
+        let backup = (backup != 0).then_some(Revision(backup));
+        if let (Some(_), Some(failure)) = (backup, self.decisions.backups.failure()) {
+            return Err(refusal(&format!(
+                "the backup could not be restored: {failure}; restart this member to try again"
+            )));
+        }
+        let fate = Fate::Recover { approval, skip_revisions, backup };
+        let (lost, member_id) = (request.cluster_id, request.member_id);
+        self.decisions.make(Decision { cluster_id: lost, member_id, fate }).await?;
+        Ok(Response::new(RecoverResponse { cluster_id }))
+    }
+
+    async fn retire(
+        &self,
+        request: Request<RetireRequest>,
+    ) -> Result<Response<RetireResponse>, Status> {
+        let sender = Sender::of(&request);
+        self.check(&sender, &self.checks.handle().published())?;
+        let RetireRequest { cluster_id, member_id } = request.into_inner();
+        self.check_identity(cluster_id, member_id)?;
+        if !self.decisions.can_wait {
+            return Err(refusal(
+                "this member was started without --join, so it could not wait for admission: stop \
+                 it, and move its data directory away",
+            ));
+        }
+        let decision = Decision { cluster_id, member_id, fate: Fate::Retire };
+        self.decisions.make(decision).await?;
+        Ok(Response::new(RetireResponse {}))
+    }
+}

@@ -1,0 +1,90 @@
+//! Reads etcd's database files.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use sha2::{Digest, Sha256};
+use store::{CHUNK_HEADER_BYTES, DatabaseError, EtcdDatabase, Imported, ReadAt, chunk_bytes};
+
+use super::snapshot_file::{BLOCK_BYTES, HASH_BYTES, HashCheck, Snapshot, hex};
+
+/// The magic number after the header of the first page.
+const MAGIC: [u8; 4] = 0xed0c_daed_u32.to_le_bytes();
+
+/// Number of bytes that are hashed at once.
+const PART_BYTES: usize = 1 << 20;
+
+/// A database file.
+pub(super) struct Database<'f>(pub(super) &'f File);
+
+impl ReadAt for Database<'_> {
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.0.read_exact_at(buffer, offset)
+    }
+}
+
+/// Returns whether a file is a database of etcd, from a snapshot or a data directory. One with a
+/// damaged first page is recognised by its second one.
+pub(super) fn is_one(file: &File) -> bool {
+    let mut begin = [0; CHUNK_HEADER_BYTES];
+    if file.read_exact_at(&mut begin, 0).is_err() || chunk_bytes(&begin).is_some() {
+        return false;
+    }
+    let is_unknown = || matches!(EtcdDatabase::open(&Database(file)), Err(DatabaseError::NoMeta));
+    begin[16..20] == MAGIC || !is_unknown()
+}
+
+/// Reads a snapshot of etcd, or a copy of a member's database, which has no hash at its end.
+pub(super) fn read(path: &Path, file: &File, bytes: u64, check: HashCheck) -> Result<Snapshot> {
+    let has_hash = bytes % BLOCK_BYTES == HASH_BYTES;
+    let content_bytes = if has_hash { bytes - HASH_BYTES } else { bytes };
+    let unreadable = || format!("the snapshot {} cannot be read", path.display());
+    // The pages are checked first, because their errors say which page is damaged.
+    let database = Database(file);
+    let imported = EtcdDatabase::open(&database).and_then(|database| {
+        match check {
+            HashCheck::Done => database.check_meta()?,
+            HashCheck::Skipped => {}
+        }
+        database.import()
+    });
+    let Imported { state_machine, detached, .. } = imported.with_context(|| {
+        format!("{} is damaged or incomplete; use another snapshot", path.display())
+    })?;
+    ensure!(
+        has_hash || bytes.is_multiple_of(BLOCK_BYTES) || check == HashCheck::Skipped,
+        "{} is incomplete: its pages are followed by {} bytes, but a SHA-256 has {HASH_BYTES}; use \
+         another snapshot",
+        path.display(),
+        bytes % BLOCK_BYTES
+    );
+    let hash = hash(file, content_bytes).with_context(unreadable)?;
+    if has_hash {
+        let mut expected = [0; 32];
+        file.read_exact_at(&mut expected, content_bytes).with_context(unreadable)?;
+        ensure!(
+            check == HashCheck::Skipped || hash == expected,
+            "{} is damaged: its SHA-256 is {}, but {} was expected; use another snapshot",
+            path.display(),
+            hex(&hash),
+            hex(&expected)
+        );
+    }
+    Ok(Snapshot { state_machine, hash, bytes, detached })
+}
+
+fn hash(file: &File, bytes: u64) -> io::Result<[u8; 32]> {
+    let mut hash = Sha256::new();
+    let mut buffer = vec![0; PART_BYTES];
+    let mut at = 0;
+    while at < bytes {
+        let len = usize::try_from(bytes - at).unwrap_or(PART_BYTES).min(PART_BYTES);
+        file.read_exact_at(&mut buffer[..len], at)?;
+        hash.update(&buffer[..len]);
+        at += len as u64;
+    }
+    Ok(hash.finalize().into())
+}

@@ -1,0 +1,105 @@
+//! The page `/metrics`, assembled from the metrics that each part of the process owns.
+//!
+//! Names, types, labels and bounds are those of etcd 3.7, so that its published dashboards and
+//! alerts work. Where etcd measures a part that Holdfast does not have, the closest equivalent is
+//! measured, and the help text of the metric says so: `etcd_disk_backend_commit_duration_seconds`
+//! is the time to apply a batch, and both sizes of the database are the bytes that count against
+//! the quota.
+//!
+//! # Left out
+//!
+//! - Metrics of Go's runtime, of bbolt's phases, of defragmentation, and of the proxy.
+//! - `etcd_server_client_requests_total`, by the client's version: every call would have to search
+//!   its headers.
+//! - `etcd_server_apply_duration_seconds`: measuring a command takes as long as applying it.
+//!
+//! Metrics that etcd does not have begin with `holdfast_`.
+
+mod health;
+mod reading;
+
+use std::sync::Arc;
+
+use member::RequestMetrics;
+use metrics::{Page, Process, Type, Volume};
+use settings::{Config, ETCD_VERSION, FeatureGates};
+use transport::ClientMetrics;
+
+use crate::parts::Parts;
+use health::HealthMetrics;
+use reading::Reading;
+
+/// Metrics of this process.
+#[derive(Debug)]
+pub(crate) struct Metrics {
+    /// Elections, disk, keys and peers.
+    pub(crate) member: Arc<member::Metrics>,
+    /// Calls and watches.
+    pub(crate) services: Arc<services::Metrics>,
+    /// Connections of clients.
+    pub(crate) clients: Arc<ClientMetrics>,
+    /// Health checks.
+    pub(crate) health: HealthMetrics,
+    volume: Volume,
+    features: FeatureGates,
+}
+
+impl Metrics {
+    /// Creates metrics that are all zero.
+    pub(crate) fn new(config: &Config) -> Metrics {
+        let member = Arc::new(member::Metrics::new(config));
+        Metrics {
+            services: Arc::new(services::Metrics::new(config, Arc::clone(&member))),
+            member,
+            clients: Arc::default(),
+            health: HealthMetrics::default(),
+            volume: Volume::new(&config.data_dir),
+            features: config.features.clone(),
+        }
+    }
+
+    /// Returns all metrics in Prometheus' text format. `parts` is `None` before the member has
+    /// joined a cluster; its state is then shown as zeros, with no leader.
+    pub(crate) fn render(&self, parts: Option<&Parts>) -> String {
+        let reading = parts.map(|parts| Reading::of(&parts.handle)).unwrap_or_default();
+        self.page(&reading, parts).into_text()
+    }
+
+    fn page(&self, reading: &Reading, parts: Option<&Parts>) -> Page {
+        let mut page = Page::default();
+        self.describe_version(&mut page);
+        reading.describe(&mut page);
+        self.member.describe(&mut page, reading.member_id);
+        let no_requests = RequestMetrics::default();
+        parts.map_or(&no_requests, |parts| parts.handle.request_metrics()).describe(&mut page);
+        self.services.describe(&mut page);
+        self.clients.describe(&mut page);
+        if let Some(follower) = parts.and_then(|parts| parts.follower.as_ref()) {
+            follow::describe_metrics(&follower.lag(), &mut page);
+        }
+        if let Some(backup) = parts.and_then(|parts| parts.backup.as_ref()) {
+            backup::describe_metrics(&backup.seen(), &mut page);
+        }
+        self.health.describe(&mut page);
+        self.volume.describe(&mut page);
+        Process::now().describe(&mut page);
+        page
+    }
+
+    fn describe_version(&self, page: &mut Page) {
+        let name = "etcd_server_version";
+        page.family(name, Type::Gauge, "Version of etcd whose API is served, as a label.");
+        page.series(name, &[("server_version", ETCD_VERSION)], 1);
+        let name = "holdfast_version";
+        page.family(name, Type::Gauge, "Version of Holdfast, as a label.");
+        page.series(name, &[("version", env!("CARGO_PKG_VERSION"))], 1);
+        let name = "etcd_server_feature_enabled";
+        page.family(name, Type::Gauge, "Whether each feature gate is on.");
+        for (feature, stage, is_on) in self.features.iter() {
+            page.series(name, &[("name", feature), ("stage", stage)], u64::from(is_on));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,30 @@
+//! The parts of a member that has started.
+
+use std::sync::Arc;
+
+use anyhow::Result;
+use backup::Backup;
+use follow::Follower;
+use member::Handle;
+use settings::Config;
+
+/// The member and the optional tasks that work beside it. Services, health checks and the metrics
+/// page get them from here, so that the member itself knows neither backups nor following.
+#[derive(Clone, Debug)]
+pub(crate) struct Parts {
+    pub(crate) handle: Handle,
+    /// The task that follows another cluster, with `--follow`.
+    pub(crate) follower: Option<Arc<Follower>>,
+    /// The task that stores backups, with `--backup-url`.
+    pub(crate) backup: Option<Arc<Backup>>,
+}
+
+impl Parts {
+    /// Starts the tasks that the settings ask for.
+    pub(crate) fn start(config: &Config, handle: Handle) -> Result<Parts> {
+        member::background::start(config, &handle);
+        let follower = config.follow.as_ref().map(|follow| Follower::start(follow, &handle));
+        let backup = config.backup.as_ref().map(|backup| Backup::start(backup, &handle));
+        Ok(Parts { handle, follower, backup: backup.transpose()? })
+    }
+}

@@ -1,0 +1,427 @@
+//! `--force-new-cluster`: turns a member into a new cluster with this member only.
+//!
+//! ```text
+//!   member ─► read all data ─► member.new ─► member becomes member.old-SECONDS, member.new member
+//! ```
+//!
+//! The new cluster has another ID, so that members of the old one are refused. The old data is
+//! kept. If the process is interrupted, [`recover`] completes the change at the next start.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use anyhow::{Context, Result};
+use disk::{Disk, RealDisk};
+use raft::{MemberId, Membership};
+use replica::{Bootstrap, Options, Replica, SoleMember};
+use sha2::{Digest, Sha256};
+use store::{History, MemberAttributes, Snapshot, StateMachine};
+
+use crate::bootstrap::restored_cluster_id;
+use crate::layout::OLD;
+
+/// Name of the directory in which the new data is written, beside that of the member.
+const NEW: &str = "member.new";
+
+/// Turns the member in `dir` into a new cluster with the data it has and with these peer URLs. Does
+/// nothing if it is already the only member, so that the flag may stay set.
+///
+/// # Errors
+///
+/// If the old data cannot be read, or the new data cannot be written.
+pub(crate) fn force(
+    dir: &Path,
+    options: Options,
+    name: &str,
+    peer_urls: Vec<String>,
+) -> Result<()> {
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
+    let replica = Replica::open(disk, options.clone())?;
+    let sole_member = replica.into_sole_member()?;
+    let member_id = sole_member.identity.member_id;
+    if sole_member.membership == Membership::of_voters([MemberId(member_id)]) {
+        tracing::info!("--force-new-cluster has no effect: this is already the only member");
+        return Ok(());
+    }
+    let cluster_id = new_cluster_id(&sole_member);
+    let attributes =
+        MemberAttributes { name: name.to_owned(), peer_urls, ..MemberAttributes::default() };
+    let snapshot = sole_member.snapshot.clone();
+    let old = begin_alone(dir, options, (cluster_id, member_id), attributes, snapshot)?;
+    tracing::warn!(
+        member = format!("{member_id:x}"),
+        cluster = format!("{cluster_id:x}"),
+        before = format!("{:x}", sole_member.identity.cluster_id),
+        index = sole_member.last.index.0,
+        kept = %old.display(),
+        "--force-new-cluster: created a new cluster with only this member"
+    );
+    Ok(())
+}
+
+/// Turns a member into the only one of a new cluster with this state. `ids` are those of
+/// the new cluster and of the member. Unlike [`force`], this skips revisions and forgets the
+/// history, because clients may have seen revisions that only the lost members had.
+///
+/// # Errors
+///
+/// If the new data cannot be written.
+pub(crate) fn recover_alone(
+    options: Options,
+    ids: (u64, u64),
+    attributes: MemberAttributes,
+    mut state_machine: StateMachine,
+    skip_revisions: u64,
+) -> Result<()> {
+    let revision = state_machine.view().revision().0;
+    state_machine.reset_for_new_cluster(skip_revisions, History::Forgotten);
+    let dir = options.dir.clone();
+    let old = begin_alone(&dir, options, ids, attributes, state_machine.snapshot())?;
+    tracing::warn!(
+        member = format!("{:x}", ids.1),
+        cluster = format!("{:x}", ids.0),
+        revision,
+        kept = %old.display(),
+        "recovered: created a new cluster with only this member"
+    );
+    Ok(())
+}
+
+/// Replaces the member in `dir` by one with this snapshot, which is the only one of a new cluster.
+/// `ids` are those of the new cluster and of the member. Returns where the old data is kept.
+fn begin_alone(
+    dir: &Path,
+    options: Options,
+    (cluster_id, member_id): (u64, u64),
+    attributes: MemberAttributes,
+    snapshot: Snapshot,
+) -> Result<PathBuf> {
+    let new = sibling(dir, NEW);
+    if new.exists() {
+        fs::remove_dir_all(&new)?;
+    }
+    crate::layout::create(&new)?;
+    let bootstrap = Bootstrap::Restored {
+        cluster_id,
+        membership: Membership::of_voters([MemberId(member_id)]),
+        members: BTreeMap::from([(member_id, attributes)]),
+        snapshot,
+    };
+    let disk = Arc::new(RealDisk::new());
+    Replica::create(disk, Options { dir: new.clone(), ..options }, bootstrap)?.close()?;
+    sync(&new)?;
+    let old = kept(dir);
+    replace(dir, &new, &old)
+        .with_context(|| format!("cannot move {} to {}", new.display(), dir.display()))?;
+    Ok(old)
+}
+
+/// Moves the data of the member in `dir` aside, with its log if that is in another directory. May
+/// be repeated after an interruption.
+///
+/// # Errors
+///
+/// If the files cannot be moved.
+pub(crate) fn set_aside(dir: &Path, wal_dir: Option<&Path>) -> io::Result<()> {
+    if dir.exists() {
+        let old = kept(dir);
+        fs::rename(dir, &old)?;
+        sync(&old)?;
+    }
+    let Some(log) = wal_dir.filter(|log| log.exists()) else { return Ok(()) };
+    if fs::read_dir(log)?.next().is_some() {
+        let old = sibling_of(log, &format!(".old-{}", unix_seconds()));
+        fs::rename(log, &old)?;
+        sync(&old)?;
+    }
+    Ok(())
+}
+
+/// Returns the place to which the old data of the member in `dir` is moved.
+fn kept(dir: &Path) -> PathBuf {
+    sibling(dir, &format!("{OLD}{}", unix_seconds()))
+}
+
+/// Completes a change that an earlier process began in `dir`. Must be called before anything is
+/// created there.
+///
+/// # Errors
+///
+/// If the files cannot be moved.
+pub(crate) fn recover(dir: &Path) -> io::Result<()> {
+    let new = sibling(dir, NEW);
+    if new.exists() && !dir.exists() { finish(&new, dir) } else { Ok(()) }
+}
+
+/// Moves `dir` to `old`, and then `new` to `dir`.
+fn replace(dir: &Path, new: &Path, old: &Path) -> io::Result<()> {
+    let link = dir.join("wal");
+    if fs::symlink_metadata(&link)?.is_symlink() {
+        move_log(&new.join("wal"), &fs::canonicalize(&link)?)?;
+    }
+    fs::rename(dir, old)?;
+    sync(old)?;
+    finish(new, dir)
+}
+
+/// Moves the new log to the directory that `--wal-dir` chose, under a temporary name, and links to
+/// its final place.
+fn move_log(log: &Path, place: &Path) -> io::Result<()> {
+    let waiting = waiting(place);
+    if waiting.exists() {
+        fs::remove_dir_all(&waiting)?;
+    }
+    crate::layout::create(&waiting)?;
+    for entry in fs::read_dir(log)? {
+        let entry = entry?;
+        let copy = waiting.join(entry.file_name());
+        fs::copy(entry.path(), &copy)?;
+        File::open(copy)?.sync_all()?;
+    }
+    sync(&waiting)?;
+    fs::remove_dir_all(log)?;
+    symlink(place, log)?;
+    File::open(log.parent().unwrap_or(Path::new(".")))?.sync_all()
+}
+
+/// Returns the temporary name of the new log, which it has until the old one was moved away.
+fn waiting(place: &Path) -> PathBuf {
+    sibling_of(place, ".new")
+}
+
+/// Does the last steps. Each of them may have been done already.
+fn finish(new: &Path, dir: &Path) -> io::Result<()> {
+    if let Ok(place) = fs::read_link(new.join("wal")) {
+        let waiting = waiting(&place);
+        if waiting.exists() {
+            if place.exists() {
+                fs::rename(&place, sibling_of(&place, &format!(".old-{}", unix_seconds())))?;
+            }
+            fs::rename(&waiting, &place)?;
+            sync(&place)?;
+        }
+    }
+    fs::rename(new, dir)?;
+    sync(dir)
+}
+
+/// Returns a new cluster ID, from the last state of the member and the current time.
+fn new_cluster_id(sole_member: &SoleMember) -> u64 {
+    let mut hash = Sha256::new();
+    for number in [
+        sole_member.identity.member_id,
+        sole_member.last.index.0,
+        sole_member.last.term.0,
+        sole_member.snapshot.digest(),
+        unix_seconds(),
+    ] {
+        hash.update(number.to_le_bytes());
+    }
+    restored_cluster_id(sole_member.identity.cluster_id, &hash.finalize().into())
+}
+
+fn unix_seconds() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
+}
+
+fn sibling(dir: &Path, name: &str) -> PathBuf {
+    dir.parent().unwrap_or(Path::new(".")).join(name)
+}
+
+/// Appends `ending` to the name of a file, which need not be UTF-8.
+fn sibling_of(path: &Path, ending: &str) -> PathBuf {
+    let mut name = path.file_name().unwrap_or_default().to_owned();
+    name.push(ending);
+    path.with_file_name(name)
+}
+
+/// Makes the entries of a directory and of its parent durable.
+fn sync(dir: &Path) -> io::Result<()> {
+    File::open(dir)?.sync_all()?;
+    dir.parent().map_or(Ok(()), |parent| File::open(parent)?.sync_all())
+}
+
+#[cfg(test)]
+mod tests {
+    use raft::membership::Change;
+    use replica::{Event, Ticket};
+    use store::{Command, MembershipContext, Put};
+    use tempfile::TempDir;
+
+    use super::*;
+
+    const MEMBER: u64 = 1;
+
+    fn options(dir: &Path) -> Options {
+        Options {
+            dir: dir.to_owned(),
+            core: raft::Config::new(MemberId(MEMBER), member::random::random()),
+            tick_millis: 100,
+            segment_bytes: wal::Options::SEGMENT_BYTES,
+            snapshot_log_bytes_min: 1 << 30,
+            request_ticks_max: 100,
+            executed_keys_max: replica::EXECUTED_KEYS_MAX,
+            command_bytes_max: 1 << 20,
+            quota_bytes: None,
+            strict_reconfiguration: false,
+            learners_max: 1,
+        }
+    }
+
+    fn turn(replica: &mut Replica, event: Event) {
+        replica.feed(event);
+        loop {
+            replica.flush().unwrap();
+            if !replica.needs_sync() {
+                return;
+            }
+            replica.sync().unwrap();
+        }
+    }
+
+    /// Creates a leader with one key and a learner.
+    fn make(dir: &Path) {
+        let members = BTreeMap::from([(MEMBER, MemberAttributes::default())]);
+        let membership = Membership::of_voters([MemberId(MEMBER)]);
+        let bootstrap = Bootstrap::NewCluster { cluster_id: 7, membership, members };
+        let mut replica =
+            Replica::create(Arc::new(RealDisk::new()), options(dir), bootstrap).unwrap();
+        turn(&mut replica, Event::LeaderGone);
+        let command = Command::Put(Put { key: "k".into(), value: "v".into(), ..Put::default() });
+        turn(&mut replica, Event::Propose { ticket: Ticket(1), command });
+        let attributes =
+            MemberAttributes { peer_urls: vec!["http://b:1".to_owned()], ..Default::default() };
+        let event = Event::ChangeMembership {
+            ticket: Ticket(2),
+            changes: vec![Change::AddLearner(MemberId(2))],
+            context: MembershipContext::Added { member: 2, attributes },
+        };
+        turn(&mut replica, event);
+        let membership = replica.published().membership.clone();
+        assert_eq!(membership.members().len(), 2, "{membership}");
+        replica.close().unwrap();
+    }
+
+    fn open(dir: &Path) -> Replica {
+        Replica::open(Arc::new(RealDisk::new()), options(dir)).unwrap()
+    }
+
+    fn force_again(dir: &Path) {
+        force(dir, options(dir), "a", vec!["http://a:1".to_owned()]).unwrap();
+    }
+
+    /// Checks that the member in `dir` is the only one of a new cluster, and has kept its data.
+    /// Returns the cluster's ID.
+    fn check(dir: &Path) -> u64 {
+        let replica = open(dir);
+        let identity = replica.identity();
+        assert_eq!(identity.member_id, MEMBER);
+        assert_ne!(identity.cluster_id, 7);
+        let published = replica.published();
+        assert_eq!(*published.membership, Membership::of_voters([MemberId(MEMBER)]));
+        assert_eq!(published.members.len(), 1);
+        assert_eq!(published.members[&MEMBER].name, "a");
+        assert_eq!(published.view.revision().0, 2);
+        assert_eq!(published.view.get(b"k").unwrap().value().bytes(), b"v");
+        identity.cluster_id
+    }
+
+    fn names(dir: &Path) -> Vec<String> {
+        let mut names: Vec<String> = fs::read_dir(dir)
+            .unwrap()
+            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+            .collect();
+        names.sort();
+        names
+    }
+
+    #[test]
+    fn a_member_becomes_a_new_cluster_once_and_old_data_is_kept() {
+        let temporary = TempDir::new().unwrap();
+        let dir = crate::layout::prepare(temporary.path(), None).unwrap();
+        make(&dir);
+        force_again(&dir);
+        let cluster_id = check(&dir);
+        let [member, old] = names(temporary.path()).try_into().unwrap();
+        assert_eq!(member, "member");
+        assert_eq!(open(&temporary.path().join(old)).identity().cluster_id, 7);
+        force_again(&dir);
+        assert_eq!(check(&dir), cluster_id, "the only member stays as it is");
+    }
+
+    #[test]
+    fn a_recovered_member_skips_revisions_and_has_no_history() {
+        let recover = || {
+            let temporary = TempDir::new().unwrap();
+            let dir = crate::layout::prepare(temporary.path(), None).unwrap();
+            make(&dir);
+            let attributes = MemberAttributes::default();
+            let SoleMember { identity, snapshot, .. } = open(&dir).into_sole_member().unwrap();
+            let cluster_id =
+                crate::bootstrap::recovered_cluster_id(identity.cluster_id, "recover-1");
+            let ids = (cluster_id, identity.member_id);
+            recover_alone(options(&dir), ids, attributes, snapshot.into_state_machine(), 1000)
+                .unwrap();
+            let replica = open(&dir);
+            let view = &replica.published().view;
+            assert_eq!(view.revision().0, 1002);
+            assert_eq!(view.compacted(), Some(view.revision()));
+            assert_eq!(view.get(b"k").unwrap().value().bytes(), b"v");
+            replica.identity()
+        };
+        let first = recover();
+        // The operator computes the same ID: see the tests of its module `plan::id`.
+        assert_eq!(first.cluster_id, 0xd9a7_224b_f7f7_8be1);
+        assert_eq!(recover(), first, "two attempts give one cluster");
+    }
+
+    #[test]
+    fn data_that_is_set_aside_takes_its_log_along() {
+        let temporary = TempDir::new().unwrap();
+        let (data, log) = (temporary.path().join("data"), temporary.path().join("log"));
+        let dir = crate::layout::prepare(&data, Some(&log)).unwrap();
+        make(&dir);
+        // The second call continues after an interruption between the two moves.
+        let moved = kept(&dir);
+        fs::rename(&dir, &moved).unwrap();
+        set_aside(&dir, Some(&log)).unwrap();
+        set_aside(&dir, Some(&log)).unwrap();
+        crate::layout::prepare(&data, Some(&log)).unwrap();
+        assert!(names(&log).is_empty() && names(&dir) == ["wal"]);
+        assert!(names(temporary.path())[2].starts_with("log.old-"));
+    }
+
+    #[test]
+    fn a_log_in_another_directory_stays_there() {
+        let temporary = TempDir::new().unwrap();
+        let (data, log) = (temporary.path().join("data"), temporary.path().join("log"));
+        let dir = crate::layout::prepare(&data, Some(&log)).unwrap();
+        make(&dir);
+        force_again(&dir);
+        crate::layout::prepare(&data, Some(&log)).unwrap();
+        check(&dir);
+        let there = names(temporary.path());
+        assert!(there[2].starts_with("log.old-") && there.len() == 3, "{there:?}");
+    }
+
+    #[test]
+    fn an_interrupted_change_is_completed() {
+        let temporary = TempDir::new().unwrap();
+        let (data, log) = (temporary.path().join("data"), temporary.path().join("log"));
+        let dir = crate::layout::prepare(&data, Some(&log)).unwrap();
+        make(&dir);
+        force_again(&dir);
+        // Undo the last two steps.
+        fs::rename(&dir, data.join(NEW)).unwrap();
+        fs::rename(&log, temporary.path().join("log.new")).unwrap();
+        recover(&dir).unwrap();
+        check(&dir);
+        recover(&dir).unwrap();
+        check(&dir);
+    }
+}

@@ -1,0 +1,166 @@
+//! Opens the data of a member, or creates it on the first start.
+
+mod join;
+pub(crate) mod restoration;
+mod restored;
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use backup::lost::LostBackups;
+use disk::{Disk, RealDisk};
+use etcd_api::holdfast::FormResponse;
+use etcd_api::holdfast::admission_server::AdmissionServer;
+use member::peer::{Host, Incarnations};
+use member::random;
+use raft::ReadConfirmation;
+use replica::{EXECUTED_KEYS_MAX, Options, Replica};
+use settings::{ClusterStart, Config, Durability, Url};
+use tls::TlsFactory;
+use tokio::sync::watch;
+use tracing::{info, warn};
+use transport::addresses::{self, client_listeners};
+use transport::pages::Pages;
+use transport::{Routes, Shards};
+
+use crate::metrics_page::Metrics;
+use crate::recovery::{self, force_new_cluster};
+use crate::{admission, layout};
+use join::{NewMember, new_member};
+
+pub(crate) use join::known_peers;
+
+/// Time that calls in progress have to finish when a listener closes.
+pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Extra size of a command over the largest client request, for the command's own framing.
+const COMMAND_OVERHEAD_BYTES: usize = 512 << 10;
+
+/// Opens the state of this member, or creates it on the first start.
+pub(crate) async fn open(
+    config: &Config,
+    tls: &TlsFactory,
+    pages: &Arc<Pages>,
+    metrics: &Metrics,
+    host: &Host,
+    backups: &LostBackups,
+) -> Result<(Replica, Incarnations)> {
+    let disk: Arc<dyn Disk> = Arc::new(match config.storage.durability {
+        Durability::Synced => RealDisk::new(),
+        Durability::Unsafe => RealDisk::unsynced(),
+    });
+    force_new_cluster::recover(&layout::member_dir(&config.data_dir))?;
+    recovery::carry_out(config, backups, |dir, member_id| options(config, dir, member_id)).await?;
+    let dir = layout::prepare(&config.data_dir, config.wal_dir.as_deref())?;
+    if Replica::exists(&*disk, &dir)? {
+        let identity = Replica::read_identity(&*disk, &dir)?;
+        let options = options(config, &dir, identity.member_id);
+        if config.cluster.force_new {
+            let peer_urls = config.urls.advertise_peer.iter().map(Url::to_string).collect();
+            force_new_cluster::force(&dir, options.clone(), &config.name, peer_urls)?;
+        }
+        let identity = Replica::read_identity(&*disk, &dir)?;
+        info!(
+            member = format!("{:x}", identity.member_id),
+            cluster = format!("{:x}", identity.cluster_id),
+            "opened existing data"
+        );
+        let incarnations = Incarnations::resume(disk.clone(), &dir)?;
+        let replica = Replica::open(disk, options)?;
+        if let Some(damage) = replica.damage() {
+            warn!(damage, "newest snapshot is damaged, recovered from an older one and the log");
+        }
+        if let Some(promise) = replica.earlier_promise() {
+            let millis = promise.as_millis();
+            info!(millis, "refusing votes at first: a leader may rely on a lease from before");
+        }
+        return Ok((replica, incarnations));
+    }
+    host.set_new();
+    let NewMember { member_id, bootstrap, order } =
+        create_member(config, tls, host, pages, metrics).await?;
+    info!(member = format!("{member_id:x}"), ?bootstrap, "created new member");
+    let incarnations = Incarnations::begin(disk.clone(), &dir)?;
+    let replica = Replica::create(disk, options(config, &dir, member_id), bootstrap)?;
+    if let Some(order) = order {
+        let cluster_id = replica.status().cluster_id;
+        // The caller may be gone.
+        drop(order.send(Ok(FormResponse { cluster_id, member_id })));
+    }
+    Ok((replica, incarnations))
+}
+
+/// Determines the identity of a new member. While a joining member waits for admission, it serves
+/// the admission API and the health pages at its client addresses.
+async fn create_member(
+    config: &Config,
+    tls: &TlsFactory,
+    host: &Host,
+    pages: &Arc<Pages>,
+    metrics: &Metrics,
+) -> Result<NewMember> {
+    let peer_tls = tls.peer_client();
+    if !matches!(config.cluster.start, ClusterStart::Join(_)) {
+        return new_member(config, peer_tls.as_ref(), host, None).await;
+    }
+    let (awaiting, orders) = admission::awaiting(LostBackups::new(config));
+    let routes = |_| Routes::new().add_service(AdmissionServer::new(awaiting.clone()));
+    let mut server = transport::serve(transport::Plan {
+        listeners: transport::bind(&client_listeners(&config.urls)).await?,
+        shards: Arc::new(Shards::here()),
+        routes: &routes,
+        pages: pages.clone(),
+        tls: tls.client_server(),
+        metrics: Arc::clone(&metrics.clients),
+        options: addresses::options(config),
+        spans: None,
+        opened: watch::channel(true).1,
+    });
+    let member = new_member(config, peer_tls.as_ref(), host, Some(orders)).await?;
+    server.close().await;
+    // In the background, because the `Form` call is answered only when the state is on disk.
+    tokio::spawn(server.shutdown(CLOSE_TIMEOUT));
+    Ok(member)
+}
+
+fn options(config: &Config, dir: &Path, member_id: u64) -> Options {
+    let mut core = raft::Config::new(raft::MemberId(member_id), random::random());
+    core.election_ticks = config.timing.silent_ticks();
+    core.heartbeat_ticks = 1;
+    core.catch_up_entries = config.storage.catch_up_entries;
+    if config.timing.leader_lease_reads {
+        let drift_ticks = config.timing.lease_drift_ticks();
+        core.read_confirmation = ReadConfirmation::LeaderLease { drift_ticks };
+    }
+    let command_bytes_max = config.limits.request_bytes + COMMAND_OVERHEAD_BYTES;
+    // Room for several commands of the largest size.
+    core.uncommitted_bytes_max = core.uncommitted_bytes_max.max(4 * command_bytes_max);
+    let tick_millis = u32::try_from(config.timing.heartbeat.as_millis()).unwrap_or(u32::MAX);
+    let seconds_ticks = |seconds: u32| (seconds * 1000).div_ceil(tick_millis);
+    Options {
+        dir: dir.to_owned(),
+        request_ticks_max: seconds_ticks(5) + 2 * config.timing.election_ticks(),
+        core,
+        tick_millis,
+        segment_bytes: segment_bytes(command_bytes_max),
+        snapshot_log_bytes_min: config.storage.snapshot_log_bytes_min,
+        executed_keys_max: EXECUTED_KEYS_MAX,
+        command_bytes_max,
+        quota_bytes: Some(config.limits.quota_bytes).filter(|bytes| *bytes > 0),
+        strict_reconfiguration: config.cluster.strict_reconfiguration,
+        learners_max: config.cluster.learners_max,
+    }
+}
+
+/// Largest size of a preallocated log segment, in bytes. A larger command gets a segment of its
+/// own.
+const SEGMENT_BYTES_MAX: u64 = 128 << 20;
+
+/// Returns the size of a log segment in bytes. Most commands are much smaller.
+fn segment_bytes(command_bytes_max: usize) -> u64 {
+    const MEBIBYTE: u64 = 1 << 20;
+    let least = 2 * command_bytes_max as u64;
+    wal::Options::SEGMENT_BYTES.max(least.next_multiple_of(MEBIBYTE)).min(SEGMENT_BYTES_MAX)
+}

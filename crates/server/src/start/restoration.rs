@@ -1,0 +1,122 @@
+//! Creates the data directory of a member of a new cluster from a snapshot.
+//!
+//! Each member is restored on its own, from the same snapshot and with the same
+//! `--initial-cluster`. All members compute the same cluster ID, from the IDs of the members and
+//! the hash of the snapshot. It differs from the ID of the old cluster, even if the members have
+//! the same names and addresses.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context, Result, bail, ensure};
+use disk::RealDisk;
+use member::random;
+use raft::{MemberId, Membership};
+use replica::{Bootstrap, Replica};
+use store::History;
+
+use crate::bootstrap::{Founders, founding_of, resolve, restored_cluster_id};
+use crate::import::Snapshot;
+use crate::layout::{self, foreign::first_entry};
+
+/// A member to restore.
+#[derive(Debug)]
+pub(crate) struct Restoration {
+    /// Data directory to create.
+    pub(crate) data_dir: PathBuf,
+    /// Directory of the log, if it is not inside `data_dir`.
+    pub(crate) wal_dir: Option<PathBuf>,
+    /// Members of the new cluster.
+    pub(crate) founders: Founders,
+    /// Number to add to the revision.
+    pub(crate) passed_over: u64,
+    /// Whether history is kept.
+    pub(crate) history: History,
+}
+
+/// A restored member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Restored {
+    /// ID of the new cluster.
+    pub(crate) cluster_id: u64,
+    /// ID of the member.
+    pub(crate) member_id: u64,
+    /// Revision of the restored data.
+    pub(crate) revision: u64,
+    /// Number of keys.
+    pub(crate) keys: usize,
+    /// Number of keys whose lease did not exist.
+    pub(crate) detached: usize,
+}
+
+impl Restoration {
+    /// Checks the flags and the directory, before a large file is read.
+    pub(crate) fn check(&self) -> Result<()> {
+        founding_of(&self.founders, &mut resolve)?;
+        check_empty(&self.data_dir)
+    }
+
+    /// Restores the member. If interrupted, the directory contains no member and must be removed.
+    pub(crate) fn carry_out(&self, mut snapshot: Snapshot) -> Result<Restored> {
+        let founding = founding_of(&self.founders, &mut resolve)?;
+        check_empty(&self.data_dir)?;
+        let revision = snapshot.state_machine.view().revision().0;
+        ensure!(
+            revision.checked_add(self.passed_over).is_some_and(|sum| i64::try_from(sum).is_ok()),
+            "--bump-revision {} is too large for a snapshot of revision {revision}",
+            self.passed_over
+        );
+        snapshot.state_machine.forget_source();
+        snapshot.state_machine.reset_for_new_cluster(self.passed_over, self.history);
+        let cluster_id = restored_cluster_id(founding.cluster_id, &snapshot.hash);
+        let dir = layout::prepare(&self.data_dir, self.wal_dir.as_deref())?;
+        let view = snapshot.state_machine.view();
+        let restored = Restored {
+            cluster_id,
+            member_id: founding.member_id,
+            revision: view.revision().0,
+            keys: view.sizes().keys,
+            detached: snapshot.detached,
+        };
+        let voters = founding.members.keys().map(|id| MemberId(*id));
+        let bootstrap = Bootstrap::Restored {
+            cluster_id,
+            membership: Membership::of_voters(voters),
+            members: founding.members,
+            snapshot: snapshot.state_machine.snapshot(),
+        };
+        let options = options(&dir, founding.member_id);
+        Replica::create(Arc::new(RealDisk::new()), options, bootstrap)?.close()?;
+        Ok(restored)
+    }
+}
+
+/// Returns options for a replica that is created and never runs. Only `dir` matters.
+fn options(dir: &Path, member_id: u64) -> replica::Options {
+    replica::Options {
+        dir: dir.to_owned(),
+        core: raft::Config::new(MemberId(member_id), random::random()),
+        tick_millis: 100,
+        segment_bytes: wal::Options::SEGMENT_BYTES,
+        snapshot_log_bytes_min: u64::MAX,
+        request_ticks_max: 1,
+        executed_keys_max: replica::EXECUTED_KEYS_MAX,
+        command_bytes_max: 0,
+        quota_bytes: None,
+        strict_reconfiguration: true,
+        learners_max: 1,
+    }
+}
+
+fn check_empty(dir: &Path) -> Result<()> {
+    let entry =
+        first_entry(dir).with_context(|| format!("--data-dir {} cannot be read", dir.display()))?;
+    if let Some(entry) = entry {
+        bail!(
+            "--data-dir {} contains {}: name an empty directory, or one that does not exist",
+            dir.display(),
+            entry.file_name().unwrap_or_default().display()
+        );
+    }
+    Ok(())
+}

@@ -1,0 +1,336 @@
+//! Checks that run before every RPC: can this member serve it?
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use etcd_api::Refusal;
+use follow::Follower;
+use member::{Executed, Handle, refused, weight};
+use mvcc::Revision;
+use replica::Published;
+use store::{Access, Auth, Caller, Command, Rejection};
+use tokio::sync::Notify;
+use tokio::sync::futures::OwnedNotified;
+use tokio::time::timeout;
+use tokio_stream::Stream;
+use tonic::Status;
+use tonic::metadata::MetadataMap;
+
+use crate::audit;
+use crate::authentication::{Authenticator, Sender};
+use crate::convert::Header;
+
+/// The header of clients that prefer a refusal to an answer from a member without a leader.
+const HAS_LEADER: &str = "hasleader";
+
+/// The header with the client's version.
+const CLIENT_VERSION: &str = "client-api-version";
+
+/// How long a call waits for a member that does not serve clients yet, in addition to two election
+/// timeouts.
+const SERVICE_PATIENCE: Duration = Duration::from_secs(5);
+
+/// Number of election timeouts without a leader after which streams end, if their client requires a
+/// leader.
+const LEADERLESS_MAX: u32 = 3;
+
+/// Whether a learner serves a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Learner {
+    /// Yes.
+    Serves,
+    /// No.
+    Refuses,
+}
+
+/// Checks every RPC before it is served. Clones share their state.
+#[derive(Clone, Debug)]
+pub struct Admission {
+    handle: Handle,
+    authenticator: Arc<Authenticator>,
+    /// The task that follows another cluster, with `--follow`.
+    follower: Option<Arc<Follower>>,
+    leader_lost: Arc<Notify>,
+}
+
+impl Admission {
+    /// Creates the checks for a member.
+    #[must_use]
+    pub fn new(
+        handle: Handle,
+        authenticator: Arc<Authenticator>,
+        follower: Option<Arc<Follower>>,
+    ) -> Admission {
+        Admission { handle, authenticator, follower, leader_lost: Arc::default() }
+    }
+
+    /// Returns the handle of the member.
+    #[must_use]
+    pub fn handle(&self) -> &Handle {
+        &self.handle
+    }
+
+    /// Waits until this member serves clients, and checks the call. Returns the current state.
+    ///
+    /// # Errors
+    ///
+    /// If the member does not serve clients in time, is a learner that refuses this call, or has no
+    /// leader although the client requires one. Also if the client's version is not valid text.
+    pub async fn admit(
+        &self,
+        metadata: &MetadataMap,
+        learner: Learner,
+    ) -> Result<Arc<Published>, Status> {
+        if !self.serves_clients(&self.handle.published()) {
+            Box::pin(self.await_service()).await?;
+        }
+        self.check(metadata, learner)
+    }
+
+    /// Returns the task that follows another cluster, if there is one.
+    pub(crate) fn follower(&self) -> Option<&Arc<Follower>> {
+        self.follower.as_ref()
+    }
+
+    /// Returns what passes this client's writes on to another cluster, if that is to be done.
+    #[must_use]
+    pub fn forwarder(&self) -> Option<&Arc<Follower>> {
+        self.follower().filter(|follower| follower.forwards(&self.handle.published()))
+    }
+
+    // === Permissions ===
+
+    /// Returns what checks tokens and passwords.
+    #[must_use]
+    pub fn authenticator(&self) -> &Authenticator {
+        &self.authenticator
+    }
+
+    /// Returns who sent a request, if authentication is on and something proves it.
+    ///
+    /// # Errors
+    ///
+    /// If the token is invalid.
+    pub fn caller(&self, auth: &Auth, sender: &Sender) -> Result<Option<Caller>, Refusal> {
+        let caller = self.authenticator.identify(auth, sender)?;
+        audit::note_caller(caller.as_ref());
+        Ok(caller)
+    }
+
+    /// Checks that the sender of a request is known.
+    ///
+    /// # Errors
+    ///
+    /// If authentication is on and nothing proves who sent it.
+    pub fn check_identity(&self, published: &Published, sender: &Sender) -> Result<(), Status> {
+        let caller = self.caller(&published.auth, sender)?;
+        published.auth.check_identity(caller.as_ref().map(Caller::as_ref)).map_err(refused)
+    }
+
+    /// Checks that the sender of a request is an administrator.
+    ///
+    /// # Errors
+    ///
+    /// If authentication is on and the sender lacks the role `root`.
+    pub fn check_admin(&self, published: &Published, sender: &Sender) -> Result<(), Status> {
+        let caller = self.caller(&published.auth, sender)?;
+        published.auth.check_admin(caller.as_ref().map(Caller::as_ref)).map_err(refused)
+    }
+
+    /// Checks that the sender of a request may read a range.
+    ///
+    /// # Errors
+    ///
+    /// If authentication is on and the sender has no permission for some key of the range.
+    pub fn check_read(
+        &self,
+        published: &Published,
+        sender: &Sender,
+        key: &[u8],
+        range_end: &[u8],
+    ) -> Result<(), Status> {
+        audit::note_key(key);
+        let caller = self.caller(&published.auth, sender)?;
+        let caller = caller.as_ref().map(Caller::as_ref);
+        published.auth.check_range(caller, Access::Read, key, range_end).map_err(refused)
+    }
+
+    /// Has the cluster execute a command of a client. Its permissions are checked when the command
+    /// is executed.
+    ///
+    /// # Errors
+    ///
+    /// If the token is invalid, or the cluster cannot execute the command now.
+    pub async fn propose(&self, sender: &Sender, command: Command) -> Result<Executed, Status> {
+        audit::note_command(&command);
+        let _admitted = self.handle.bulk().admit(weight(&command)).await;
+        let caller = self.caller(&self.handle.published().auth, sender)?;
+        let again = (caller.is_none() && !sender.is_anonymous()).then(|| command.clone());
+        let done = self.handle.propose(command.by(caller)).await.map_err(refused)?;
+        if let (Some(command), Err(Rejection::UserNameEmpty)) = (again, &done.applied.result) {
+            // Authentication was turned on before the command was executed, and this member did not
+            // know it yet. The refused command has changed nothing.
+            let caller = self.caller(&self.handle.published().auth, sender)?;
+            return self.handle.propose(command.by(caller)).await.map_err(refused);
+        }
+        Ok(done)
+    }
+
+    /// Like [`Admission::admit`], for calls that only administrators may make.
+    ///
+    /// # Errors
+    ///
+    /// Also if authentication is on and the sender lacks the role `root`.
+    pub async fn admit_admin(
+        &self,
+        sender: &Sender,
+        metadata: &MetadataMap,
+        learner: Learner,
+    ) -> Result<Arc<Published>, Status> {
+        let published = self.admit(metadata, learner).await?;
+        self.check_admin(&published, sender)?;
+        Ok(published)
+    }
+
+    /// Returns whether this member serves clients: it has received its first snapshot and, if it
+    /// was added as a voter, has become one. Before that, its state is missing or outdated. A
+    /// removed member also counts, because it is about to stop.
+    #[must_use]
+    pub fn serves_clients(&self, published: &Published) -> bool {
+        let member = self.handle.identity().member_id;
+        match published.members.get(&member) {
+            Some(known) => !known.becomes_voter,
+            None => published.removed.contains(&member),
+        }
+    }
+
+    async fn await_service(&self) -> Result<(), Status> {
+        let mut changes = self.handle.changes();
+        let patience = SERVICE_PATIENCE + 2 * self.handle.identity().election_timeout;
+        let serves = async {
+            while !self.serves_clients(&self.handle.published()) {
+                changes.changed().await.map_err(|_| Refusal::Stopped)?;
+            }
+            Ok(())
+        };
+        timeout(patience, serves).await.unwrap_or(Err(Refusal::Timeout)).map_err(Status::from)
+    }
+
+    fn check(&self, metadata: &MetadataMap, learner: Learner) -> Result<Arc<Published>, Status> {
+        let published = self.handle.published();
+        if learner == Learner::Refuses && self.is_learner(&published) {
+            return Err(Refusal::NotSupportedForLearner.into());
+        }
+        if let Some(version) = metadata.get(CLIENT_VERSION)
+            && std::str::from_utf8(version.as_bytes()).is_err()
+        {
+            return Err(Refusal::InvalidClientVersion.into());
+        }
+        if published.leader.is_none() && wants_leader(metadata) {
+            return Err(Refusal::NoLeader.into());
+        }
+        Ok(published)
+    }
+
+    /// Makes a stream end if its client requires a leader and there has been none for some time.
+    /// Call this when the call begins.
+    pub fn until_leader_lost<S>(&self, metadata: &MetadataMap, answers: S) -> UntilLeaderLost<S> {
+        let lost = wants_leader(metadata)
+            .then(|| Box::pin(Arc::clone(&self.leader_lost).notified_owned()));
+        UntilLeaderLost { answers: Some(Box::pin(answers)), lost }
+    }
+
+    /// Watches for the loss of the leader, on behalf of all streams. Runs as long as the member.
+    /// One task is enough for all clones.
+    pub async fn watch_leader(&self) {
+        let mut leaderless = 0;
+        loop {
+            tokio::time::sleep(self.handle.identity().election_timeout).await;
+            let is_led = self.handle.published().leader.is_some();
+            leaderless = if is_led { 0 } else { leaderless + 1 };
+            if LEADERLESS_MAX <= leaderless {
+                self.leader_lost.notify_waiters();
+            }
+        }
+    }
+
+    /// Returns whether this member is a learner.
+    #[must_use]
+    pub fn is_learner(&self, published: &Published) -> bool {
+        published.is_learner(self.handle.identity().member_id)
+    }
+
+    /// Returns the header of responses without a revision.
+    #[must_use]
+    pub fn header_without_revision(&self, published: &Published) -> Header {
+        let identity = self.handle.identity();
+        Header {
+            cluster_id: identity.cluster_id,
+            member_id: identity.member_id,
+            revision: 0,
+            raft_term: published.term.0,
+        }
+    }
+
+    /// Returns the header of a response that was read from `published`.
+    #[must_use]
+    pub fn header(&self, published: &Published) -> Header {
+        self.header_without_revision(published).at(published.view.revision())
+    }
+
+    /// Returns the header of a response to an executed command.
+    #[must_use]
+    pub fn header_of(&self, executed: &Executed) -> Header {
+        let identity = self.handle.identity();
+        let Revision(revision) = executed.applied.revision;
+        Header {
+            cluster_id: identity.cluster_id,
+            member_id: identity.member_id,
+            revision,
+            raft_term: executed.at.term.0,
+        }
+    }
+}
+
+fn wants_leader(metadata: &MetadataMap) -> bool {
+    metadata.get(HAS_LEADER).is_some_and(|value| value.as_bytes() == b"true")
+}
+
+/// Panics: the state machine must answer each command with a response of its kind.
+pub(crate) fn unexpected() -> ! {
+    panic!("the response does not match the command")
+}
+
+/// A stream of responses that ends when the member has had no leader for some time.
+#[derive(Debug)]
+pub struct UntilLeaderLost<S> {
+    /// `None` once the stream has ended.
+    answers: Option<Pin<Box<S>>>,
+    /// `None` if the client does not require a leader.
+    lost: Option<Pin<Box<OwnedNotified>>>,
+}
+
+impl<S, T> Stream for UntilLeaderLost<S>
+where
+    S: Stream<Item = Result<T, Status>>,
+{
+    type Item = Result<T, Status>;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<S::Item>> {
+        let UntilLeaderLost { answers, lost } = &mut *self;
+        let Some(open) = answers else { return Poll::Ready(None) };
+        // Responses first: there may be thousands in a row, and without a leader they soon stop.
+        let next = open.as_mut().poll_next(context);
+        if next.is_pending()
+            && let Some(lost) = lost
+            && lost.as_mut().poll(context).is_ready()
+        {
+            *answers = None;
+            return Poll::Ready(Some(Err(Refusal::NoLeader.into())));
+        }
+        next
+    }
+}

@@ -1,0 +1,339 @@
+//! Finds out who sends a request: by a token, a client certificate, or the operator's token.
+//!
+//! ```text
+//!   Authenticate ─► passwords (bcrypt) ─► tokens or jwt ─► token
+//!
+//!   request ─► Sender ─► Authenticator::identify ─► store::Caller ─► permissions, in `store::Auth`
+//!              token, certificate      ▲ only if authentication is on
+//! ```
+//!
+//! The rules are etcd's: the first of the headers `token` and `authorization` decides if there is
+//! one, even if it is invalid. Otherwise, with `--client-cert-auth`, the common name of the
+//! client's certificate is the user.
+//!
+//! # Differences from etcd
+//!
+//! - Tokens are valid on all members and survive restarts (module `tokens`).
+//! - The operator's token (`--operator-token-file`) may do everything, whatever users there are. So
+//!   a program that runs the cluster keeps its rights while authentication is switched on or off,
+//!   and a lost password of `root` can be replaced.
+
+mod jwt;
+mod passwords;
+mod tokens;
+
+use std::collections::HashMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Context, Result, ensure};
+use bytes::Bytes;
+use etcd_api::Refusal;
+use jwt::Jwt;
+use parking_lot::Mutex;
+use passwords::Passwords;
+use ring::hmac;
+use ring::rand::{SecureRandom, SystemRandom};
+use settings::{AuthConfig, TokenKind};
+use store::{Auth, Caller};
+use tokens::Tokens;
+use tonic::Request;
+use tonic::metadata::AsciiMetadataValue;
+use transport::Peer;
+
+/// The headers with a token, in the order in which they count.
+const TOKEN_HEADERS: [&str; 2] = ["token", "authorization"];
+
+/// Minimum length of the operator's token in bytes.
+const OPERATOR_TOKEN_BYTES_MIN: usize = 16;
+
+/// Length of the secret for tokens in bytes.
+const SECRET_BYTES: usize = 32;
+
+/// Number of parts of the checked tokens, each with its own lock.
+const PARTS: usize = 16;
+
+/// Number of checked tokens in each part.
+const CHECKED_MAX: usize = 4_000;
+
+/// Finds out who sends requests, and logs users in. Shared by all connections.
+pub struct Authenticator {
+    passwords: Passwords,
+    issuer: Issuer,
+    ttl: Duration,
+    /// Whether the common name of a client's certificate is a user.
+    names_from_certificates: bool,
+    operator: Option<OperatorToken>,
+    /// Tokens that were checked.
+    checked: [Mutex<HashMap<Bytes, Checked>>; PARTS],
+}
+
+enum Issuer {
+    Simple(Tokens),
+    Jwt(Box<Jwt>),
+    /// `--auth-token ''`: only certificates.
+    None,
+}
+
+/// What a valid token says.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Claims {
+    name: Arc<str>,
+    /// The auth revision of the login.
+    revision: u64,
+    expires: Option<SystemTime>,
+}
+
+/// A token that was checked.
+#[derive(Clone, Debug)]
+enum Checked {
+    User {
+        claims: Claims,
+        /// The secret with which the token was signed; empty for web tokens.
+        secret: Bytes,
+    },
+    Operator,
+}
+
+/// The operator's token, as a keyed hash, so that comparing takes the same time for all tokens.
+struct OperatorToken {
+    key: hmac::Key,
+    tag: hmac::Tag,
+}
+
+/// What a request has to prove its sender.
+#[derive(Clone, Debug, Default)]
+pub struct Sender {
+    token: Option<AsciiMetadataValue>,
+    peer: Option<Arc<Peer>>,
+    /// What the token said when a stream was opened. It counts as long as the stream, unless the
+    /// user changes.
+    proven: Option<Caller>,
+}
+
+impl Sender {
+    /// Returns the sender of a request.
+    #[must_use]
+    pub fn of<T>(request: &Request<T>) -> Sender {
+        let metadata = request.metadata();
+        let token = TOKEN_HEADERS.iter().find_map(|name| metadata.get(*name));
+        Sender {
+            token: token.cloned(),
+            peer: request.extensions().get::<Arc<Peer>>().cloned(),
+            proven: None,
+        }
+    }
+
+    /// Returns whether nothing could prove who it is.
+    #[must_use]
+    pub fn is_anonymous(&self) -> bool {
+        let identity = self.peer.as_ref().and_then(|peer| peer.identity.as_ref());
+        self.token.is_none() && identity.is_none()
+    }
+}
+
+impl Authenticator {
+    /// Prepares authentication.
+    ///
+    /// # Errors
+    ///
+    /// If a file that the settings name cannot be used.
+    pub fn new(config: &AuthConfig, cluster_id: u64) -> Result<Authenticator> {
+        let issuer = match &config.tokens {
+            TokenKind::Simple => Issuer::Simple(Tokens { cluster_id, ttl: config.token_ttl }),
+            TokenKind::Jwt(options) => {
+                Issuer::Jwt(Box::new(Jwt::new(options).context("--auth-token cannot be used")?))
+            }
+            TokenKind::None => Issuer::None,
+        };
+        let operator = config.operator_token_file.as_deref().map(OperatorToken::read);
+        Ok(Authenticator {
+            passwords: Passwords::new(config.bcrypt_cost)
+                .context("cannot start the threads that check passwords")?,
+            issuer,
+            ttl: config.token_ttl,
+            names_from_certificates: config.names_from_certificates,
+            operator: operator.transpose()?,
+            checked: Default::default(),
+        })
+    }
+
+    /// Returns who sent a request. `None` if authentication is off, or if nothing says so.
+    ///
+    /// # Errors
+    ///
+    /// The token is invalid or has expired.
+    pub fn identify(&self, auth: &Auth, sender: &Sender) -> Result<Option<Caller>, Refusal> {
+        if !auth.is_enabled() {
+            return Ok(None);
+        }
+        if let Some(proven) = &sender.proven {
+            return Ok(Some(proven.clone()));
+        }
+        if let Some(token) = &sender.token {
+            return self.check(auth, token.as_bytes()).map(Some).ok_or(Refusal::InvalidAuthToken);
+        }
+        let identity = sender.peer.as_ref().and_then(|peer| peer.identity.as_ref());
+        let name = identity.and_then(|identity| identity.common_name.as_deref());
+        Ok(name
+            .filter(|name| self.names_from_certificates && !name.is_empty())
+            .map(|name| Caller::User { name: name.into(), revision: auth.revision() }))
+    }
+
+    /// Checks the token of a stream once, so that the stream may last longer than the token.
+    #[must_use]
+    pub fn prove(&self, auth: &Auth, sender: Sender) -> Sender {
+        let is_token = auth.is_enabled() && sender.token.is_some();
+        let proven = if is_token { self.identify(auth, &sender).ok().flatten() } else { None };
+        Sender { proven, ..sender }
+    }
+
+    /// Logs a user in. Returns a token.
+    ///
+    /// # Errors
+    ///
+    /// If authentication is off, the name or password is wrong, or this member issues no tokens.
+    pub async fn log_in(
+        &self,
+        auth: &Auth,
+        name: &str,
+        password: String,
+    ) -> Result<String, Refusal> {
+        if !auth.is_enabled() {
+            return Err(Refusal::AuthNotEnabled);
+        }
+        let user = auth.user(name);
+        let hash = match user {
+            Some(user) => Some(user.password_hash.as_ref().ok_or(Refusal::NoPasswordUser)?),
+            None => None,
+        };
+        if !self.passwords.check(password, hash).await? {
+            return Err(Refusal::AuthFailed);
+        }
+        let now = SystemTime::now();
+        match &self.issuer {
+            Issuer::Simple(tokens) => Ok(tokens.issue(auth.secret(), name, auth.revision(), now)),
+            Issuer::Jwt(jwt) => jwt.issue(name, auth.revision(), now).ok_or(Refusal::VerifyOnly),
+            Issuer::None => Err(Refusal::AuthFailed),
+        }
+    }
+
+    /// Hashes a new password.
+    ///
+    /// # Errors
+    ///
+    /// If the password is too long, or too many wait.
+    pub async fn hash(&self, password: String) -> Result<String, Refusal> {
+        self.passwords.hash(password).await
+    }
+
+    fn check(&self, auth: &Auth, token: &[u8]) -> Option<Caller> {
+        let now = SystemTime::now();
+        // This character is part of the signature. The last one may have few values.
+        let part = usize::from(*token.iter().rev().nth(1)?) % PARTS;
+        let mut checked = self.checked[part].lock();
+        if let Some(known) = checked.get_mut(token)
+            && known.is_valid(auth, now)
+        {
+            return self.caller(auth, known, now);
+        }
+        checked.remove(token);
+        let mut found = self.check_anew(auth, token, now)?;
+        let caller = self.caller(auth, &mut found, now);
+        if CHECKED_MAX <= checked.len() {
+            checked.retain(|_, known| known.is_valid(auth, now));
+        }
+        if CHECKED_MAX <= checked.len() {
+            checked.clear();
+        }
+        checked.insert(Bytes::copy_from_slice(token), found);
+        caller
+    }
+
+    /// Returns the sender of a valid token, and extends its life.
+    fn caller(&self, auth: &Auth, checked: &mut Checked, now: SystemTime) -> Option<Caller> {
+        let claims = match checked {
+            Checked::Operator => return Some(Caller::Operator),
+            Checked::User { claims, .. } => claims,
+        };
+        if let Issuer::Simple(_) = self.issuer {
+            // The token of a user who was deleted or has a new password is invalid at once.
+            auth.user(&claims.name).filter(|user| user.since <= claims.revision)?;
+            claims.expires = Some(now + self.ttl);
+        }
+        Some(Caller::User { name: Arc::clone(&claims.name), revision: claims.revision })
+    }
+
+    fn check_anew(&self, auth: &Auth, token: &[u8], now: SystemTime) -> Option<Checked> {
+        let token = token.strip_prefix(b"Bearer ").unwrap_or(token);
+        if self.operator.as_ref().is_some_and(|operator| operator.is(token)) {
+            return Some(Checked::Operator);
+        }
+        let (claims, secret) = match &self.issuer {
+            Issuer::Simple(tokens) => {
+                let secret = auth.secret();
+                (tokens.check(secret, token)?, Bytes::copy_from_slice(secret))
+            }
+            Issuer::Jwt(jwt) => (jwt.check(std::str::from_utf8(token).ok()?, now)?, Bytes::new()),
+            Issuer::None => return None,
+        };
+        Some(Checked::User { claims, secret }).filter(|checked| checked.is_valid(auth, now))
+    }
+}
+
+impl fmt::Debug for Authenticator {
+    /// Shows no secrets.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Authenticator").field("ttl", &self.ttl).finish_non_exhaustive()
+    }
+}
+
+impl Checked {
+    fn is_valid(&self, auth: &Auth, now: SystemTime) -> bool {
+        match self {
+            Checked::Operator => true,
+            Checked::User { claims, secret } => {
+                claims.expires.is_none_or(|expires| now < expires)
+                    && (secret.is_empty() || **secret == *auth.secret())
+            }
+        }
+    }
+}
+
+impl OperatorToken {
+    fn read(path: &std::path::Path) -> Result<OperatorToken> {
+        let token = std::fs::read(path)
+            .with_context(|| format!("cannot read --operator-token-file {}", path.display()))?;
+        let token = token.trim_ascii();
+        ensure!(
+            OPERATOR_TOKEN_BYTES_MIN <= token.len(),
+            "the token in --operator-token-file {} has {} characters, but must have at least \
+             {OPERATOR_TOKEN_BYTES_MIN}",
+            path.display(),
+            token.len()
+        );
+        let key = hmac::Key::generate(hmac::HMAC_SHA256, &SystemRandom::new());
+        let key = key.map_err(|_| anyhow::anyhow!("the system has no random numbers"))?;
+        let tag = hmac::sign(&key, token);
+        Ok(OperatorToken { key, tag })
+    }
+
+    fn is(&self, token: &[u8]) -> bool {
+        hmac::verify(&self.key, token, self.tag.as_ref()).is_ok()
+    }
+}
+
+/// Returns a new secret for the tokens of a cluster.
+///
+/// # Errors
+///
+/// If the system has no random numbers.
+pub(crate) fn new_secret() -> Result<Bytes, Refusal> {
+    let mut secret = [0; SECRET_BYTES];
+    SystemRandom::new().fill(&mut secret).map_err(|_| Refusal::Stopped)?;
+    Ok(Bytes::copy_from_slice(&secret))
+}
+
+#[cfg(test)]
+mod tests;

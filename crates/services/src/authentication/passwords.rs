@@ -1,0 +1,235 @@
+//! Hashes and checks passwords with bcrypt, which takes a processor 60 ms or more on purpose.
+//!
+//! - The work is done by threads of its own, fewer than processors and with low priority, so that
+//!   logins delay nobody else.
+//! - A password that was right is remembered, so that clients which log in for every stream, as
+//!   etcd's do, cost microseconds. Remembered is only a keyed hash, with a random key that never
+//!   leaves the memory of this process. Whoever reads that memory can try passwords faster than
+//!   against the stored hash, but only of users who logged in within the last hour.
+//! - Many clients of one user that log in at once, as after a restart, cost bcrypt once: each
+//!   password is looked up again when its turn has come.
+//! - Wrong passwords always cost bcrypt, and so do unknown names, so that the time tells nothing.
+
+use std::collections::HashMap;
+use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
+use std::sync::{Arc, LazyLock};
+use std::thread::{Builder, available_parallelism};
+use std::time::{Duration, Instant};
+
+use etcd_api::Refusal;
+use parking_lot::Mutex;
+use ring::hmac;
+use ring::rand::SystemRandom;
+use tokio::sync::oneshot;
+
+/// Length in bytes that bcrypt takes into account.
+const PASSWORD_BYTES_MAX: usize = 72;
+
+/// Number of passwords that wait for a thread. Those of clients that gave up cost nothing.
+const WAITING_MAX: usize = 10_000;
+
+/// Number of passwords that are remembered, and for how long after their last use.
+const KNOWN_MAX: usize = 10_000;
+const KNOWN_FOR: Duration = Duration::from_secs(3600);
+
+/// Priority of the threads: the lowest.
+const NICENESS: i32 = 19;
+
+/// A hash of no password, for users that do not exist.
+static NOBODY: LazyLock<String> = LazyLock::new(|| hash_now("", COST_DEFAULT));
+
+/// etcd's default cost.
+pub(super) const COST_DEFAULT: u32 = 10;
+
+type Work = Box<dyn FnOnce() + Send>;
+
+/// Hashes and checks passwords.
+pub(super) struct Passwords {
+    /// Cost of new hashes.
+    cost: u32,
+    work: SyncSender<Work>,
+    key: hmac::Key,
+    known: Arc<Known>,
+}
+
+/// Passwords that were right, as keyed hashes, with the time of their last use.
+#[derive(Default)]
+struct Known(Mutex<HashMap<[u8; 32], Instant>>);
+
+impl Passwords {
+    /// Starts the threads.
+    pub(super) fn new(cost: u32) -> std::io::Result<Passwords> {
+        let (work, taken) = sync_channel::<Work>(WAITING_MAX);
+        let taken = Arc::new(Mutex::new(taken));
+        let threads = available_parallelism().map_or(1, usize::from).saturating_sub(1).max(1);
+        for _ in 0..threads {
+            let taken = Arc::clone(&taken);
+            Builder::new().name("passwords".to_owned()).spawn(move || serve(&taken))?;
+        }
+        let key = hmac::Key::generate(hmac::HMAC_SHA256, &SystemRandom::new());
+        let key = key.map_err(|_| std::io::Error::other("the system has no random numbers"))?;
+        Ok(Passwords { cost, work, key, known: Arc::default() })
+    }
+
+    /// Hashes a new password.
+    pub(super) async fn hash(&self, password: String) -> Result<String, Refusal> {
+        if PASSWORD_BYTES_MAX < password.len() {
+            return Err(Refusal::PasswordTooLong);
+        }
+        let cost = self.cost;
+        self.run(move || hash_now(&password, cost)).await
+    }
+
+    /// Returns whether a password is the one of a hash. `None` stands for a user who does not
+    /// exist.
+    pub(super) async fn check(
+        &self,
+        password: String,
+        hash: Option<&Arc<str>>,
+    ) -> Result<bool, Refusal> {
+        let Some(hash) = hash.cloned() else {
+            self.run(move || matches(&password, &NOBODY)).await?;
+            return Ok(false);
+        };
+        let short = self.short(&hash, &password);
+        if self.known.has(&short) {
+            return Ok(true);
+        }
+        let known = Arc::clone(&self.known);
+        self.run(move || {
+            let is_right = known.has(&short) || matches(&password, &hash);
+            if is_right {
+                known.add(short);
+            }
+            is_right
+        })
+        .await
+    }
+
+    /// Returns what is remembered for a password. It depends on the stored hash, so a new password
+    /// makes it worthless.
+    fn short(&self, hash: &str, password: &str) -> [u8; 32] {
+        let tag = hmac::sign(&self.key, &[hash.as_bytes(), b"\0", password.as_bytes()].concat());
+        tag.as_ref().try_into().expect("SHA-256 has 32 bytes")
+    }
+
+    async fn run<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Refusal> {
+        let (sender, done) = oneshot::channel();
+        let work: Work = Box::new(move || {
+            if !sender.is_closed() {
+                // The client may be gone once the work is done.
+                drop(sender.send(work()));
+            }
+        });
+        match self.work.try_send(work) {
+            Ok(()) => done.await.map_err(|_| Refusal::Stopped),
+            Err(TrySendError::Full(_)) => Err(Refusal::TooManyRequests),
+            Err(TrySendError::Disconnected(_)) => Err(Refusal::Stopped),
+        }
+    }
+}
+
+impl Known {
+    /// Returns whether a password is remembered, and if so, remembers it for longer.
+    fn has(&self, short: &[u8; 32]) -> bool {
+        let mut known = self.0.lock();
+        let used = known.get_mut(short).filter(|used| used.elapsed() < KNOWN_FOR);
+        used.map(|used| *used = Instant::now()).is_some()
+    }
+
+    fn add(&self, short: [u8; 32]) {
+        let mut known = self.0.lock();
+        if KNOWN_MAX <= known.len() {
+            known.retain(|_, used| used.elapsed() < KNOWN_FOR);
+        }
+        if KNOWN_MAX <= known.len() {
+            known.clear();
+        }
+        known.insert(short, Instant::now());
+    }
+}
+
+/// Does the work of a thread, until there will be no more.
+fn serve(taken: &Mutex<Receiver<Work>>) {
+    // On Linux, this concerns only the calling thread. Without it, logins are only less polite.
+    let _is_polite = rustix::process::setpriority_process(None, NICENESS);
+    loop {
+        let next = taken.lock().recv();
+        match next {
+            Ok(work) => work(),
+            Err(_) => return,
+        }
+    }
+}
+
+fn hash_now(password: &str, cost: u32) -> String {
+    bcrypt::hash(password, cost).expect("the cost was checked, and the system has random numbers")
+}
+
+/// A hash that cannot be read matches no password.
+fn matches(password: &str, hash: &str) -> bool {
+    password.len() <= PASSWORD_BYTES_MAX && bcrypt::verify(password, hash).unwrap_or(false)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn passwords_are_checked_and_remembered() {
+        let passwords = Passwords::new(4).unwrap();
+        let hash: Arc<str> = passwords.hash("ä secret".to_owned()).await.unwrap().into();
+        assert!(hash.starts_with("$2b$04$"), "{hash}");
+        for (password, is_right) in
+            [("ä secret", true), ("ä secret", true), ("a secret", false), ("", false)]
+        {
+            let checked = passwords.check(password.to_owned(), Some(&hash)).await;
+            assert_eq!(checked, Ok(is_right), "{password}");
+        }
+        assert_eq!(passwords.known.0.lock().len(), 1);
+        let other: Arc<str> = passwords.hash("other".to_owned()).await.unwrap().into();
+        let checked = passwords.check("ä secret".to_owned(), Some(&other)).await;
+        assert_eq!(checked, Ok(false), "a remembered password is valid after it was changed");
+        assert_eq!(passwords.check(String::new(), None).await, Ok(false));
+    }
+
+    #[tokio::test]
+    async fn password_is_looked_up_again_when_its_turn_has_come() {
+        let passwords = Arc::new(Passwords::new(4).unwrap());
+        let hash: Arc<str> = passwords.hash("secret".to_owned()).await.unwrap().into();
+        // Keeps all threads busy until the senders are dropped.
+        let busy: Vec<_> = (0..available_parallelism().map_or(1, usize::from))
+            .map(|_| {
+                let (release, released) = sync_channel::<()>(0);
+                passwords.work.send(Box::new(move || released.recv().unwrap_or_default())).unwrap();
+                release
+            })
+            .collect();
+        let login = tokio::spawn({
+            let (passwords, hash) = (Arc::clone(&passwords), Arc::clone(&hash));
+            async move { passwords.check("other".to_owned(), Some(&hash)).await }
+        });
+        tokio::task::yield_now().await;
+        // Hashing would find that this password is wrong.
+        passwords.known.add(passwords.short(&hash, "other"));
+        drop(busy);
+        assert_eq!(login.await.unwrap(), Ok(true), "the password was hashed");
+    }
+
+    #[tokio::test]
+    async fn etcds_hashes_are_understood() {
+        let passwords = Passwords::new(4).unwrap();
+        // Made with golang.org/x/crypto/bcrypt.
+        let hash = Arc::from("$2a$04$EArrTNuST8d6kUsHv/4EXeepO54Q9QPx0jR7tJP0dtkLU9uSgZNfy");
+        assert_eq!(passwords.check("ä secret".to_owned(), Some(&hash)).await, Ok(true));
+        assert_eq!(passwords.check("wrong".to_owned(), Some(&hash)).await, Ok(false));
+        let long = "p".repeat(73);
+        assert_eq!(passwords.hash(long.clone()).await, Err(Refusal::PasswordTooLong));
+        let cut: Arc<str> = passwords.hash("p".repeat(72)).await.unwrap().into();
+        assert_eq!(passwords.check(long, Some(&cut)).await, Ok(false), "what follows counts");
+        assert_eq!(passwords.check("p".repeat(72), Some(&cut)).await, Ok(true));
+    }
+}

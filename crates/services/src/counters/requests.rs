@@ -1,0 +1,113 @@
+//! Durations of requests by kind.
+
+use std::time::Duration;
+
+use metrics::{Gauge, Histogram, Page, Type, Unit};
+
+/// Durations of requests by kind.
+#[derive(Debug)]
+pub struct RequestDurations {
+    /// Duration above which a request is logged.
+    slow_request: Duration,
+    /// Time of the last log line about a slow request, in seconds since 1970.
+    slow_logged_at: Gauge,
+    /// Durations by kind and outcome.
+    requests: [[Histogram; 2]; RequestKind::ALL.len()],
+}
+
+/// Kinds of requests whose duration is measured.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RequestKind {
+    /// A range.
+    Range,
+    /// A put.
+    Put,
+    /// A range deletion.
+    DeleteRange,
+    /// A transaction that may write.
+    Txn,
+    /// A transaction that only reads.
+    ReadonlyTxn,
+    /// A compaction.
+    Compaction,
+    /// A request to grant a lease.
+    LeaseGrant,
+    /// A request to revoke a lease.
+    LeaseRevoke,
+    /// A change of an alarm.
+    Alarm,
+    /// The name and client URLs that a member publishes when it starts.
+    ClusterMemberAttrSet,
+    /// A change of the cluster version.
+    ClusterVersionSet,
+    /// The start or the end of a downgrade.
+    DowngradeInfoSet,
+}
+
+/// Outcome of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// The request succeeded.
+    Success,
+    /// The request failed.
+    Failure,
+}
+
+impl RequestKind {
+    /// All kinds in declaration order.
+    const ALL: [RequestKind; 12] = [
+        RequestKind::Range,
+        RequestKind::Put,
+        RequestKind::DeleteRange,
+        RequestKind::Txn,
+        RequestKind::ReadonlyTxn,
+        RequestKind::Compaction,
+        RequestKind::LeaseGrant,
+        RequestKind::LeaseRevoke,
+        RequestKind::Alarm,
+        RequestKind::ClusterMemberAttrSet,
+        RequestKind::ClusterVersionSet,
+        RequestKind::DowngradeInfoSet,
+    ];
+}
+
+impl RequestDurations {
+    pub(super) fn new(slow_request: Duration) -> RequestDurations {
+        let request = |_| Histogram::doubling(Unit::Seconds, 0.001, 14);
+        RequestDurations {
+            slow_request,
+            slow_logged_at: Gauge::default(),
+            requests: RequestKind::ALL.map(|_| [Outcome::Failure, Outcome::Success].map(request)),
+        }
+    }
+
+    /// Records a request that has ended.
+    pub fn on_request(&self, kind: RequestKind, outcome: Outcome, duration: Duration) {
+        self.requests[kind as usize][usize::from(outcome == Outcome::Success)].observe(duration);
+        if self.slow_request < duration {
+            self.on_slow_request(kind, duration);
+        }
+    }
+
+    /// Logs a slow request, at most once per second, because there may be thousands of them.
+    fn on_slow_request(&self, kind: RequestKind, duration: Duration) {
+        let before = self.slow_logged_at.value();
+        self.slow_logged_at.set_to_now();
+        if before < self.slow_logged_at.value() {
+            tracing::warn!(?kind, millis = duration.as_millis(), "slow request");
+        }
+    }
+
+    pub(super) fn describe(&self, page: &mut Page) {
+        let name = "etcd_server_request_duration_seconds";
+        page.family(name, Type::Histogram, "Duration of requests in seconds, by kind.");
+        for (kind, outcomes) in RequestKind::ALL.iter().zip(&self.requests) {
+            for (outcome, histogram) in ["false", "true"].into_iter().zip(outcomes) {
+                if 0 < histogram.read().1 {
+                    let labels = [("success", outcome), ("type", &*format!("{kind:?}"))];
+                    page.buckets(name, &labels, histogram);
+                }
+            }
+        }
+    }
+}

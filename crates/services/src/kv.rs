@@ -1,0 +1,312 @@
+//! Reading and writing keys.
+//!
+//! The future of each call is allocated and copied, and is as large as its largest branch. So rare
+//! branches are boxed, and work is pinned before it is passed on, which would copy it.
+
+mod fetch;
+mod forward;
+mod pages;
+mod read;
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use etcd_api::etcdserverpb::kv_server::Kv;
+use etcd_api::{Encoded, Refusal, Undecoded, etcdserverpb as api};
+use member::refused;
+use prost::Message;
+use replica::Published;
+use store::{Caller, Command, DeletedRange, Response as Executed, TXN_DEPTH_FIRST_RELEASE, Txn};
+use tonic::{Request, Response, Status};
+
+use crate::Limits;
+use crate::admission::{Admission, Learner, unexpected};
+use crate::answer::{self, Answer};
+use crate::authentication::Sender;
+use crate::call::{Counted, Method};
+use crate::convert::{self, TxnRequest, delete_range_answer, put_answer, txn_answer, wire};
+use crate::counters::{Metrics, Outcome, RequestKind};
+use read::PageStream;
+
+const NAME: &str = "etcdserverpb.KV";
+
+/// Length of the header with an ID that etcd adds to a request before it compares the length with
+/// the limit, in bytes.
+const ENVELOPE_BYTES: usize = 14;
+
+/// Polling interval while a client waits for a compaction.
+const COMPACTION_POLL: Duration = Duration::from_millis(20);
+
+/// Reads and writes keys.
+#[derive(Clone, Debug)]
+pub(crate) struct KvService {
+    admission: Admission,
+    limits: Limits,
+    metrics: Arc<Metrics>,
+    methods: Methods,
+}
+
+impl KvService {
+    /// Creates the service.
+    #[must_use]
+    pub(crate) fn new(admission: Admission, limits: Limits, metrics: Arc<Metrics>) -> KvService {
+        let methods = Methods::new(&metrics);
+        KvService { admission, limits, metrics, methods }
+    }
+
+    /// Refuses a request that is too large, by the same length that etcd compares.
+    fn check_size(&self, request_len: usize) -> Result<(), Status> {
+        if self.limits.request_bytes_max < ENVELOPE_BYTES + wire::field_len(request_len) {
+            return Err(Refusal::RequestTooLarge.into());
+        }
+        Ok(())
+    }
+
+    async fn put_key(&self, request: Request<api::PutRequest>) -> Result<Answer, Status> {
+        let sender = Sender::of(&request);
+        self.admission.admit(request.metadata(), Learner::Refuses).await?;
+        let request = request.into_inner();
+        if let Some(follower) = self.admission.forwarder()
+            && let Some(done) = Box::pin(forward::put(follower, &request)).await?
+        {
+            return Ok(done);
+        }
+        let len = request.encoded_len();
+        let put = convert::put(request);
+        store::check_put(&put).map_err(refused)?;
+        self.check_size(len)?;
+        let done = self.admission.propose(&sender, Command::Put(put)).await?;
+        let header = self.admission.header_of(&done);
+        let Executed::Put(previous) = done.applied.result.map_err(refused)? else { unexpected() };
+        answer::make(self.admission.handle(), 1, move || Ok(put_answer(header, previous))).await
+    }
+
+    async fn delete_keys(
+        &self,
+        request: Request<api::DeleteRangeRequest>,
+    ) -> Result<Answer, Status> {
+        let sender = Sender::of(&request);
+        self.admission.admit(request.metadata(), Learner::Refuses).await?;
+        let request = request.into_inner();
+        if let Some(follower) = self.admission.forwarder()
+            && let Some(done) = Box::pin(forward::delete_range(follower, &request)).await?
+        {
+            return Ok(done);
+        }
+        let len = request.encoded_len();
+        let delete = convert::delete_range(request);
+        store::check_delete_range(&delete).map_err(refused)?;
+        self.check_size(len)?;
+        let done = self.admission.propose(&sender, Command::DeleteRange(delete)).await?;
+        let header = self.admission.header_of(&done);
+        let Executed::DeleteRange(answer) = done.applied.result.map_err(refused)? else {
+            unexpected()
+        };
+        let DeletedRange { deleted, previous } = answer;
+        let previous_len = previous.len();
+        let parts = move || Ok(delete_range_answer(header, deleted.cast_unsigned(), previous));
+        answer::make(self.admission.handle(), previous_len, parts).await
+    }
+
+    async fn transact(&self, request: Request<Undecoded>) -> Result<Answer, Status> {
+        let begun = Instant::now();
+        let sender = Sender::of(&request);
+        let published = self.admission.admit(request.metadata(), Learner::Refuses).await?;
+        let Undecoded(request) = request.into_inner();
+        let len = request.len();
+        let forwarded = self.admission.forwarder().map(|follower| (follower, request.clone()));
+        let TxnRequest { txn, is_serializable } = convert::txn(request)?;
+        let consistency = Consistency::of(is_serializable);
+        store::check_txn(&txn, self.limits.txn_operations_max).map_err(refused)?;
+        let (kind, result) = if txn.is_read_only() {
+            (RequestKind::ReadonlyTxn, self.read_txn(&sender, published, consistency, txn).await)
+        } else {
+            // Otherwise it would keep old tree nodes until they have left the processor's cache.
+            drop(published);
+            let done = match forwarded {
+                Some((follower, request)) => Box::pin(forward::txn(follower, &request)).await,
+                None => Ok(None),
+            };
+            let result = match done {
+                Ok(Some(done)) => Ok(done),
+                Ok(None) => self.write_txn(&sender, len, txn).await,
+                Err(status) => Err(status),
+            };
+            (RequestKind::Txn, result)
+        };
+        let outcome = if result.is_ok() { Outcome::Success } else { Outcome::Failure };
+        self.metrics.requests.on_request(kind, outcome, begun.elapsed());
+        result
+    }
+
+    async fn read_txn(
+        &self,
+        sender: &Sender,
+        published: Arc<Published>,
+        consistency: Consistency,
+        txn: Txn,
+    ) -> Result<Answer, Status> {
+        let published = self.state(published, consistency).await?;
+        let caller = self.admission.caller(&published.auth, sender)?;
+        let caller = caller.as_ref().map(Caller::as_ref);
+        published.auth.check_read_txn(caller, &txn).map_err(refused)?;
+        let header = self.admission.header(&published);
+        let effort = answer::txn_effort(&published.view, &txn);
+        let parts = move || {
+            let response = store::read_txn(&published.view, &txn).map_err(refused)?;
+            Ok(txn_answer(header, response))
+        };
+        answer::make(self.admission.handle(), effort, parts).await
+    }
+
+    async fn write_txn(
+        &self,
+        sender: &Sender,
+        request_len: usize,
+        txn: Txn,
+    ) -> Result<Answer, Status> {
+        self.check_size(request_len)?;
+        if TXN_DEPTH_FIRST_RELEASE < txn.depth() && !self.admission.handle().all_read_deep_txns() {
+            return Err(Status::invalid_argument(format!(
+                "etcdserver: the transaction is nested more than {TXN_DEPTH_FIRST_RELEASE} deep, \
+                 which requires all members to be connected and to run this release"
+            )));
+        }
+        let done = self.admission.propose(sender, Command::Txn(txn)).await?;
+        let header = self.admission.header_of(&done);
+        let Executed::Txn(response) = done.applied.result.map_err(refused)? else { unexpected() };
+        let versions_len = response.versions_len();
+        answer::make(self.admission.handle(), versions_len, move || {
+            Ok(txn_answer(header, response))
+        })
+        .await
+    }
+
+    async fn compact_history(
+        &self,
+        request: Request<api::CompactionRequest>,
+    ) -> Result<Encoded, Status> {
+        self.admission
+            .admit_admin(&Sender::of(&request), request.metadata(), Learner::Refuses)
+            .await?;
+        if let Some(follower) = self.admission.forwarder()
+            && let Some(done) = forward::compact(follower, request.get_ref()).await?
+        {
+            return Ok(done);
+        }
+        let api::CompactionRequest { revision, physical } = request.into_inner();
+        let done = self.admission.handle().propose(Command::Compact { revision }).await;
+        let done = done.map_err(refused)?;
+        let header = self.admission.header_of(&done);
+        done.applied.result.map_err(refused)?;
+        if physical {
+            self.await_compaction(done.at.index).await;
+        }
+        Ok(Encoded::of(api::CompactionResponse { header: Some(header.message()) }))
+    }
+
+    /// Waits until this member has finished the compaction at `index`.
+    async fn await_compaction(&self, index: raft::Index) {
+        loop {
+            let status = self.admission.handle().status();
+            if index <= status.applied && !status.compacting {
+                return;
+            }
+            tokio::time::sleep(COMPACTION_POLL).await;
+        }
+    }
+}
+
+/// The consistency of a read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Consistency {
+    /// Includes everything that was acknowledged before the request.
+    Linearizable,
+    /// The state of this member, which may be outdated.
+    Serializable,
+}
+
+impl Consistency {
+    fn of(serializable: bool) -> Consistency {
+        if serializable { Consistency::Serializable } else { Consistency::Linearizable }
+    }
+}
+
+#[derive(Clone, Debug)]
+struct Methods {
+    range_stream: Method,
+    delete_range: Method,
+    range: Method,
+    put: Method,
+    txn: Method,
+    compact: Method,
+}
+
+impl Methods {
+    fn new(metrics: &Arc<Metrics>) -> Methods {
+        let method = |name| Method::new(metrics, NAME, name);
+        Methods {
+            range_stream: method("RangeStream"),
+            delete_range: method("DeleteRange"),
+            range: method("Range"),
+            put: method("Put"),
+            txn: method("Txn"),
+            compact: method("Compact"),
+        }
+    }
+}
+
+fn respond(answer: Response<Answer>) -> Response<Encoded> {
+    answer.into_inner().into_response()
+}
+
+#[tonic::async_trait]
+impl Kv for KvService {
+    type RangeStreamStream = Counted<PageStream>;
+
+    async fn range(
+        &self,
+        request: Request<api::RangeRequest>,
+    ) -> Result<Response<Encoded>, Status> {
+        let work = pin!(self.read(request));
+        self.methods.range.answer_kind(RequestKind::Range, work).await.map(respond)
+    }
+
+    async fn range_stream(
+        &self,
+        request: Request<api::RangeRequest>,
+    ) -> Result<Response<Self::RangeStreamStream>, Status> {
+        self.methods.range_stream.stream(self.read_pages(request)).await
+    }
+
+    async fn put(&self, request: Request<api::PutRequest>) -> Result<Response<Encoded>, Status> {
+        let work = pin!(self.put_key(request));
+        self.methods.put.answer_kind(RequestKind::Put, work).await.map(respond)
+    }
+
+    async fn delete_range(
+        &self,
+        request: Request<api::DeleteRangeRequest>,
+    ) -> Result<Response<Encoded>, Status> {
+        self.methods
+            .delete_range
+            .answer_kind(RequestKind::DeleteRange, pin!(self.delete_keys(request)))
+            .await
+            .map(respond)
+    }
+
+    async fn txn(&self, request: Request<Undecoded>) -> Result<Response<Encoded>, Status> {
+        self.methods.txn.answer(pin!(self.transact(request))).await.map(respond)
+    }
+
+    async fn compact(
+        &self,
+        request: Request<api::CompactionRequest>,
+    ) -> Result<Response<Encoded>, Status> {
+        self.methods
+            .compact
+            .answer_kind(RequestKind::Compaction, self.compact_history(request))
+            .await
+    }
+}

@@ -1,0 +1,57 @@
+//! Writes that a followed cluster executes. Each function returns `None` if this cluster has to
+//! execute the request.
+
+use bytes::Bytes;
+use etcd_api::{Encoded, etcdserverpb as api};
+use follow::{Follower, Remote};
+use prost::Message;
+use tonic::Status;
+
+use crate::answer::Answer;
+
+pub(super) async fn put(
+    follower: &Follower,
+    request: &api::PutRequest,
+) -> Result<Option<Answer>, Status> {
+    let call = |source: Remote| {
+        let request = request.clone();
+        async move { source.kv().put(request).await }
+    };
+    Ok(follower.forward(call).await?.map(whole))
+}
+
+pub(super) async fn delete_range(
+    follower: &Follower,
+    request: &api::DeleteRangeRequest,
+) -> Result<Option<Answer>, Status> {
+    let call = |source: Remote| {
+        let request = request.clone();
+        async move { source.kv().delete_range(request).await }
+    };
+    Ok(follower.forward(call).await?.map(whole))
+}
+
+pub(super) async fn txn(follower: &Follower, request: &Bytes) -> Result<Option<Answer>, Status> {
+    let request = api::TxnRequest::decode(request.clone())
+        .map_err(|error| Status::invalid_argument(format!("malformed transaction: {error}")))?;
+    let call = |source: Remote| {
+        let request = request.clone();
+        async move { source.kv().txn(request).await }
+    };
+    Ok(follower.forward(call).await?.map(whole))
+}
+
+pub(super) async fn compact(
+    follower: &Follower,
+    request: &api::CompactionRequest,
+) -> Result<Option<Encoded>, Status> {
+    let call = |source: Remote| {
+        let request = *request;
+        async move { source.kv().compact(request).await }
+    };
+    Ok(follower.forward(call).await?.map(Encoded::of))
+}
+
+fn whole(answer: impl Message + 'static) -> Answer {
+    Answer::Whole(Encoded::of(answer))
+}

@@ -1,0 +1,203 @@
+//! A range in parts, all at the same revision.
+//!
+//! The first part has ten keys. Each further part has as many keys as the previous one, twice or
+//! half as many, so that its size approaches the maximum request size or [`PART_BYTES_MAX`],
+//! whichever is smaller.
+
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::vec;
+
+use etcd_api::Encoded;
+use mvcc::{Revision, Version};
+use replica::Published;
+use store::{Order, Range, RangeAnswer as Found, Target};
+use tokio_stream::Stream;
+use tonic::Status;
+use transport::expiring::Expiring;
+
+use super::fetch::Fetch;
+use crate::convert::{Header, KeyForm, Part, RangeAnswer};
+
+/// Number of keys in the first part.
+const FIRST_KEYS: u64 = 10;
+
+/// Upper limit for the target size of a part, in bytes, so that other calls are served between two
+/// parts.
+const PART_BYTES_MAX: usize = 64 * 1024;
+
+/// The parts of one range. Each is read when it is needed.
+#[derive(Debug)]
+pub(super) struct Pages {
+    keys: Keys,
+    /// The header of the last part.
+    header: Header,
+    form: KeyForm,
+    /// Number of keys in the range.
+    count: u64,
+    /// Number of keys to send.
+    wanted: u64,
+    /// Number of keys sent so far.
+    sent: u64,
+    /// Maximum number of keys in the next part.
+    next_keys: u64,
+    /// Target size of a part, in bytes.
+    part_bytes: usize,
+    state: State,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    /// There are keys to send.
+    Sending,
+    /// The last part was returned.
+    Finished,
+}
+
+/// The source of the keys.
+#[derive(Debug)]
+enum Keys {
+    /// Reads each part from a view, which is fast at the view's own revision.
+    Read(Box<Fetch>),
+    /// All versions, read in advance. This is used for revisions older than the view and for other
+    /// sort targets than the key, where reading each part would take as long as reading the whole
+    /// range.
+    Held(vec::IntoIter<Version>),
+}
+
+/// Refuses ranges that cannot be sent in parts.
+pub(super) fn check(range: &Range) -> Result<(), Status> {
+    let is_in_order = match (range.order, range.target) {
+        (Order::None, _) | (Order::Ascending, Target::Key) => true,
+        (Order::Ascending | Order::Descending, _) => false,
+    };
+    if !is_in_order {
+        return Err(Status::unimplemented("RangeStream does not support custom sort orders"));
+    }
+    let bounds = [
+        range.mod_revision_min,
+        range.mod_revision_max,
+        range.create_revision_min,
+        range.create_revision_max,
+    ];
+    if bounds != [0; 4] {
+        return Err(Status::unimplemented("RangeStream does not support revision filters"));
+    }
+    Ok(())
+}
+
+/// Returns the range to read before the first part: only the number of keys if the parts can be
+/// read one by one, otherwise all keys.
+pub(super) fn first(range: &Range, published: &Published) -> Range {
+    let count_only = range.count_only || is_read_on(range, published);
+    Range { order: Order::None, count_only, ..range.clone() }
+}
+
+/// Returns whether each part can be read when it is needed, starting where the previous one ended.
+fn is_read_on(range: &Range, published: &Published) -> bool {
+    let Revision(now) = published.view.revision();
+    let is_now = match u64::try_from(range.revision) {
+        Ok(revision) => revision == 0 || now <= revision,
+        Err(_) => true,
+    };
+    // A range without an order is still sorted by its target, as in a normal range request.
+    is_now && range.target == Target::Key
+}
+
+impl Pages {
+    /// Creates the parts. `first` is the answer to the range that the function of this name
+    /// returned.
+    pub(super) fn new(
+        range: Range,
+        published: &Published,
+        first: Found,
+        header: Header,
+        part_bytes: usize,
+    ) -> Pages {
+        let count = first.count.cast_unsigned();
+        let limit = u64::try_from(range.limit).ok().filter(|limit| *limit != 0);
+        let wanted = if range.count_only { 0 } else { limit.map_or(count, |max| count.min(max)) };
+        let form = if range.keys_only { KeyForm::KeyOnly } else { KeyForm::Whole };
+        let keys = if is_read_on(&range, published) {
+            Keys::Read(Box::new(Fetch::new(published.view.clone(), range, 0)))
+        } else {
+            Keys::Held(first.versions.into_iter())
+        };
+        Pages {
+            keys,
+            header,
+            form,
+            count,
+            wanted,
+            sent: 0,
+            next_keys: FIRST_KEYS,
+            part_bytes: part_bytes.min(PART_BYTES_MAX),
+            state: State::Sending,
+        }
+    }
+
+    fn part(&mut self) -> Part {
+        let versions = self.keys.take(self.next_keys.min(self.wanted - self.sent));
+        self.sent += versions.len() as u64;
+        let is_last = self.sent == self.wanted;
+        if is_last {
+            self.state = State::Finished;
+        }
+        let part = Part::of(RangeAnswer {
+            header: is_last.then_some(self.header),
+            versions,
+            form: self.form,
+            more: is_last && 0 < self.wanted && self.wanted < self.count,
+            count: if is_last { self.count } else { 0 },
+        });
+        if part.answer_len() < self.part_bytes / 2 {
+            self.next_keys = self.next_keys.saturating_mul(2);
+        } else if self.part_bytes.saturating_mul(2) < part.answer_len() {
+            self.next_keys = (self.next_keys / 2).max(1);
+        }
+        part
+    }
+}
+
+impl Keys {
+    /// Returns the next `len` keys. There must be at least that many.
+    fn take(&mut self, len: u64) -> Vec<Version> {
+        let len = usize::try_from(len).unwrap_or(usize::MAX);
+        let versions: Vec<Version> = match self {
+            Keys::Held(versions) => versions.by_ref().take(len).collect(),
+            Keys::Read(fetch) => fetch.read(len),
+        };
+        assert_eq!(versions.len(), len, "the view has fewer keys than counted");
+        versions
+    }
+}
+
+impl Iterator for Pages {
+    type Item = Result<Encoded, Status>;
+
+    fn next(&mut self) -> Option<Result<Encoded, Status>> {
+        match self.state {
+            State::Sending => Some(Ok(Encoded::new(self.part()))),
+            State::Finished => None,
+        }
+    }
+}
+
+/// The parts as a stream. It holds a view of the store, so it ends if the client stops reading.
+#[derive(Debug)]
+pub(crate) struct Parts(Expiring<Pages>);
+
+impl Parts {
+    pub(super) fn new(pages: Pages) -> Parts {
+        Parts(Expiring::new(pages))
+    }
+}
+
+impl Stream for Parts {
+    type Item = Result<Encoded, Status>;
+
+    fn poll_next(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let stalled = || Some(Err(Status::aborted("the client has stopped reading")));
+        Poll::Ready(self.0.with(Iterator::next).unwrap_or_else(stalled))
+    }
+}

@@ -1,0 +1,163 @@
+//! Sends a snapshot of everything that the member stores: etcd's database file, and its SHA-256.
+//!
+//! The file is planned and created on blocking threads, a few pages at a time.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use bytes::BytesMut;
+use etcd_api::etcdserverpb as api;
+use member::refused;
+use raft::EntryId;
+use sha2::{Digest, Sha256};
+use store::{EtcdFile, Snapshot};
+use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Request, Status};
+use transport::expiring::{UNUSED_MAX, drop_in_background};
+
+use super::MaintenanceService;
+use super::downgrade::storage_version;
+use crate::admission::{Learner, UntilLeaderLost};
+use crate::authentication::Sender;
+
+/// Size of a part in bytes, as in etcd. The last parts may be smaller.
+const PART_BYTES: usize = 32 * 1024;
+
+/// Number of parts that are created together, and that may wait for the connection.
+const PARTS_AT_ONCE: usize = 16;
+
+/// The stream of parts of a snapshot.
+pub(super) type Parts = ReceiverStream<Result<api::SnapshotResponse, Status>>;
+
+impl MaintenanceService {
+    pub(super) async fn send_snapshot(
+        &self,
+        request: Request<api::SnapshotRequest>,
+    ) -> Result<UntilLeaderLost<Parts>, Status> {
+        let published = self
+            .admission
+            .admit_admin(&Sender::of(&request), request.metadata(), Learner::Serves)
+            .await?;
+        let version = storage_version(&published);
+        let EntryId { index, term } = published.applied;
+        let snapshot = self.admission.handle().snapshot().await.map_err(refused)?;
+        let (sender, parts) = mpsc::channel(PARTS_AT_ONCE);
+        let metrics = Arc::clone(&self.metrics);
+        tokio::spawn(async move {
+            let begun = Instant::now();
+            let plan = move || SnapshotParts::new(&snapshot, index.0, term.0, version);
+            let mut snapshot = spawn_blocking(plan).await.ok();
+            if send(&mut snapshot, &sender).await == Sent::Whole {
+                metrics.member.disk.snapshot_send.observe(begun.elapsed());
+            }
+            drop_in_background(snapshot);
+        });
+        let parts = ReceiverStream::new(parts);
+        Ok(self.admission.until_leader_lost(request.metadata(), parts))
+    }
+}
+
+/// How the transfer of a snapshot ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Sent {
+    /// The whole snapshot was sent.
+    Whole,
+    /// The client has disconnected or stopped reading.
+    Part,
+}
+
+/// Sends a snapshot. A blocking thread creates the parts when there is room for them, so a slow
+/// client does not occupy a thread.
+async fn send(
+    snapshot: &mut Option<SnapshotParts>,
+    sender: &mpsc::Sender<Result<api::SnapshotResponse, Status>>,
+) -> Sent {
+    loop {
+        let Ok(Ok(room)) = timeout(UNUSED_MAX, sender.reserve_many(PARTS_AT_ONCE)).await else {
+            return Sent::Part;
+        };
+        let Some(mut rest) = snapshot.take() else { return Sent::Part };
+        let made = spawn_blocking(move || {
+            let parts: Vec<_> = rest.by_ref().take(PARTS_AT_ONCE).collect();
+            (rest, parts)
+        });
+        let Ok((rest, parts)) = made.await else { return Sent::Part };
+        *snapshot = Some(rest);
+        let is_last = parts.len() < PARTS_AT_ONCE;
+        for (place, part) in room.zip(parts) {
+            place.send(Ok(part));
+        }
+        if is_last {
+            return Sent::Whole;
+        }
+    }
+}
+
+/// Creates the parts of a snapshot.
+struct SnapshotParts {
+    pages: EtcdFile,
+    version: String,
+    /// Number of bytes that were not sent yet.
+    left: u64,
+    hash: Sha256,
+    buffer: BytesMut,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy)]
+enum Stage {
+    Snapshot,
+    Digest,
+    Ended,
+}
+
+impl SnapshotParts {
+    fn new(snapshot: &Snapshot, index: u64, term: u64, version: String) -> SnapshotParts {
+        let pages = EtcdFile::new(snapshot, index, term);
+        SnapshotParts {
+            left: pages.len_bytes(),
+            pages,
+            version,
+            hash: Sha256::new(),
+            buffer: BytesMut::new(),
+            stage: Stage::Snapshot,
+        }
+    }
+
+    fn part(&self, blob: BytesMut) -> api::SnapshotResponse {
+        let (blob, version) = (blob.freeze(), self.version.clone());
+        api::SnapshotResponse { header: None, remaining_bytes: self.left, blob, version }
+    }
+}
+
+impl Iterator for SnapshotParts {
+    type Item = api::SnapshotResponse;
+
+    fn next(&mut self) -> Option<api::SnapshotResponse> {
+        match self.stage {
+            Stage::Snapshot => {}
+            Stage::Digest => {
+                self.stage = Stage::Ended;
+                let digest = BytesMut::from(&self.hash.finalize_reset()[..]);
+                return Some(self.part(digest));
+            }
+            Stage::Ended => return None,
+        }
+        while self.buffer.len() < PART_BYTES
+            && let Some(page) = self.pages.next()
+        {
+            self.buffer.extend_from_slice(&page);
+        }
+        if self.buffer.is_empty() {
+            self.stage = Stage::Digest;
+            return self.next();
+        }
+        let part = self.buffer.split_to(PART_BYTES.min(self.buffer.len()));
+        self.hash.update(&part);
+        self.left -= part.len() as u64;
+        Some(self.part(part))
+    }
+}

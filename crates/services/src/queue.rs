@@ -1,0 +1,240 @@
+//! Queues of clients that wait for a lock or for leadership.
+//!
+//! ```text
+//!   NAME/7587862   created at 12   ◄─ has the lock, or leads
+//!   NAME/7587866   created at 15      waits until all older keys are deleted
+//!   NAME/7587869   created at 19
+//!        └─ the client's lease, in hexadecimal
+//! ```
+//!
+//! The keys are those of etcd's client libraries, so both can wait in the same queue.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use etcd_api::etcdserverpb::WatchCreateRequest;
+use etcd_api::etcdserverpb::watch_create_request::FilterType;
+use member::{Executed, refused};
+use mvcc::{Revision, Version};
+use replica::Published;
+use store::{
+    Command, Compare, CompareResult, CompareWith, DeleteRange, Operation, OperationResponse, Order,
+    Put, Range, Response, Target, Txn, TxnResponse,
+};
+use tonic::{Code, Request, Status};
+
+use crate::admission::{Admission, Learner, unexpected};
+use crate::authentication::Sender;
+use crate::convert::Header;
+use crate::lease::random_id;
+use crate::watch::WatchService;
+
+/// Time to live of the lease of a client that has none, in seconds, as in etcd.
+const TTL: i64 = 60;
+
+/// Waits in queues, and changes the keys of clients.
+#[derive(Clone)]
+pub(crate) struct Queues {
+    pub(crate) admission: Admission,
+    pub(crate) watch: WatchService,
+    /// The client that waits.
+    sender: Sender,
+}
+
+/// A client's key in a queue. If it is dropped while the client waits, the key is deleted.
+pub(crate) struct Place {
+    queues: Queues,
+    /// `None` once the client has what it waited for.
+    key: Option<Bytes>,
+    pub(crate) created: Revision,
+    pub(crate) lease: i64,
+    /// Header of the response to the transaction that created or found the key.
+    pub(crate) header: Header,
+    /// Whether the key existed before with another value.
+    pub(crate) is_outdated: bool,
+}
+
+impl Queues {
+    pub(crate) fn new(admission: Admission, watch: WatchService) -> Queues {
+        Queues { admission, watch, sender: Sender::default() }
+    }
+
+    /// Checks a call, and returns the queues for its client. The client may wait for longer than
+    /// its token is valid.
+    pub(crate) async fn admit<T>(&self, request: &Request<T>) -> Result<Queues, Status> {
+        let sender = Sender::of(request);
+        let admitted = self.admission.admit(request.metadata(), Learner::Refuses);
+        let published = admitted.await?;
+        let sender = self.admission.authenticator().prove(&published.auth, sender);
+        Ok(Queues { sender, ..self.clone() })
+    }
+
+    /// Has the cluster execute a command of the client.
+    pub(crate) async fn propose(&self, command: Command) -> Result<Executed, Status> {
+        self.admission.propose(&self.sender, command).await
+    }
+
+    /// Returns the first version of a range that the client may read.
+    pub(crate) fn first(
+        &self,
+        published: &Published,
+        range: &Range,
+    ) -> Result<Option<Version>, Status> {
+        self.admission.check_read(published, &self.sender, &range.key, &range.range_end)?;
+        let found = store::range(&published.view, None, range).map_err(refused)?;
+        Ok(found.versions.into_iter().next())
+    }
+
+    /// Adds a client to a queue, unless it is in it already. Grants a lease if `lease` is zero.
+    pub(crate) async fn enter(
+        &self,
+        name: &[u8],
+        lease: i64,
+        value: Bytes,
+    ) -> Result<Place, Status> {
+        // Without this permission the client cannot wait, and would leave a key for nothing.
+        let queue = oldest(name);
+        let published = self.admission.handle().published();
+        self.admission.check_read(&published, &self.sender, &queue.key, &queue.range_end)?;
+        drop(published);
+        let lease = if lease == 0 { self.grant().await? } else { lease };
+        let key = Bytes::from([name, format!("/{lease:x}").as_bytes()].concat());
+        let put = Put { key: key.clone(), value: value.clone(), lease, ..Put::default() };
+        let read = Range { key: key.clone(), ..Range::default() };
+        let mut place = Place {
+            queues: self.clone(),
+            key: Some(key.clone()),
+            created: Revision(0),
+            lease,
+            header: Header::default(),
+            is_outdated: false,
+        };
+        let entered =
+            self.transact(&key, 0, Operation::Put(put), Some(Operation::Range(read))).await;
+        if entered.is_err() {
+            // If the key exists, it is from an earlier call, and may be another client's.
+            place.key = None;
+        }
+        let (header, response) = entered?;
+        place.header = header;
+        place.created = Revision(header.revision);
+        if let Some(OperationResponse::Range(found)) = response.responses.into_iter().next() {
+            let version = found.versions.first().unwrap_or_else(|| unexpected());
+            place.created = version.create_revision();
+            place.is_outdated = version.value().bytes() != value;
+        }
+        Ok(place)
+    }
+
+    async fn grant(&self) -> Result<i64, Status> {
+        let id = random_id();
+        self.admission.check_identity(&self.admission.handle().published(), &self.sender)?;
+        let done = self.propose(Command::LeaseGrant { id, ttl: TTL }).await?;
+        done.applied.result.map_err(refused)?;
+        Ok(id)
+    }
+
+    /// Executes an operation if `key` was created at this revision (0: does not exist), and
+    /// otherwise another one.
+    pub(crate) async fn transact(
+        &self,
+        key: &Bytes,
+        created: i64,
+        operation: Operation,
+        otherwise: Option<Operation>,
+    ) -> Result<(Header, TxnResponse), Status> {
+        let compare = Compare {
+            key: key.clone(),
+            range_end: Bytes::new(),
+            result: CompareResult::Equal,
+            with: CompareWith::CreateRevision(created),
+        };
+        let txn = Txn {
+            compare: vec![compare],
+            success: vec![operation],
+            failure: otherwise.into_iter().collect(),
+        };
+        store::check_txn(&txn, 1).map_err(refused)?;
+        let done = self.propose(Command::Txn(txn)).await?;
+        let header = self.admission.header_of(&done);
+        let Response::Txn(response) = done.applied.result.map_err(refused)? else { unexpected() };
+        Ok((header, response))
+    }
+
+    /// Waits until the queue has no key that is older than `created`. Returns the state in which it
+    /// has none.
+    async fn wait(&self, name: &[u8], created: Revision) -> Result<Arc<Published>, Status> {
+        loop {
+            let published = self.admission.handle().published();
+            let older = Range {
+                create_revision_max: created.0.cast_signed() - 1,
+                order: Order::Descending,
+                ..oldest(name)
+            };
+            let Some(before) = self.first(&published, &older)? else { return Ok(published) };
+            let key = Bytes::copy_from_slice(before.key());
+            let mut deletion = watch(key, Bytes::new(), published.view.revision().next());
+            deletion.filters = vec![FilterType::Noput.into()];
+            // The client may wait for hours, and an old state keeps all its keys in memory.
+            drop((published, before));
+            self.watch.changes(&deletion)?.wait().await?;
+        }
+    }
+}
+
+impl Place {
+    /// Waits until the client is first. Returns the state in which it is; `None` if its key is gone
+    /// by then.
+    pub(crate) async fn wait(&self, name: &[u8]) -> Result<Option<Arc<Published>>, Status> {
+        let published = self.queues.wait(name, self.created).await?;
+        let own = published.view.get(self.key()).is_some_and(|version| {
+            !version.is_tombstone() && version.create_revision() == self.created
+        });
+        Ok(own.then_some(published))
+    }
+
+    pub(crate) fn key(&self) -> &Bytes {
+        self.key.as_ref().expect("the client still waits")
+    }
+
+    /// Keeps the key, because the client has what it waited for.
+    pub(crate) fn keep(mut self) -> Bytes {
+        self.key.take().expect("the client still waits")
+    }
+}
+
+impl Drop for Place {
+    /// Deletes the key of a client that no longer waits, so that it blocks nobody.
+    fn drop(&mut self) {
+        let Some(key) = self.key.take() else { return };
+        let queues = self.queues.clone();
+        let delete = DeleteRange { key, ..DeleteRange::default() };
+        // If this fails, the key is deleted when the lease ends.
+        tokio::spawn(async move { drop(queues.propose(Command::DeleteRange(delete)).await) });
+    }
+}
+
+/// Gives an error the code that it has in etcd's locks and elections, which return every error of
+/// the store with the code `Unknown`.
+pub(crate) fn plain(status: Status) -> Status {
+    let is_clients = matches!(status.code(), Code::Cancelled | Code::DeadlineExceeded);
+    if is_clients { status } else { Status::unknown(status.message()) }
+}
+
+/// Returns the range whose first version is the oldest key of a queue.
+pub(crate) fn oldest(name: &[u8]) -> Range {
+    Range {
+        key: [name, b"/"].concat().into(),
+        range_end: [name, b"0"].concat().into(),
+        limit: 1,
+        order: Order::Ascending,
+        target: Target::CreateRevision,
+        ..Range::default()
+    }
+}
+
+/// Returns the request for a watch from a revision on.
+pub(crate) fn watch(key: Bytes, range_end: Bytes, from: Revision) -> WatchCreateRequest {
+    let start_revision = from.0.cast_signed();
+    WatchCreateRequest { key, range_end, start_revision, ..WatchCreateRequest::default() }
+}

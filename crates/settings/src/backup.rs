@@ -1,0 +1,174 @@
+//! Settings for backups.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::build::alone;
+use crate::error::ConfigError;
+use crate::location::{Location, is_prefix};
+use crate::values::Settings;
+
+/// Shortest value of `--backup-max-loss`.
+const LOSS_MIN: Duration = Duration::from_secs(2);
+
+/// Value of `--backup-credentials` for the credentials that the cloud gives to machines and pods.
+const PLATFORM: &str = "platform";
+
+/// Where and how the cluster is backed up.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BackupConfig {
+    /// The place.
+    pub place: PlaceConfig,
+    /// How much may be lost if all members are.
+    pub loss_max: Duration,
+    /// Interval of snapshots, from which a restore begins.
+    pub snapshot_every: Duration,
+    /// What is kept.
+    pub retention: Retention,
+}
+
+/// Which backups are kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Retention {
+    /// How long every moment can be restored; `None` if nothing is deleted.
+    pub every_moment: Option<Duration>,
+    /// Number of days before, of which one snapshot is kept.
+    pub daily: usize,
+    /// The same for weeks.
+    pub weekly: usize,
+    /// The same for months.
+    pub monthly: usize,
+}
+
+/// A place for backups, and how to reach it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PlaceConfig {
+    /// URL of the place, as it was given.
+    pub url: String,
+    /// What the URL says.
+    pub location: Location,
+    /// Path below the URL, for one of several clusters. Empty, or names separated by `/`.
+    pub prefix: String,
+    /// Region of the bucket, only for S3. Empty for the one in the environment.
+    pub region: String,
+    /// URL of the server, if it is not the cloud's own. Empty otherwise.
+    pub endpoint: String,
+    /// CA certificates that verify the server, in addition to the public ones.
+    pub trusted_ca: Option<PathBuf>,
+    /// Source of the credentials.
+    pub credentials: CredentialSource,
+    /// File with the keys with which backups are encrypted.
+    pub encryption_keys: Option<PathBuf>,
+}
+
+/// Where the credentials for a place are found.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CredentialSource {
+    /// Environment variables.
+    Environment,
+    /// A directory with one file for each variable.
+    Directory(PathBuf),
+    /// What the cloud gives to machines and pods.
+    Platform,
+}
+
+impl BackupConfig {
+    /// Reads the settings.
+    pub(crate) fn of(settings: &Settings) -> Result<Option<BackupConfig>, ConfigError> {
+        let url = settings.text("backup-url");
+        if url.is_empty() {
+            let others = settings.given().map(|(flag, _)| flag.name);
+            return match others.into_iter().find(|name| name.starts_with("backup-")) {
+                Some(name) => Err(alone(name, "backup-url")),
+                None => Ok(None),
+            };
+        }
+        let loss_max = settings.duration("backup-max-loss");
+        if loss_max < LOSS_MIN {
+            return Err(ConfigError::Contradiction(
+                "--backup-max-loss is too short: an upload takes about a second, so ask for 2s or \
+                 more"
+                    .to_owned(),
+            ));
+        }
+        Ok(Some(BackupConfig {
+            place: PlaceConfig::of(settings, url)?.with_prefix(&settings.text("backup-prefix"))?,
+            loss_max,
+            snapshot_every: settings.duration("backup-snapshot-interval"),
+            retention: Retention {
+                every_moment: settings.duration_unless_zero("backup-retention"),
+                daily: settings.number("backup-keep-daily"),
+                weekly: settings.number("backup-keep-weekly"),
+                monthly: settings.number("backup-keep-monthly"),
+            },
+        }))
+    }
+}
+
+impl PlaceConfig {
+    /// Returns the same place with another path below the URL.
+    ///
+    /// # Errors
+    ///
+    /// If it is no relative path.
+    pub fn with_prefix(&self, prefix: &str) -> Result<PlaceConfig, ConfigError> {
+        if !is_prefix(prefix) {
+            return Err(ConfigError::Contradiction(format!(
+                "--backup-prefix {prefix} is no relative path: write names of letters, digits and \
+                 -_.= with / between them"
+            )));
+        }
+        Ok(PlaceConfig { prefix: prefix.to_owned(), ..self.clone() })
+    }
+
+    /// Returns settings for the place at a URL, with credentials from the environment.
+    ///
+    /// # Errors
+    ///
+    /// If no backups can be stored at the URL.
+    pub fn new(url: String) -> Result<PlaceConfig, ConfigError> {
+        Ok(PlaceConfig {
+            location: Location::parse(&url).map_err(ConfigError::Contradiction)?,
+            url,
+            prefix: String::new(),
+            region: String::new(),
+            endpoint: String::new(),
+            trusted_ca: None,
+            credentials: CredentialSource::Environment,
+            encryption_keys: None,
+        })
+    }
+
+    /// Reads the settings for the place at a URL.
+    ///
+    /// # Errors
+    ///
+    /// If no backups can be stored at the URL, or a setting does not fit to it.
+    pub fn of(settings: &Settings, url: String) -> Result<PlaceConfig, ConfigError> {
+        let mut config = PlaceConfig::new(url)?;
+        config.region = settings.text("backup-region");
+        if !config.region.is_empty() && !matches!(config.location, Location::S3 { .. }) {
+            return Err(ConfigError::Contradiction(format!(
+                "--backup-region belongs to s3://, not to {}: leave it out",
+                config.url
+            )));
+        }
+        config.endpoint = settings.text("backup-endpoint");
+        let is_url =
+            ["http://", "https://"].iter().any(|scheme| config.endpoint.starts_with(scheme));
+        if !config.endpoint.is_empty() && !is_url {
+            return Err(ConfigError::Contradiction(format!(
+                "--backup-endpoint {} is no URL: write it like https://s3.example.com:9000",
+                config.endpoint
+            )));
+        }
+        config.credentials = match settings.path("backup-credentials") {
+            None => CredentialSource::Environment,
+            Some(word) if word.as_os_str() == PLATFORM => CredentialSource::Platform,
+            Some(path) => CredentialSource::Directory(path),
+        };
+        config.trusted_ca = settings.path("backup-cacert");
+        config.encryption_keys = settings.path("backup-encryption-key-file");
+        Ok(config)
+    }
+}

@@ -1,0 +1,163 @@
+//! Flags of a member: directories, addresses, timing, limits.
+
+use crate::flag::{Flag, Kind, flag, path, switch};
+
+/// The `Member` group.
+pub(super) const MEMBER: &[Flag] = &[
+    flag("name", Kind::Text, "default", "Name of the member, for people."),
+    flag("data-dir", Kind::Path, "", "Data directory."),
+    path(
+        "wal-dir",
+        "Directory for the log, to put it on a device of its own. Default: inside --data-dir.",
+    ),
+    path(
+        "config-file",
+        "YAML or JSON file with settings, whose keys are names of flags. All other flags and \
+         environment variables are then ignored.",
+    ),
+    flag(
+        "snapshot-count",
+        Kind::Number(0, u64::MAX),
+        "10000",
+        "Number of log entries between two snapshots. Below 10000, each entry counts as 256 bytes; \
+         otherwise a snapshot is taken after 64 MiB of log.",
+    ),
+    flag(
+        "snapshot-catchup-entries",
+        Kind::Number(0, u64::MAX),
+        "5000",
+        "Number of log entries to keep before the latest snapshot, for members that lag a little.",
+    ),
+    flag(
+        "heartbeat-interval",
+        Kind::Number(1, 50_000),
+        "100",
+        "Interval between a leader's heartbeats, in milliseconds.",
+    ),
+    flag(
+        "election-timeout",
+        Kind::Number(1, u64::MAX),
+        "1000",
+        "Longest time without a leader before an election starts, in milliseconds: at least five \
+         heartbeat intervals, at most 50000.",
+    ),
+    flag(
+        "initial-election-tick-advance",
+        Kind::Switch,
+        "true",
+        "Let a member that starts wait less than an election timeout for a leader.",
+    ),
+    switch(
+        "leader-lease-reads",
+        "Serve linearizable reads without asking a majority each time, once a majority has this \
+         setting. A read may return stale data if the clocks of two members drift apart by more \
+         than 10 %, or if a member's process is paused without noticing. A leader that crashes is \
+         replaced up to an election timeout later. Holdfast only.",
+    ),
+    flag(
+        "listen-peer-urls",
+        Kind::Urls,
+        "http://localhost:2380",
+        "URLs to listen on for other members.",
+    ),
+    flag(
+        "listen-client-urls",
+        Kind::Urls,
+        "http://localhost:2379",
+        "URLs to listen on for clients: gRPC, and also HTTP unless --listen-client-http-urls is \
+         given.",
+    ),
+    flag(
+        "listen-client-http-urls",
+        Kind::Urls,
+        "",
+        "URLs to listen on for HTTP only; --listen-client-urls then serves only gRPC.",
+    ),
+    flag("max-snapshots", Kind::Number(0, u64::MAX), "5", "Number of snapshot files to keep.")
+        .without_effect("old snapshots are removed as soon as a newer one is durable"),
+    flag("max-wals", Kind::Number(0, u64::MAX), "5", "Number of log files to keep.")
+        .without_effect("log files are recycled when no member needs them"),
+    switch("memory-mlock", "Lock the process's memory, so that it is not swapped out.")
+        .without_effect("turn swap off instead, or limit it with a cgroup"),
+    flag(
+        "quota-backend-bytes",
+        Kind::Integer,
+        "0",
+        "Maximum size of live data in bytes, above which writes are refused; 0 means 2 GiB, -1 \
+         means no limit.",
+    ),
+    flag(
+        "backend-bbolt-freelist-type",
+        Kind::Choice(&["map", "array", ""]),
+        "map",
+        "Free page management of etcd's database.",
+    )
+    .without_effect("there is no bbolt database"),
+    flag(
+        "backend-batch-interval",
+        Kind::Duration,
+        "100ms",
+        "Longest time that etcd's database collects writes.",
+    )
+    .without_effect("there is no backend database; the log alone makes writes durable"),
+    flag(
+        "backend-batch-limit",
+        Kind::Integer,
+        "10000",
+        "Number of writes that etcd's database collects.",
+    )
+    .without_effect("there is no backend database; the log alone makes writes durable"),
+    flag(
+        "max-txn-ops",
+        Kind::Number(0, u32::MAX as u64),
+        "128",
+        "Maximum number of operations in a transaction.",
+    ),
+    flag(
+        "max-request-bytes",
+        Kind::Number(1, i32::MAX as u64),
+        "1572864",
+        "Maximum size of a client's request in bytes.",
+    ),
+    flag(
+        "max-concurrent-streams",
+        Kind::Number(0, u32::MAX as u64),
+        "4294967295",
+        "Maximum number of concurrent streams per client connection; 0 means no limit.",
+    ),
+    flag(
+        "grpc-keepalive-min-time",
+        Kind::Duration,
+        "5s",
+        "Shortest interval between a client's pings before it is disconnected.",
+    )
+    .without_effect("clients may ping as often as they like"),
+    flag(
+        "grpc-keepalive-interval",
+        Kind::Duration,
+        "2h",
+        "Idle time after which a client is pinged, at least 1s; 0 means never.",
+    ),
+    flag(
+        "grpc-keepalive-timeout",
+        Kind::Duration,
+        "20s",
+        "Time that a client has to answer a ping; 0 means no limit.",
+    ),
+    switch("socket-reuse-port", "Set SO_REUSEPORT on listening sockets.")
+        .in_file("socket-options", "reuse-port"),
+    switch("socket-reuse-address", "Set SO_REUSEADDR on listening sockets.")
+        .in_file("socket-options", "reuse-address")
+        .without_effect("SO_REUSEADDR is always set"),
+    flag("enable-grpc-gateway", Kind::Switch, "true", "Serve the JSON gateway below /v3/."),
+    flag("raft-read-timeout", Kind::Duration, "5s", "Read timeout of connections between members.")
+        .without_effect("heartbeats detect dead connections"),
+    flag(
+        "raft-write-timeout",
+        Kind::Duration,
+        "5s",
+        "Write timeout of connections between members.",
+    )
+    .without_effect("heartbeats detect dead connections"),
+    flag("feature-gates", Kind::Text, "", "Feature gates to turn on or off, as A=true,B=false."),
+];

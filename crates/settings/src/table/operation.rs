@@ -1,0 +1,271 @@
+//! Flags for operators: metrics, logging, tracing, maintenance, and unsafe flags.
+
+use crate::flag::{Flag, Kind, flag, path, switch};
+
+/// The `Profiling and Monitoring` group.
+pub(super) const MONITORING: &[Flag] = &[
+    switch("enable-pprof", "Serve Go's profiling pages.")
+        .without_effect("there is no Go runtime to profile; use perf"),
+    flag(
+        "metrics",
+        Kind::Choice(&["basic", "extensive"]),
+        "basic",
+        "Detail of /metrics; extensive adds histograms of RPC durations.",
+    ),
+    flag(
+        "listen-metrics-urls",
+        Kind::Urls,
+        "",
+        "Additional URLs that serve /metrics and the health checks.",
+    ),
+];
+
+/// The `Logging` group.
+pub(super) const LOGGING: &[Flag] = &[
+    flag("logger", Kind::Choice(&["zap", "capnslog"]), "zap", "etcd's logging library.")
+        .without_effect("log lines always have zap's format"),
+    flag(
+        "log-outputs",
+        Kind::Paths,
+        "default",
+        "Outputs of the log: default, stderr, stdout, or paths of files.",
+    ),
+    flag(
+        "log-level",
+        Kind::Choice(&["debug", "info", "warn", "warning", "error", "panic", "fatal", ""]),
+        "info",
+        "Minimum level to log: debug, info, warn, error, panic, or fatal.",
+    ),
+    flag(
+        "log-format",
+        Kind::Choice(&["json", "console", ""]),
+        "json",
+        "Format of log lines: json or console.",
+    ),
+    switch("enable-log-rotation", "Rotate log files.")
+        .without_effect("log files are not rotated; use logrotate with copytruncate"),
+    flag(
+        "log-rotation-config-json",
+        Kind::Text,
+        r#"{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"#,
+        "Settings of log rotation.",
+    )
+    .without_effect("log files are not rotated; use logrotate with copytruncate"),
+    flag(
+        "warning-unary-request-duration",
+        Kind::Duration,
+        "300ms",
+        "RPC duration above which a warning is logged.",
+    ),
+];
+
+/// The `Distributed tracing` group.
+pub(super) const TRACING: &[Flag] = &[
+    switch(
+        "enable-distributed-tracing",
+        "Send tracing spans of RPCs to a collector, with OTLP over gRPC.",
+    ),
+    flag(
+        "distributed-tracing-address",
+        Kind::Text,
+        "localhost:4317",
+        "Address of the collector, as host:port; without TLS.",
+    ),
+    flag("distributed-tracing-service-name", Kind::Text, "etcd", "Service name of the spans."),
+    flag(
+        "distributed-tracing-instance-id",
+        Kind::Text,
+        "",
+        "Instance ID of the spans, different for each member.",
+    ),
+    flag(
+        "distributed-tracing-sampling-rate",
+        Kind::Number(0, 1_000_000),
+        "0",
+        "Number of sampled RPCs per million, unless the caller has decided.",
+    ),
+];
+
+/// The `Backups` group.
+pub(super) const BACKUPS: &[Flag] = &[
+    flag(
+        "backup-url",
+        Kind::Text,
+        "",
+        "Where the leader stores backups: file:///DIRECTORY, s3://BUCKET/PATH, gs://BUCKET/PATH or \
+         az://ACCOUNT/CONTAINER/PATH. All members need the same. Restore any moment with `holdfast \
+         backup restore`. Holdfast only.",
+    ),
+    flag(
+        "backup-prefix",
+        Kind::Text,
+        "",
+        "Path below --backup-url, such as the cluster's name, if several clusters share the place. \
+         It is created.",
+    ),
+    BACKUP_PLACE[0],
+    BACKUP_PLACE[1],
+    BACKUP_PLACE[2],
+    BACKUP_PLACE[3],
+    BACKUP_PLACE[4],
+    flag(
+        "backup-max-loss",
+        Kind::Duration,
+        "10s",
+        "How much may be lost if all members are lost. Changes are stored twice as often.",
+    ),
+    flag(
+        "backup-snapshot-interval",
+        Kind::Duration,
+        "6h",
+        "Interval of snapshots, from which a restore begins.",
+    ),
+    flag(
+        "backup-retention",
+        Kind::Duration,
+        "168h",
+        "How long every moment can be restored; 0 keeps everything.",
+    ),
+    flag(
+        "backup-keep-daily",
+        Kind::Number(0, 10_000),
+        "0",
+        "Number of days before --backup-retention of which one snapshot is kept.",
+    ),
+    flag(
+        "backup-keep-weekly",
+        Kind::Number(0, 10_000),
+        "0",
+        "Number of weeks before --backup-retention of which one snapshot is kept.",
+    ),
+    flag(
+        "backup-keep-monthly",
+        Kind::Number(0, 10_000),
+        "0",
+        "Number of months before --backup-retention of which one snapshot is kept.",
+    ),
+];
+
+/// Flags with which a place for backups is reached.
+pub const BACKUP_PLACE: &[Flag] = &[
+    flag(
+        "backup-region",
+        Kind::Text,
+        "",
+        "Region of an S3 bucket. Default: AWS_REGION of the environment, or us-east-1.",
+    ),
+    flag(
+        "backup-endpoint",
+        Kind::Text,
+        "",
+        "URL of the object store, if it is not the cloud's own. For az://, the URL of the account.",
+    ),
+    path("backup-cacert", "CA certificates that verify the object store, beside the public ones."),
+    path(
+        "backup-credentials",
+        "Directory with a file for each of the cloud's variables, such as AWS_ACCESS_KEY_ID, or \
+         `platform` for what the cloud gives to machines and pods. Default: the environment.",
+    ),
+    path(
+        "backup-encryption-key-file",
+        "File with the key that encrypts backups: 32 bytes, or their hexadecimal or base64 text. \
+         Without it, the backups are lost. Further lines hold earlier keys.",
+    ),
+];
+
+/// The `Maintenance` group.
+pub(super) const MAINTENANCE: &[Flag] = &[
+    flag(
+        "auto-compaction-mode",
+        Kind::Choice(&["periodic", "revision"]),
+        "periodic",
+        "Whether --auto-compaction-retention is a duration or a number of revisions.",
+    ),
+    flag(
+        "auto-compaction-retention",
+        Kind::Text,
+        "0",
+        "History to keep: a number of hours, a duration such as 5m, or a number of revisions; 0 \
+         turns automatic compaction off.",
+    ),
+    flag(
+        "corrupt-check-time",
+        Kind::Duration,
+        "0s",
+        "Interval at which members compare their data.",
+    )
+    .without_effect("members compare their data at every compaction"),
+    flag(
+        "compact-hash-check-time",
+        Kind::Duration,
+        "1m",
+        "Interval at which hashes from compactions are compared.",
+    )
+    .without_effect("members compare their data at every compaction"),
+    flag(
+        "compaction-batch-limit",
+        Kind::Integer,
+        "1000",
+        "Number of revisions that one step of a compaction removes.",
+    )
+    .without_effect("compaction chooses the size of its steps itself"),
+    flag(
+        "compaction-sleep-interval",
+        Kind::Duration,
+        "10ms",
+        "Pause between the steps of a compaction.",
+    )
+    .without_effect("compaction chooses the size of its steps itself"),
+    flag(
+        "watch-progress-notify-interval",
+        Kind::Duration,
+        "10m",
+        "Interval of progress notifications for idle watches that asked for them, at least 100ms; \
+         0 means 10m.",
+    ),
+    flag(
+        "warning-apply-duration",
+        Kind::Duration,
+        "100ms",
+        "Duration of applying a command above which a warning is logged.",
+    ),
+    flag(
+        "bootstrap-defrag-threshold-megabytes",
+        Kind::Number(0, u64::MAX),
+        "0",
+        "Defragment at start if it frees at least this much.",
+    )
+    .without_effect("space is reclaimed without defragmentation"),
+    flag(
+        "downgrade-check-time",
+        Kind::Duration,
+        "5s",
+        "Interval at which the state of a downgrade is checked.",
+    )
+    .without_effect("a downgrade does not change any data"),
+    flag(
+        "v2-deprecation",
+        Kind::Choice(&[
+            "not-yet",
+            "write-only",
+            "write-only-skip-check",
+            "write-only-drop-data",
+            "gone",
+        ]),
+        "write-only",
+        "Handling of etcd 2's data.",
+    )
+    .without_effect("there is no v2 API"),
+];
+
+/// The `Unsafe` group.
+pub(super) const UNSAFE: &[Flag] = &[
+    switch(
+        "force-new-cluster",
+        "Start as the only member of a new cluster, with the data of the old one.",
+    ),
+    switch(
+        "unsafe-no-fsync",
+        "Acknowledge writes before they are on disk. A crash of the machine then loses them.",
+    ),
+];

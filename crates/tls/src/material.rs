@@ -1,0 +1,332 @@
+//! Reads certificates, keys, CA certificates and revocation lists from files.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, SubjectPublicKeyInfoDer};
+use rustls::sign::{CertifiedKey, SigningKey};
+use settings::CertificateFiles;
+use tracing::warn;
+use x509_parser::certificate::X509Certificate;
+use x509_parser::prelude::FromDer;
+use x509_parser::revocation_list::CertificateRevocationList;
+
+use crate::error::{Source, TlsError};
+use crate::identity::Identity;
+use crate::pem::{self, Block};
+use crate::signatures::signing_key;
+use crate::x509::Certificate;
+
+/// Description of valid key files.
+const KEY_FORMS: &str = "an RSA key of 2048 bits or more, or one of P-256, P-384, P-521 or \
+                         Ed25519, in PKCS#8, PKCS#1 or SEC1, not encrypted";
+
+const CERTIFICATE_FORM: &str = "a certificate in PEM (BEGIN CERTIFICATE) or DER";
+
+/// Side whose flags name the files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Side {
+    /// Flags for connections with clients.
+    Client,
+    /// Flags for connections with other members.
+    Peer,
+    /// Flags of a command line tool.
+    Tool,
+    /// Flags for the object store with the backups.
+    ObjectStore,
+}
+
+/// Serial numbers of revoked certificates, without leading zeros.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Revoked(BTreeSet<Vec<u8>>);
+
+/// Direction of the connections for which a certificate is used.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// Incoming connections.
+    Called,
+    /// Outgoing connections.
+    Calling,
+}
+
+impl Side {
+    /// Returns the flags for a certificate and its key.
+    pub(crate) fn pair(self, role: Role) -> (&'static str, &'static str) {
+        match (self, role) {
+            (Side::Client, Role::Called) => ("--cert-file", "--key-file"),
+            (Side::Client, Role::Calling) => ("--client-cert-file", "--client-key-file"),
+            (Side::Peer, Role::Called) => ("--peer-cert-file", "--peer-key-file"),
+            (Side::Peer, Role::Calling) => ("--peer-client-cert-file", "--peer-client-key-file"),
+            (Side::Tool | Side::ObjectStore, Role::Called | Role::Calling) => ("--cert", "--key"),
+        }
+    }
+
+    /// Returns the flag for the CA certificates.
+    pub(crate) fn roots(self) -> &'static str {
+        match self {
+            Side::Client => "--trusted-ca-file",
+            Side::Peer => "--peer-trusted-ca-file",
+            Side::Tool => "--cacert",
+            Side::ObjectStore => "--backup-cacert",
+        }
+    }
+
+    /// Returns the flag for the allowed common names.
+    pub(crate) fn allowed_names(self) -> &'static str {
+        match self {
+            Side::Client => "--client-cert-allowed-cn",
+            Side::Peer => "--peer-cert-allowed-cn",
+            Side::Tool | Side::ObjectStore => "--allowed-cn",
+        }
+    }
+
+    /// Returns the flag for the allowed host names.
+    pub(crate) fn allowed_hostnames(self) -> &'static str {
+        match self {
+            Side::Client => "--client-cert-allowed-hostname",
+            Side::Peer => "--peer-cert-allowed-hostname",
+            Side::Tool | Side::ObjectStore => "--allowed-hostname",
+        }
+    }
+
+    /// Returns the flag for the revocation list.
+    pub(crate) fn revoked(self) -> &'static str {
+        match self {
+            Side::Client => "--client-crl-file",
+            Side::Peer => "--peer-crl-file",
+            Side::Tool | Side::ObjectStore => "--crl",
+        }
+    }
+}
+
+/// Reads a certificate and its key.
+pub(crate) fn shown(
+    side: Side,
+    role: Role,
+    files: &CertificateFiles,
+) -> Result<CertifiedKey, TlsError> {
+    let (certificate_flag, key_flag) = side.pair(role);
+    let certificate_file = Source { flag: certificate_flag, path: files.certificate.clone() };
+    let key_file = Source { flag: key_flag, path: files.key.clone() };
+    let chain = certificates(&certificate_file)?;
+    let keys = keys(&key_file)?;
+    let first = chain.first().expect("a file without certificates was refused");
+    let Some(key) = keys.iter().find(|key| fits(first, key)) else {
+        let reason = mismatch(&chain, &keys);
+        return Err(TlsError::Mismatch { certificate: certificate_file, key: key_file, reason });
+    };
+    let chain = chain.iter().map(|certificate| certificate.der.clone()).collect();
+    Ok(CertifiedKey::new(chain, Arc::clone(key)))
+}
+
+/// Logs a warning for each expired certificate in a file.
+pub(crate) fn warn_of_expired(flag: &'static str, path: &Path) {
+    let source_file = Source { flag, path: path.to_owned() };
+    let now = now();
+    for certificate in certificates(&source_file).into_iter().flatten() {
+        if certificate.has_expired(now) {
+            let certificate = describe(&certificate);
+            warn!(file = %source_file, certificate, "certificate has expired");
+        } else if now < certificate.not_before {
+            let certificate = describe(&certificate);
+            warn!(file = %source_file, certificate, "certificate is not valid yet");
+        }
+    }
+}
+
+/// Logs a warning if a server certificate has no names. Clients compare them with the address.
+pub(crate) fn warn_if_nameless(flag: &'static str, path: &Path, leaf: &CertificateDer<'_>) {
+    let names = Certificate::read(leaf).ok().and_then(|certificate| certificate.names);
+    if names.is_none_or(|names| names.hosts.is_empty() && names.addresses.is_empty()) {
+        warn!(
+            file = %Source { flag, path: path.to_owned() },
+            "certificate has no subjectAltName: clients that verify it will refuse it"
+        );
+    }
+}
+
+fn now() -> i64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    since.as_secs().cast_signed()
+}
+
+fn fits(certificate: &Certificate, key: &Arc<dyn SigningKey>) -> bool {
+    key.public_key()
+        .is_some_and(|public_key: SubjectPublicKeyInfoDer<'_>| public_key == certificate.public_key)
+}
+
+/// Explains why no key belongs to the first certificate.
+fn mismatch(chain: &[Certificate], keys: &[Arc<dyn SigningKey>]) -> String {
+    let first = describe(&chain[0]);
+    match chain.iter().position(|certificate| keys.iter().any(|key| fits(certificate, key))) {
+        Some(index) => format!(
+            "the first one is {first}; the key belongs to certificate {}, which must be the first",
+            index + 1
+        ),
+        None => format!("the certificate is {first}"),
+    }
+}
+
+/// Describes a certificate by its names, and notes if it is a CA's or has expired.
+fn describe(certificate: &Certificate) -> String {
+    let mut text = Identity::of(&certificate.der).unwrap_or_default().to_string();
+    if certificate.issuing.is_authority {
+        text += ", a CA";
+    }
+    if certificate.has_expired(now()) {
+        let seconds = certificate.not_after;
+        let date =
+            x509_parser::time::ASN1Time::from_timestamp(seconds).map(|time| time.to_string());
+        text += &format!(", expired on {}", date.unwrap_or_else(|_| seconds.to_string()));
+    }
+    text
+}
+
+/// Reads CA certificates.
+pub(crate) fn roots(side: Side, path: &Path) -> Result<Vec<Certificate>, TlsError> {
+    certificates(&Source { flag: side.roots(), path: path.to_owned() })
+}
+
+/// Reads the CA certificates that the operating system trusts. As in etcd, they are used if no file
+/// is given. Those that cannot be read are skipped.
+pub(crate) fn system_roots() -> Vec<Certificate> {
+    let found = rustls_native_certs::load_native_certs();
+    for error in &found.errors {
+        warn!(%error, "cannot read CA certificates of the system");
+    }
+    found.certs.iter().filter_map(|der| Certificate::read(der).ok()).collect()
+}
+
+/// Returns the CA certificates that browsers trust. They are part of the program, because an image
+/// need not have any.
+pub(crate) fn public_roots() -> Vec<Certificate> {
+    let roots = webpki_root_certs::TLS_SERVER_ROOT_CERTS;
+    roots.iter().filter_map(|der| Certificate::read(der).ok()).collect()
+}
+
+/// Reads all certificates in a file. There must be at least one.
+fn certificates(source_file: &Source) -> Result<Vec<Certificate>, TlsError> {
+    let mut found = Vec::new();
+    let blocks = blocks(source_file, CERTIFICATE_FORM)?;
+    for block in &blocks {
+        if !matches!(block.label.as_deref(), None | Some("CERTIFICATE" | "X509 CERTIFICATE")) {
+            continue;
+        }
+        let certificate = Certificate::read(&CertificateDer::from(&block.der[..]));
+        found.push(certificate.map_err(|error| match block.label {
+            Some(_) => unusable(source_file, &error, CERTIFICATE_FORM),
+            None => unusable(source_file, &NOT_DER, CERTIFICATE_FORM),
+        })?);
+    }
+    if found.is_empty() {
+        return Err(lacking(source_file, "certificate", &blocks, CERTIFICATE_FORM));
+    }
+    Ok(found)
+}
+
+const NOT_DER: &str = "it is encrypted, or binary but not DER; convert PKCS#12 (.p12, .pfx) with \
+                       `openssl pkcs12 -nodes -in FILE -out FILE.pem`";
+
+/// Reads all keys in a file. There must be at least one.
+pub(crate) fn keys(source_file: &Source) -> Result<Vec<Arc<dyn SigningKey>>, TlsError> {
+    let blocks = blocks(source_file, KEY_FORMS)?;
+    let mut found = Vec::new();
+    for block in &blocks {
+        if block.label.as_ref().is_some_and(|label| !label.ends_with("PRIVATE KEY")) {
+            continue;
+        }
+        if block.is_encrypted {
+            let reason = "the key is encrypted; remove the passphrase with `openssl pkey -in FILE \
+                          -out FILE.plain`";
+            return Err(unusable(source_file, &reason, KEY_FORMS));
+        }
+        // Labels are sometimes wrong, so the content decides on the format.
+        let key = PrivateKeyDer::try_from(&block.der[..]).map_err(|_| match block.label {
+            Some(_) => unusable(source_file, &"the key is damaged or unsupported", KEY_FORMS),
+            None => unusable(source_file, &NOT_DER, KEY_FORMS),
+        })?;
+        found.push(signing_key(&key).map_err(|error| match block.label {
+            Some(_) => unusable(source_file, &error, KEY_FORMS),
+            None => unusable(source_file, &NOT_DER, KEY_FORMS),
+        })?);
+    }
+    if found.is_empty() {
+        return Err(lacking(source_file, "private key", &blocks, KEY_FORMS));
+    }
+    Ok(found)
+}
+
+/// Reads the objects in a file.
+pub(crate) fn blocks(source_file: &Source, expected: &'static str) -> Result<Vec<Block>, TlsError> {
+    let bytes = std::fs::read(&source_file.path)
+        .map_err(|source| TlsError::Unreadable { source_file: source_file.clone(), source })?;
+    pem::blocks(&bytes).map_err(|error| unusable(source_file, &error, expected))
+}
+
+/// Returns the error for a file without the expected content, which lists what it contains instead.
+fn lacking(source_file: &Source, what: &str, blocks: &[Block], expected: &'static str) -> TlsError {
+    let labels: Vec<&str> = blocks.iter().filter_map(|block| block.label.as_deref()).collect();
+    let found = match labels.is_empty() {
+        true => format!("it contains no {what}"),
+        false => format!("it contains no {what}, but {}", labels.join(", ")),
+    };
+    unusable(source_file, &found, expected)
+}
+
+impl Revoked {
+    /// Reads one or more revocation lists in PEM, or one in DER.
+    pub(crate) fn read(side: Side, path: &Path) -> Result<Revoked, TlsError> {
+        const FORM: &str = "a revocation list in PEM (BEGIN X509 CRL) or DER";
+        let source_file = Source { flag: side.revoked(), path: path.to_owned() };
+        let blocks = blocks(&source_file, FORM)?;
+        let is_list = |block: &&Block| matches!(block.label.as_deref(), None | Some("X509 CRL"));
+        if blocks.iter().find(is_list).is_none() {
+            return Err(lacking(&source_file, "revocation list", &blocks, FORM));
+        }
+        let mut serials = BTreeSet::new();
+        for list in blocks.iter().filter(is_list) {
+            let (_, list) = CertificateRevocationList::from_der(&list.der)
+                .map_err(|error| unusable(&source_file, &error, FORM))?;
+            serials
+                .extend(list.iter_revoked_certificates().map(|entry| trimmed(entry.raw_serial())));
+        }
+        Ok(Revoked(serials))
+    }
+
+    /// Returns whether a certificate was revoked. Also returns true if it cannot be parsed.
+    pub(crate) fn holds(&self, certificate: &CertificateDer<'_>) -> bool {
+        match X509Certificate::from_der(certificate) {
+            Ok((_, certificate)) => self.0.contains(&trimmed(certificate.raw_serial())),
+            Err(_) => true,
+        }
+    }
+}
+
+fn trimmed(serial: &[u8]) -> Vec<u8> {
+    let zeros = serial.iter().take_while(|byte| **byte == 0).count();
+    serial[zeros..].to_vec()
+}
+
+pub(crate) fn unusable(
+    source_file: &Source,
+    found: &dyn std::fmt::Display,
+    expected: &'static str,
+) -> TlsError {
+    let source_file = source_file.clone();
+    TlsError::Unusable { source_file, found: found.to_string(), expected }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn public_cas_are_known_without_any_file() {
+        let roots = public_roots();
+        assert_eq!(roots.len(), webpki_root_certs::TLS_SERVER_ROOT_CERTS.len());
+        assert!(100 < roots.len(), "only {} CAs", roots.len());
+        assert!(roots.iter().all(|root| root.issuing.is_authority));
+    }
+}

@@ -1,0 +1,154 @@
+//! A connection to a member for the generated gRPC clients.
+
+use std::future::Future;
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context as TaskContext, Poll};
+
+use anyhow::{Context, Result, anyhow};
+use etcd_api::Refusal;
+use etcd_api::etcdserverpb::AuthenticateRequest;
+use etcd_api::etcdserverpb::auth_client::AuthClient;
+use http::header::{AUTHORIZATION, HeaderValue};
+use http::{Request, Response, Uri};
+use hyper::body::Incoming;
+use hyper::client::conn::http2::{SendRequest, handshake};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use rustls::pki_types::ServerName;
+use settings::Url;
+use tls::CallerTls;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpStream, UnixStream};
+use tokio_rustls::TlsConnector;
+use tonic::body::Body;
+use tower_service::Service;
+
+/// What proves to members who calls.
+#[derive(Clone)]
+pub enum Credentials {
+    /// Nothing, or a certificate.
+    None,
+    /// A token.
+    Token(String),
+    /// A user and its password.
+    User {
+        /// Name of the user.
+        name: String,
+        /// The user's password.
+        password: String,
+    },
+}
+
+/// Client URL of a member.
+#[derive(Clone, Debug)]
+pub struct Endpoint {
+    /// Text as given by the user.
+    pub text: String,
+    /// Parsed URL.
+    pub url: Url,
+}
+
+/// A connection to a member, which several calls can share.
+#[derive(Clone, Debug)]
+pub struct Channel {
+    requests: SendRequest<Body>,
+    /// The token that is sent with every request.
+    token: Option<HeaderValue>,
+}
+
+/// A bidirectional stream of bytes.
+trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+impl Channel {
+    /// Connects to a member. Also returns the origin of the requests, which generated clients need.
+    pub async fn connect(
+        endpoint: &Endpoint,
+        tls: Option<&CallerTls>,
+        credentials: &Credentials,
+    ) -> Result<(Channel, Uri)> {
+        let url = &endpoint.url;
+        let failed = || format!("cannot connect to {}", endpoint.text);
+        let stream: Box<dyn Stream> = match url.socket_path() {
+            Some(path) => Box::new(UnixStream::connect(path).await.with_context(failed)?),
+            None => {
+                let stream = TcpStream::connect((url.host(), url.port())).await;
+                let stream = stream.with_context(failed)?;
+                stream.set_nodelay(true).with_context(failed)?;
+                Box::new(stream)
+            }
+        };
+        let host = if url.scheme().is_unix() { "localhost".to_owned() } else { url.authority() };
+        let (stream, scheme) = if url.scheme().is_tls() {
+            let tls = tls.ok_or_else(|| anyhow!("no TLS settings for {}", endpoint.text))?;
+            (secure(stream, url.host(), tls).await.with_context(failed)?, "https")
+        } else {
+            (stream, "http")
+        };
+        let (requests, connection) =
+            handshake(TokioExecutor::new(), TokioIo::new(stream)).await.with_context(failed)?;
+        // When the connection ends, its calls return the error.
+        tokio::spawn(async move { drop(connection.await) });
+        let origin = Uri::builder()
+            .scheme(scheme)
+            .authority(host.as_str())
+            .path_and_query("/")
+            .build()
+            .with_context(failed)?;
+        let mut channel = Channel { requests, token: None };
+        channel.token = match credentials {
+            Credentials::None => None,
+            Credentials::Token(token) => Some(token.clone()),
+            Credentials::User { name, password } => {
+                log_in(channel.clone(), origin.clone(), name, password).await?
+            }
+        }
+        .map(|token| HeaderValue::try_from(token).context("the token is not valid text"))
+        .transpose()?;
+        Ok((channel, origin))
+    }
+}
+
+/// Returns a token for a user; `None` if the members have no users.
+async fn log_in(
+    channel: Channel,
+    origin: Uri,
+    name: &str,
+    password: &str,
+) -> Result<Option<String>> {
+    let login = AuthenticateRequest { name: name.to_owned(), password: password.to_owned() };
+    match AuthClient::with_origin(channel, origin).authenticate(login).await {
+        Ok(answer) => Ok(Some(answer.into_inner().token)),
+        Err(status) if status.message() == Refusal::AuthNotEnabled.text() => Ok(None),
+        Err(status) => Err(status).with_context(|| format!("cannot log in as {name}")),
+    }
+}
+
+async fn secure(
+    stream: Box<dyn Stream>,
+    host: &str,
+    tls: &CallerTls,
+) -> io::Result<Box<dyn Stream>> {
+    let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+    let connector = TlsConnector::from(Arc::clone(&tls.config()));
+    Ok(Box::new(connector.connect(name, stream).await?))
+}
+
+impl Service<Request<Body>> for Channel {
+    type Response = Response<Incoming>;
+    type Error = hyper::Error;
+    type Future = Pin<Box<dyn Future<Output = hyper::Result<Response<Incoming>>> + Send>>;
+
+    fn poll_ready(&mut self, context: &mut TaskContext<'_>) -> Poll<hyper::Result<()>> {
+        self.requests.poll_ready(context)
+    }
+
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
+        if let Some(token) = &self.token {
+            request.headers_mut().insert(AUTHORIZATION, token.clone());
+        }
+        Box::pin(self.requests.send_request(request))
+    }
+}

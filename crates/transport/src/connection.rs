@@ -1,0 +1,319 @@
+//! Serves one client connection from beginning to end.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use hyper::server::conn::{http1, http2};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use tls::{Identity, ServerTls, handshake_failure};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
+
+use crate::clock::TurnClock;
+use crate::coalesce::{Coalesce, coalesce};
+use crate::counters::ClientMetrics;
+use crate::dispatch::Dispatch;
+use crate::driver::{Closable, Driver};
+use crate::executor::Eager;
+use crate::listener::{Place, Security, Serves};
+use crate::opening::{Opening, recognize};
+use crate::pages::{Channel, Pages};
+use crate::peer::{Peer, Remote};
+use crate::refusals::Refusals;
+use crate::request::RequestMemory;
+use crate::routes::Routes;
+use crate::server::{Options, Phase};
+use crate::socket::{Counted, DetachedSocket, Prefixed, Socket};
+use crate::spans::Spans;
+
+/// Number of calls that a client may cancel before the server has looked at them. A client that
+/// opens and cancels one stream per call, as etcd's lease benchmark does, reaches some hundreds per
+/// turn. An attacker would send far more (CVE-2023-44487).
+const PENDING_RESETS_MAX: usize = 4096;
+
+/// Number of streams that the server resets because of the client's errors before it disconnects
+/// the client.
+const ERROR_RESETS_MAX: usize = 1024;
+
+/// Flow-control window of each stream, in bytes. A request that waits for memory occupies this much
+/// of the connection's window, which short requests need too.
+const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
+
+/// Flow-control window of a connection, for all its streams together, in bytes. If waiting requests
+/// filled it, those that have memory could never be completed.
+const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
+
+/// Maximum size of a request's headers in bytes, as in Go's HTTP server.
+const HEADERS_BYTES_MAX: u32 = 1024 * 1024;
+
+/// State shared by the connections of one listener on one shard.
+pub(crate) struct Common {
+    pub(crate) security: Security,
+    pub(crate) serves: Serves,
+    pub(crate) tls: Option<Arc<ServerTls>>,
+    pub(crate) routes: Arc<Routes>,
+    pub(crate) pages: Arc<Pages>,
+    pub(crate) metrics: Arc<ClientMetrics>,
+    pub(crate) options: Options,
+    pub(crate) memory: RequestMemory,
+    pub(crate) phase: watch::Receiver<Phase>,
+    pub(crate) spans: Option<Arc<Spans>>,
+    /// The address of the listener.
+    pub(crate) place: Place,
+    pub(crate) refusals: Arc<Refusals>,
+}
+
+/// The stream below HTTP.
+type Stream = Prefixed<Layer>;
+
+/// A client's socket, with metrics.
+type Client = Counted<Socket>;
+
+/// The stream below the opening bytes: plaintext or TLS.
+enum Layer {
+    Plain(Prefixed<Client>),
+    Tls(Box<TlsStream<Prefixed<Client>>>),
+}
+
+/// A connection whose protocol is known.
+struct Opened {
+    stream: Stream,
+    protocol: Protocol,
+    channel: Channel,
+    identity: Option<Identity>,
+}
+
+#[derive(Clone, Copy)]
+enum Protocol {
+    Http1,
+    Http2,
+}
+
+/// Why a connection ended, unless one side closed it regularly.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ConnectionError {
+    /// The client did not complete its opening in time.
+    #[error("the client did not complete its handshake within {0:?}")]
+    Silent(std::time::Duration),
+    /// The client speaks TLS to a plaintext address.
+    #[error("the client speaks TLS to an address that accepts plaintext only")]
+    TlsOnPlain,
+    /// The client speaks plaintext to a TLS address.
+    #[error("the client speaks plaintext to an address that accepts TLS only")]
+    PlainOnTls,
+    /// The TLS handshake failed.
+    #[error("{}", handshake_failure(.0))]
+    Handshake(io::Error),
+    /// The connection broke.
+    #[error("connection broke")]
+    Io(#[from] io::Error),
+    /// An error of HTTP/1.
+    #[error("HTTP/1 error")]
+    Http1(#[from] hyper::Error),
+}
+
+impl ConnectionError {
+    /// Returns whether the client and the server could not agree on TLS.
+    pub(crate) fn is_refusal(&self) -> bool {
+        match self {
+            ConnectionError::TlsOnPlain
+            | ConnectionError::PlainOnTls
+            | ConnectionError::Handshake(_) => true,
+            ConnectionError::Silent(_) | ConnectionError::Io(_) | ConnectionError::Http1(_) => {
+                false
+            }
+        }
+    }
+}
+
+/// Serves a connection until it ends, on the current runtime.
+pub(crate) async fn serve(
+    socket: DetachedSocket,
+    remote: Remote,
+    common: &Common,
+) -> Result<(), ConnectionError> {
+    let mut phase = common.phase.clone();
+    let serving = async {
+        let limit = common.options.opening_timeout;
+        let client = Counted::new(socket.attach()?, Arc::clone(&common.metrics));
+        // The boxes keep handshakes and HTTP/1 out of the memory of an idle gRPC connection.
+        let opened = tokio::select! {
+            opened = timeout(limit, Box::pin(open(client, common))) => opened,
+            // A client that has not sent a request yet does not delay the shutdown.
+            () = closing(common.phase.clone()) => return Ok(()),
+        };
+        let Some(opened) = opened.map_err(|_| ConnectionError::Silent(limit))?? else {
+            return Ok(());
+        };
+        let peer = Arc::new(Peer { remote, identity: opened.identity });
+        let dispatch = Dispatch {
+            routes: Arc::clone(&common.routes),
+            pages: Arc::clone(&common.pages),
+            serves: common.serves,
+            channel: opened.channel,
+            peer,
+            memory: common.memory.clone(),
+            gateway: common.options.gateway,
+            spans: common.spans.clone(),
+        };
+        match opened.protocol {
+            Protocol::Http2 => Ok(http2(opened.stream, dispatch, common).await?),
+            Protocol::Http1 => Box::pin(http1(opened.stream, dispatch, common)).await,
+        }
+    };
+    // A shutdown waits for this connection only until its deadline.
+    tokio::select! {
+        biased;
+        result = serving => result,
+        _ = phase.wait_for(|phase| *phase == Phase::Closed) => Ok(()),
+    }
+}
+
+/// Finds out the client's protocol, after the TLS handshake if there is one. `None` if the client
+/// disconnected.
+async fn open(socket: Client, common: &Common) -> Result<Option<Opened>, ConnectionError> {
+    let Some((opening, mut socket)) = recognize(socket).await? else { return Ok(None) };
+    let protocol = match opening {
+        Opening::Tls => return secure(socket, common).await,
+        Opening::Http1 => Protocol::Http1,
+        Opening::Http2 => Protocol::Http2,
+    };
+    if common.security == Security::Tls {
+        if let Protocol::Http1 = protocol {
+            explain_tls(&mut socket).await?;
+        }
+        return Err(ConnectionError::PlainOnTls);
+    }
+    let stream = Prefixed::new(&[], Layer::Plain(socket));
+    Ok(Some(Opened { stream, protocol, channel: Channel::Plain, identity: None }))
+}
+
+/// Answers a client that speaks HTTP/1 without TLS, with the text of Go's server.
+async fn explain_tls(socket: &mut Prefixed<Client>) -> io::Result<()> {
+    use tokio::io::AsyncWriteExt;
+    let text = "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
+    socket.write_all(text.as_bytes()).await?;
+    socket.shutdown().await
+}
+
+async fn secure(
+    socket: Prefixed<Client>,
+    common: &Common,
+) -> Result<Option<Opened>, ConnectionError> {
+    let tls = match (common.security, &common.tls) {
+        (Security::Tls | Security::Either, Some(tls)) => tls,
+        (Security::Plain, _) | (_, None) => return Err(ConnectionError::TlsOnPlain),
+    };
+    let acceptor = TlsAcceptor::from(tls.config());
+    let stream = acceptor.accept(socket).await.map_err(ConnectionError::Handshake)?;
+    let (_, session) = stream.get_ref();
+    let identity = session.peer_certificates().and_then(|chain| Identity::of(chain.first()?));
+    let agreed = match session.alpn_protocol() {
+        Some(b"h2") => Some(Protocol::Http2),
+        Some(_) => Some(Protocol::Http1),
+        None => None,
+    };
+    let layer = Layer::Tls(Box::new(stream));
+    let channel = Channel::Tls;
+    if let Some(protocol) = agreed {
+        let stream = Prefixed::new(&[], layer);
+        return Ok(Some(Opened { stream, protocol, channel, identity }));
+    }
+    let Some((opening, stream)) = recognize(layer).await? else { return Ok(None) };
+    let protocol = match opening {
+        Opening::Http2 => Protocol::Http2,
+        Opening::Http1 | Opening::Tls => Protocol::Http1,
+    };
+    Ok(Some(Opened { stream, protocol, channel, identity }))
+}
+
+async fn http1(stream: Stream, dispatch: Dispatch, common: &Common) -> Result<(), ConnectionError> {
+    let mut builder = http1::Builder::new();
+    builder.timer(TokioTimer::new()).header_read_timeout(common.options.opening_timeout);
+    let mut connection = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), dispatch));
+    tokio::select! {
+        result = connection.as_mut() => return Ok(result?),
+        () = closing(common.phase.clone()) => connection.as_mut().graceful_shutdown(),
+    }
+    Ok(connection.await?)
+}
+
+type Http2<S> = http2::Connection<TokioIo<Coalesce<S>>, Dispatch, Eager>;
+
+async fn http2(stream: Stream, dispatch: Dispatch, common: &Common) -> io::Result<()> {
+    let options = &common.options;
+    let (written, pump) = coalesce(stream);
+    let connection: Http2<Stream> = http2::Builder::new(Eager)
+        .timer(TurnClock::new())
+        .auto_date_header(false)
+        .initial_stream_window_size(STREAM_WINDOW_BYTES)
+        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .max_concurrent_streams(options.concurrent_streams_max)
+        .max_header_list_size(HEADERS_BYTES_MAX)
+        .max_pending_accept_reset_streams(PENDING_RESETS_MAX)
+        .max_local_error_reset_streams(ERROR_RESETS_MAX)
+        .keep_alive_interval(options.keepalive_interval)
+        .keep_alive_timeout(options.keepalive_timeout)
+        .serve_connection(TokioIo::new(written), dispatch);
+    Driver::new(connection, pump, closing(common.phase.clone())).await
+}
+
+/// Waits until the server starts to close.
+async fn closing(mut phase: watch::Receiver<Phase>) {
+    // An error means that the server was dropped, so it has closed too.
+    let _ = phase.wait_for(|phase| *phase != Phase::Serving).await;
+}
+
+impl<S> Closable for Http2<S>
+where
+    S: AsyncRead + AsyncWrite + Unpin + 'static,
+{
+    fn close(self: Pin<&mut Self>) {
+        self.graceful_shutdown();
+    }
+}
+
+impl AsyncRead for Layer {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            Layer::Plain(stream) => Pin::new(stream).poll_read(cx, buffer),
+            Layer::Tls(stream) => Pin::new(stream.as_mut()).poll_read(cx, buffer),
+        }
+    }
+}
+
+impl AsyncWrite for Layer {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        match self.get_mut() {
+            Layer::Plain(stream) => Pin::new(stream).poll_write(cx, bytes),
+            Layer::Tls(stream) => Pin::new(stream.as_mut()).poll_write(cx, bytes),
+        }
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            Layer::Plain(stream) => Pin::new(stream).poll_flush(cx),
+            Layer::Tls(stream) => Pin::new(stream.as_mut()).poll_flush(cx),
+        }
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            Layer::Plain(stream) => Pin::new(stream).poll_shutdown(cx),
+            Layer::Tls(stream) => Pin::new(stream.as_mut()).poll_shutdown(cx),
+        }
+    }
+}

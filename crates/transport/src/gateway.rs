@@ -1,0 +1,208 @@
+//! The JSON gateway: every method of the services as a POST request below `/v3/`, for clients
+//! without gRPC.
+//!
+//! ```text
+//!  POST /v3/kv/range                                              {"header":{…},"count":"1",…}
+//!  {"key":"Zm9v"}                                                            ▲
+//!       │                                                                    │
+//!  Documents: JSON ─► messages ─► the service's method, as for gRPC ─► Messages ─► JSON
+//! ```
+//!
+//! The gateway calls the services of the connection's own shard. So a request has the client's
+//! address and certificate, and counts in the metrics, like any other.
+//!
+//! Streams of responses have one line for each message, in a chunk of its own, because some clients
+//! parse chunk by chunk.
+//!
+//! # Differences from etcd
+//!
+//! - Errors have the fields of etcd 3.5 too, which some clients still read.
+//!
+//! References: grpc-gateway's `runtime` at 2.29, protobuf's JSON mapping.
+
+mod documents;
+mod errors;
+mod messages;
+mod methods;
+
+use std::future::Future;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use bytes::Bytes;
+use http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue, TE};
+use http::{HeaderMap, Request, Response, Uri, Version};
+use http_body::Frame;
+use http_body_util::Full;
+use hyper::body::Incoming;
+use tonic::Status;
+use tonic::body::Body;
+
+use self::documents::Documents;
+use self::messages::Messages;
+use self::methods::{Method, Shape};
+
+/// Prefix of headers that clients send as metadata of the call.
+const METADATA_PREFIX: &str = "grpc-metadata-";
+
+/// The JSON gateway (`--enable-grpc-gateway`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Gateway {
+    /// Maximum length of a JSON document, in bytes.
+    pub document_bytes_max: usize,
+}
+
+/// A pending response.
+pub(crate) type Pending = Pin<Box<dyn Future<Output = Response<Body>> + Send>>;
+
+/// Returns whether requests with this path are for the gateway.
+pub(crate) fn has(path: &str) -> bool {
+    path.starts_with("/v3/") || path.starts_with("/v3beta/")
+}
+
+impl Gateway {
+    /// Answers a request. `call` calls a service like a gRPC request.
+    pub fn answer(
+        self,
+        request: Request<Incoming>,
+        call: impl FnOnce(Request<Body>) -> Pending,
+    ) -> Pending {
+        let method = match methods::find(request.method(), request.uri().path()) {
+            Ok(method) => method,
+            Err(refusal) => {
+                return Box::pin(std::future::ready(errors::response(&refusal, Shape::One)));
+            }
+        };
+        let (parts, body) = request.into_parts();
+        let documents = Documents::new(method, body, self.document_bytes_max);
+        let mut request = Request::new(Body::new(documents));
+        *request.method_mut() = http::Method::POST;
+        *request.uri_mut() = Uri::from_static(method.path);
+        *request.version_mut() = Version::HTTP_2;
+        *request.headers_mut() = metadata(&parts.headers);
+        let response = call(request);
+        Box::pin(async move {
+            let response = response.await;
+            // A call that failed before its first message has the status in its headers.
+            let refusal = Status::from_header_map(response.headers());
+            let messages = Messages::new(response.into_body());
+            match (refusal, method.answers) {
+                (Some(status), answers) => errors::response(&status, answers),
+                (None, Shape::One) => one(method, messages).await,
+                (None, Shape::Stream) => stream(method, messages).await,
+            }
+        })
+    }
+}
+
+/// Returns the headers of the call: its metadata and deadline.
+fn metadata(headers: &HeaderMap) -> HeaderMap {
+    let mut metadata = HeaderMap::new();
+    for (name, value) in headers {
+        let name = match name.as_str().strip_prefix(METADATA_PREFIX) {
+            Some(name) => HeaderName::from_bytes(name.as_bytes()).ok(),
+            None if name == AUTHORIZATION || name == "grpc-timeout" => Some(name.clone()),
+            None => None,
+        };
+        if let Some(name) = name {
+            metadata.append(name, value.clone());
+        }
+    }
+    metadata.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+    metadata.insert(TE, HeaderValue::from_static("trailers"));
+    metadata
+}
+
+/// Returns a response whose body is JSON.
+fn json(body: Body) -> Response<Body> {
+    let mut response = Response::new(body);
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    response
+}
+
+/// Returns the response of a method with one message.
+async fn one(method: &'static Method, mut messages: Messages) -> Response<Body> {
+    let text = match messages.next().await {
+        Some(Ok(message)) => messages::to_json(method, message).await,
+        Some(Err(status)) => Err(status),
+        None => Err(Status::internal("the call ended without a message")),
+    };
+    match text {
+        Ok(text) => json(Body::new(Full::new(Bytes::from(text)))),
+        Err(status) => errors::response(&status, Shape::One),
+    }
+}
+
+/// Returns the response of a method with a stream of messages. The first message decides whether
+/// the request has succeeded.
+async fn stream(method: &'static Method, mut messages: Messages) -> Response<Body> {
+    match messages.next().await {
+        Some(Err(status)) => errors::response(&status, Shape::Stream),
+        None => json(Body::empty()),
+        Some(Ok(first)) => {
+            let next = Some(line(method, first));
+            json(Body::new(Lines { method, messages, next, is_ended: false }))
+        }
+    }
+}
+
+/// A line of a stream that is being made.
+type Line = Pin<Box<dyn Future<Output = Result<Bytes, Status>> + Send>>;
+
+/// Makes the line for a message.
+fn line(method: &'static Method, message: Bytes) -> Line {
+    Box::pin(async move {
+        let text = messages::to_json(method, message).await?;
+        Ok([b"{\"result\":", &text[..], b"}\n"].concat().into())
+    })
+}
+
+/// The body of a stream: a line for each message, and one for the error with which it ends.
+struct Lines {
+    method: &'static Method,
+    messages: Messages,
+    /// The line for the last message that was read. `None` once it was returned.
+    next: Option<Line>,
+    is_ended: bool,
+}
+
+impl Lines {
+    /// Returns the next line, or the error with which the stream ends.
+    fn poll_line(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
+        loop {
+            if let Some(next) = &mut self.next {
+                let line = ready!(next.as_mut().poll(cx));
+                self.next = None;
+                return Poll::Ready(Some(line));
+            }
+            match ready!(self.messages.poll_next(cx)) {
+                Some(Ok(message)) => self.next = Some(line(self.method, message)),
+                Some(Err(status)) => return Poll::Ready(Some(Err(status))),
+                None => return Poll::Ready(None),
+            }
+        }
+    }
+}
+
+impl http_body::Body for Lines {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        if self.is_ended {
+            return Poll::Ready(None);
+        }
+        let line = match ready!(self.poll_line(cx)) {
+            Some(Ok(line)) => line,
+            Some(Err(status)) => {
+                self.is_ended = true;
+                errors::line(&status)
+            }
+            None => return Poll::Ready(None),
+        };
+        Poll::Ready(Some(Ok(Frame::data(line))))
+    }
+}

@@ -1,0 +1,186 @@
+//! The body of a call, made from the JSON documents that a client sends.
+
+mod once;
+
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use bytes::{BufMut, Bytes, BytesMut};
+use http_body::{Body, Frame};
+use hyper::body::Incoming;
+use prost::Message as _;
+use prost_reflect::{DeserializeOptions, DynamicMessage, MessageDescriptor};
+use serde::de::IgnoredAny;
+use tonic::Status;
+
+use self::once::OnceEach;
+use super::methods::{Method, Shape};
+use crate::request::HEAD_BYTES;
+
+/// Unknown fields are ignored, as in etcd.
+const OPTIONS: DeserializeOptions = DeserializeOptions::new().deny_unknown_fields(false);
+
+/// Reads JSON documents, and returns them as frames of gRPC. A method with one request gets the
+/// first document, or an empty message if there is none.
+pub(super) struct Documents {
+    method: &'static Method,
+    body: Incoming,
+    /// What was read and is not converted yet.
+    text: BytesMut,
+    /// Maximum length of `text`, in bytes.
+    text_max: usize,
+    state: State,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    Reading,
+    /// The client's body has ended.
+    Read,
+    Ended,
+}
+
+impl Documents {
+    pub(super) fn new(method: &'static Method, body: Incoming, text_max: usize) -> Documents {
+        Documents { method, body, text: BytesMut::new(), text_max, state: State::Reading }
+    }
+
+    /// Takes the next complete document, and returns it as a frame.
+    fn take(&mut self) -> Result<Option<Bytes>, Status> {
+        let len = match first_len(&self.text) {
+            Ok(len) => len,
+            // More may come.
+            Err(error) if error.is_eof() && self.state == State::Reading => return Ok(None),
+            Err(error) => return Err(malformed(&error)),
+        };
+        let Some(len) = len else {
+            self.text.clear();
+            return Ok(None);
+        };
+        frame(&self.method.input, &self.text.split_to(len)).map(Some)
+    }
+
+    /// Reads more. Returns whether the body has ended.
+    fn poll_text(&mut self, cx: &mut Context<'_>) -> Poll<Result<bool, Status>> {
+        let Some(read) = ready!(Pin::new(&mut self.body).poll_frame(cx)) else {
+            return Poll::Ready(Ok(true));
+        };
+        let read = read.map_err(|error| Status::from_error(Box::new(error)))?;
+        if let Ok(data) = read.into_data() {
+            if self.text_max < self.text.len() + data.len() {
+                return Poll::Ready(Err(etcd_api::Refusal::RequestTooLarge.into()));
+            }
+            self.text.extend_from_slice(&data);
+        }
+        Poll::Ready(Ok(false))
+    }
+}
+
+impl Body for Documents {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        let me = &mut *self;
+        loop {
+            // The document of a method with one request is converted only once it is complete.
+            let may_take = me.method.requests == Shape::Stream || me.state == State::Read;
+            if me.state != State::Ended && may_take {
+                match me.take() {
+                    Ok(None) => {}
+                    Ok(Some(frame)) => {
+                        if me.method.requests == Shape::One {
+                            me.state = State::Ended;
+                        }
+                        return Poll::Ready(Some(Ok(Frame::data(frame))));
+                    }
+                    Err(status) => {
+                        me.state = State::Ended;
+                        return Poll::Ready(Some(Err(status)));
+                    }
+                }
+            }
+            match me.state {
+                State::Reading => match ready!(me.poll_text(cx)) {
+                    Ok(false) => {}
+                    Ok(true) => me.state = State::Read,
+                    Err(status) => {
+                        me.state = State::Ended;
+                        return Poll::Ready(Some(Err(status)));
+                    }
+                },
+                State::Read => {
+                    me.state = State::Ended;
+                    if me.method.requests == Shape::One {
+                        let empty = frame(&me.method.input, b"{}");
+                        return Poll::Ready(Some(empty.map(Frame::data)));
+                    }
+                }
+                State::Ended => return Poll::Ready(None),
+            }
+        }
+    }
+}
+
+/// Returns the length of the first document, with the space before it. `None` if there is only
+/// space.
+fn first_len(text: &[u8]) -> Result<Option<usize>, serde_json::Error> {
+    let mut documents = serde_json::Deserializer::from_slice(text).into_iter::<IgnoredAny>();
+    match documents.next() {
+        None => Ok(None),
+        Some(document) => document.map(|_| Some(documents.byte_offset())),
+    }
+}
+
+/// Converts a document to a message with the head that gRPC puts before it.
+fn frame(input: &MessageDescriptor, document: &[u8]) -> Result<Bytes, Status> {
+    serde_json::from_slice::<OnceEach>(document).map_err(|error| malformed(&error))?;
+    let mut json = serde_json::Deserializer::from_slice(document);
+    let message = DynamicMessage::deserialize_with_options(input.clone(), &mut json, &OPTIONS)
+        .map_err(|error| malformed(&error))?;
+    let len = message.encoded_len();
+    let mut frame = BytesMut::with_capacity(HEAD_BYTES + len);
+    frame.put_u8(0);
+    frame
+        .put_u32(u32::try_from(len).map_err(|_| Status::out_of_range("the document is too long"))?);
+    message.encode(&mut frame).expect("there is room for the message");
+    Ok(frame.freeze())
+}
+
+fn malformed(error: &serde_json::Error) -> Status {
+    Status::invalid_argument(format!("the body is not the JSON of this request: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn documents_are_found_one_by_one() {
+        assert_eq!(first_len(b" {\"a\":1} {}").unwrap(), Some(8));
+        assert_eq!(first_len(b" \n").unwrap(), None);
+        assert!(first_len(b"{\"a\":").unwrap_err().is_eof());
+        assert!(!first_len(b"key=foo").unwrap_err().is_eof());
+    }
+
+    #[test]
+    fn fields_have_two_names_and_numbers_are_exact() {
+        let range = super::super::methods::find(&http::Method::POST, "/v3/kv/range").unwrap();
+        let of = |text: &str| frame(&range.input, text.as_bytes()).map_err(|error| error.code());
+        let snake = of(r#"{"key":"Zm8_","range_end":"Zm9w","limit":"9007199254740993"}"#).unwrap();
+        let camel =
+            of(r#"{"key":"Zm8/","rangeEnd":"Zm9w","limit":9007199254740993,"x":[1]}"#).unwrap();
+        assert_eq!(snake, camel);
+        assert_eq!(of(r#"{"key":null}"#).unwrap(), of("{}").unwrap());
+        for refused in [
+            r#"{"key":7}"#,
+            r#"{"key":"YQ==","key":"Yg=="}"#,
+            r#"{"range_end":"YQ==","rangeEnd":"Yg=="}"#,
+        ] {
+            assert_eq!(of(refused).unwrap_err(), tonic::Code::InvalidArgument, "{refused}");
+        }
+    }
+}

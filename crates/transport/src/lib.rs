@@ -1,0 +1,98 @@
+//! Client connections, from the listening address to gRPC services and HTTP pages.
+//!
+//! ```text
+//!  address ─► Listener ─► accept ─► shard ─► opening ─┬─► HTTP/2 ─► Routes (gRPC)
+//!                                            │   ▲    │      ├────► Gateway (JSON)
+//!                                            ▼   │    │      └────► Pages
+//!                                            TLS ┘    └─► HTTP/1 ─► Gateway, Pages
+//! ```
+//!
+//! - One address accepts TLS and plaintext, HTTP/2 and HTTP/1. The first bytes show which
+//!   (`opening`).
+//! - `0.0.0.0`, `::` and an empty host accept connections over IPv4 and IPv6 (`tcp`).
+//! - Refused connections are logged as warnings with address and reason, with a limit for each
+//!   client (`refusals`).
+//! - Some file descriptors are reserved for the log and for peers. Addresses for metrics accept a
+//!   few more connections than others, so that probes are answered.
+//! - A connection belongs to one shard until it ends, and all work for it runs on that shard's
+//!   thread ([`Shards`]).
+//! - A turn is one poll of a connection's task. All responses that become ready in one turn are
+//!   sent with one system call (`coalesce`, `driver`).
+//! - A large response is encoded while its client reads it (`piecewise`), and no connection sends
+//!   more than a few hundred kilobytes in one turn. After a long turn it gives way to all others.
+//! - A long request is read only when there is memory for it (`request`).
+//! - A call is polled at once, in the turn that read it. It becomes a task only if it must wait
+//!   (`executor`).
+//!
+//! The crate knows nothing about keys. It also has the client side of a connection to a member
+//! ([`channel`]), for commands and for following another cluster.
+//!
+//! # Contract
+//!
+//! [`bind`] opens the addresses, and [`serve`] accepts connections on them. [`Server::shutdown`]
+//! refuses new connections, asks clients to disconnect, and lets calls finish until the deadline.
+//! An endless stream, such as a watch, must be ended by its service, or it ends at the deadline.
+//!
+//! Each request has an `Arc<Peer>` among its extensions.
+//!
+//! # Decisions
+//!
+//! - **hyper's connection, not tonic's server.** The services that tonic generates are used
+//!   unchanged. The work of tonic's server around them is done here, because each of its layers
+//!   costs one or two allocations per call.
+//! - **[`Routes`] instead of tonic's.** tonic's go through a router for web pages, which adds four
+//!   boxes per call. Ours compares a few names.
+//! - **No dates.** gRPC clients do not read the `date` header.
+//!
+//! # Left out
+//!
+//! - *Refusing clients that ping too often.* hyper answers pings before this code sees them. Each
+//!   ping costs the client as much as the server.
+//! - *Our own HTTP/2 implementation for unary calls.* It would save about half of the remaining
+//!   time per call, but needs thousands of lines that parse untrusted input.
+//!
+//! References: RFC 9113 (HTTP/2), gRPC over HTTP/2, and `embed/serve.go` of etcd 3.7 for the
+//! protocols that share an address.
+
+pub mod addresses;
+pub mod channel;
+mod clock;
+mod coalesce;
+mod connection;
+mod counters;
+pub mod descriptors;
+mod dispatch;
+mod driver;
+mod executor;
+pub mod expiring;
+mod gateway;
+mod listener;
+mod opening;
+mod oversize;
+pub mod pages;
+mod peer;
+mod piecewise;
+mod refusals;
+mod request;
+mod routes;
+mod server;
+mod shards;
+mod socket;
+pub mod spans;
+mod tcp;
+#[cfg(test)]
+mod tests;
+mod traced;
+
+pub use counters::ClientMetrics;
+pub use gateway::Gateway;
+pub use listener::{BindError, Listen, Listener, Place, Security, Serves, Sharing, bind};
+pub use oversize::too_large;
+pub use peer::{Peer, Remote};
+pub use piecewise::Piecewise;
+pub use refusals::Refusals;
+pub use request::RequestBody;
+pub use routes::Routes;
+pub use server::{Bound, Options, Plan, Server, Shutdown, serve};
+pub use shards::{ShardId, Shards};
+pub use tcp::{canonical, listen, resolve};

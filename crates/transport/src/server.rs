@@ -1,0 +1,303 @@
+//! Accepts client connections, assigns them to shards, and shuts them down.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tls::ServerTls;
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
+use tracing::{debug, warn};
+
+use crate::connection::{self, Common};
+use crate::counters::ClientMetrics;
+use crate::gateway::Gateway;
+use crate::listener::{Listener, Place, Security, Serves};
+use crate::pages::Pages;
+use crate::peer::Remote;
+use crate::refusals::Refusals;
+use crate::request::RequestMemory;
+use crate::routes::Routes;
+use crate::shards::{ShardId, Shards};
+use crate::socket::Socket;
+use crate::spans::Spans;
+
+/// Pause after a failed accept: the system lacks a resource that ending connections free.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
+/// Number of connections beyond the limit that addresses for HTTP pages accept, so that probes and
+/// metrics are answered while clients use all others.
+const MONITORING_CONNECTIONS: usize = 32;
+
+/// Limits for connections. The defaults are etcd's, where etcd has such a limit.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// Maximum number of concurrent calls on one connection.
+    pub concurrent_streams_max: u32,
+    /// Time without incoming data after which a connection is checked with a ping. `None` for
+    /// never.
+    pub keepalive_interval: Option<Duration>,
+    /// Time after which a connection is closed if the ping is not answered.
+    pub keepalive_timeout: Duration,
+    /// Time limit for the TLS handshake and the beginning of HTTP/2. With HTTP/1, also the time
+    /// limit for the headers of each request.
+    pub opening_timeout: Duration,
+    /// Maximum number of connections. Further ones are closed at once. `None` for no limit.
+    pub connections_max: Option<usize>,
+    /// Total memory for long requests in progress, in bytes. Further ones wait.
+    pub request_bytes_max: usize,
+    /// The JSON gateway. `None` if it is off.
+    pub gateway: Option<Gateway>,
+}
+
+impl Default for Options {
+    fn default() -> Options {
+        Options {
+            concurrent_streams_max: u32::MAX,
+            keepalive_interval: Some(Duration::from_secs(2 * 60 * 60)),
+            keepalive_timeout: Duration::from_secs(20),
+            opening_timeout: Duration::from_secs(20),
+            connections_max: None,
+            request_bytes_max: 64 << 20,
+            gateway: None,
+        }
+    }
+}
+
+/// Everything that a server needs to start.
+pub struct Plan<'a> {
+    /// The listening addresses, from [`crate::bind`].
+    pub listeners: Vec<Listener>,
+    /// The threads that serve the connections.
+    pub shards: Arc<Shards>,
+    /// Creates the services of a shard. Called once for each shard.
+    pub routes: &'a dyn Fn(ShardId) -> Routes,
+    /// The HTTP pages, for requests that are not gRPC calls.
+    pub pages: Arc<Pages>,
+    /// The certificates. May be `None` if no listener uses TLS.
+    pub tls: Option<Arc<ServerTls>>,
+    /// Metrics of connections and their traffic.
+    pub metrics: Arc<ClientMetrics>,
+    /// Limits for connections.
+    pub options: Options,
+    /// Sends spans of calls to a collector. `None` if tracing is off.
+    pub spans: Option<Arc<Spans>>,
+    /// Becomes true when the member can serve clients. Until then, their connections wait in the
+    /// kernel's queue, as in etcd, and clients use another member. Addresses that serve only HTTP
+    /// pages do not wait.
+    pub opened: watch::Receiver<bool>,
+}
+
+/// The phases of a server's shutdown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Phase {
+    /// The server accepts connections and calls.
+    Serving,
+    /// The server accepts no more calls, and finishes those in progress.
+    Closing,
+    /// The server drops all remaining connections.
+    Closed,
+}
+
+/// A running server. Dropping it ends all connections at once.
+pub struct Server {
+    phase: watch::Sender<Phase>,
+    accepting: Vec<JoinHandle<()>>,
+    addresses: Vec<Bound>,
+    /// Returns `None` when the last connection has ended.
+    alive: mpsc::Receiver<()>,
+    /// Keeps the threads running as long as the server.
+    _shards: Arc<Shards>,
+}
+
+/// An address that a server listens on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Bound {
+    /// The address as configured.
+    pub place: Place,
+    /// The actual address. `None` for a Unix socket.
+    pub address: Option<SocketAddr>,
+    /// Whether it uses TLS.
+    pub security: Security,
+    /// The kinds of requests that it serves.
+    pub serves: Serves,
+}
+
+/// How a server ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shutdown {
+    /// All calls in progress were finished.
+    Finished,
+    /// Some calls were dropped.
+    Dropped,
+}
+
+/// Accepts the connections of one listener.
+struct Acceptor {
+    listener: Listener,
+    shards: Arc<Shards>,
+    /// State for connections, by shard.
+    common: Vec<Arc<Common>>,
+    connections_max: Option<usize>,
+    refusals: Arc<Refusals>,
+    phase: watch::Receiver<Phase>,
+    opened: watch::Receiver<bool>,
+    alive: mpsc::Sender<()>,
+}
+
+/// Starts to accept connections, on the current runtime.
+#[must_use]
+pub fn serve(plan: Plan<'_>) -> Server {
+    let Plan { listeners, shards, routes, pages, tls, metrics, options, spans, opened } = plan;
+    let (phase, phase_seen) = watch::channel(Phase::Serving);
+    let (alive_held, alive) = mpsc::channel(1);
+    let memory = RequestMemory::new(options.request_bytes_max);
+    let routes: Vec<Arc<Routes>> = shards.ids().map(|id| Arc::new(routes(id))).collect();
+    let mut addresses = Vec::new();
+    let mut accepting = Vec::new();
+    let refusals = Arc::new(Refusals::of_clients());
+    for listener in listeners {
+        addresses.push(Bound {
+            place: listener.place.clone(),
+            address: listener.address(),
+            security: listener.security,
+            serves: listener.serves,
+        });
+        let common = routes.iter().map(|routes| {
+            Arc::new(Common {
+                security: listener.security,
+                serves: listener.serves,
+                tls: tls.clone(),
+                routes: Arc::clone(routes),
+                pages: Arc::clone(&pages),
+                metrics: Arc::clone(&metrics),
+                options: options.clone(),
+                memory: memory.clone(),
+                phase: phase_seen.clone(),
+                spans: spans.clone(),
+                place: listener.place.clone(),
+                refusals: Arc::clone(&refusals),
+            })
+        });
+        let connections_max = options.connections_max.map(|max| match listener.serves {
+            Serves::All | Serves::Calls => max,
+            Serves::Pages | Serves::Metrics => max.saturating_add(MONITORING_CONNECTIONS),
+        });
+        let acceptor = Acceptor {
+            common: common.collect(),
+            listener,
+            shards: Arc::clone(&shards),
+            connections_max,
+            refusals: Arc::clone(&refusals),
+            phase: phase_seen.clone(),
+            opened: opened.clone(),
+            alive: alive_held.clone(),
+        };
+        accepting.push(tokio::spawn(acceptor.run()));
+    }
+    Server { phase, accepting, addresses, alive, _shards: shards }
+}
+
+impl Acceptor {
+    async fn run(mut self) {
+        if self.listener.serves != Serves::Pages {
+            tokio::select! {
+                // An error means that the member stops before it could serve clients.
+                _ = self.opened.wait_for(|is_open| *is_open) => {}
+                _ = self.phase.wait_for(|phase| *phase != Phase::Serving) => return,
+            }
+        }
+        loop {
+            let accepted = tokio::select! {
+                accepted = self.listener.accept() => accepted,
+                _ = self.phase.wait_for(|phase| *phase != Phase::Serving) => return,
+            };
+            let result = match accepted {
+                Ok((socket, remote)) => self.admit(socket, remote),
+                Err(error) => Err(error),
+            };
+            if let Err(error) = result {
+                warn!(place = %self.listener.place, %error, "cannot accept connections");
+                sleep(ACCEPT_PAUSE).await;
+            }
+        }
+    }
+
+    fn admit(&self, socket: Socket, remote: Remote) -> io::Result<()> {
+        if let Some(max) = self.connections_max
+            && max <= self.shards.connections_len()
+        {
+            self.refusals.warn_full(&self.listener.place, max);
+            return Ok(());
+        }
+        let (id, assignment) = self.shards.assign();
+        let common = Arc::clone(&self.common[id.0]);
+        let alive = self.alive.clone();
+        let socket = socket.detach()?;
+        self.shards.run(id, async move {
+            match connection::serve(socket, remote, &common).await {
+                Err(error) if error.is_refusal() => {
+                    common.refusals.warn(&common.place, remote, &error.to_string());
+                }
+                Err(error) => debug!(%remote, error = %Chain(&error), "connection ended"),
+                Ok(()) => {}
+            }
+            drop((assignment, alive));
+        });
+        Ok(())
+    }
+}
+
+/// Displays an error with all its causes.
+struct Chain<'a>(&'a dyn std::error::Error);
+
+impl std::fmt::Display for Chain<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}", self.0)?;
+        let mut cause = self.0.source();
+        while let Some(error) = cause {
+            write!(f, ": {error}")?;
+            cause = error.source();
+        }
+        Ok(())
+    }
+}
+
+impl Server {
+    /// Returns the listening addresses.
+    #[must_use]
+    pub fn addresses(&self) -> &[Bound] {
+        &self.addresses
+    }
+
+    /// Stops accepting connections and asks clients to disconnect. When this returns, the addresses
+    /// are free again. Calls in progress continue until [`Server::shutdown`].
+    pub async fn close(&mut self) {
+        self.phase.send_replace(Phase::Closing);
+        for accepting in self.accepting.drain(..) {
+            // The task ends when it sees the new phase, and closes its socket.
+            let _ = accepting.await;
+        }
+    }
+
+    /// Closes the server, waits up to `patience` for calls to finish, and drops the rest.
+    pub async fn shutdown(mut self, patience: Duration) -> Shutdown {
+        self.close().await;
+        // Nothing is ever sent: this returns when the last sender is dropped.
+        let finished = timeout(patience, self.alive.recv()).await.is_ok();
+        self.phase.send_replace(Phase::Closed);
+        if finished {
+            return Shutdown::Finished;
+        }
+        self.alive.recv().await;
+        Shutdown::Dropped
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.phase.send_replace(Phase::Closed);
+    }
+}

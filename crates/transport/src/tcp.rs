@@ -1,0 +1,63 @@
+//! Listening TCP sockets. Addresses have the same meaning as in Go's `net.Listen`, which etcd uses.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use socket2::{Domain, Protocol, Socket, Type};
+use tokio::net::{TcpListener, lookup_host};
+
+use crate::listener::Sharing;
+
+/// Connections that the kernel queues until the server accepts them.
+const BACKLOG_LEN: i32 = 4096;
+
+/// Resolves a host: returns its first IPv4 address, as etcd does, or else its first address. An
+/// empty host means every address of this machine. `None` if the name has no address.
+pub async fn resolve(host: &str, port: u16) -> io::Result<Option<SocketAddr>> {
+    let name = if host.is_empty() { "0.0.0.0" } else { host };
+    let addresses: Vec<SocketAddr> = lookup_host((name, port)).await?.collect();
+    let v4 = addresses.iter().find(|address| address.is_ipv4());
+    Ok(v4.or(addresses.first()).copied())
+}
+
+/// Listens on an address. Both `0.0.0.0` and `::` mean all IPv4 and IPv6 addresses, or all IPv4
+/// addresses if the kernel has no IPv6.
+pub fn listen(address: SocketAddr, sharing: Sharing) -> io::Result<TcpListener> {
+    if !address.ip().is_unspecified() {
+        return open(address, sharing);
+    }
+    let wildcard = |ip: IpAddr| SocketAddr::new(ip, address.port());
+    match open(wildcard(Ipv6Addr::UNSPECIFIED.into()), sharing) {
+        Err(error) if !is_final(&error) => open(wildcard(Ipv4Addr::UNSPECIFIED.into()), sharing),
+        opened => opened,
+    }
+}
+
+/// Returns whether IPv4 alone would fail for the same reason.
+fn is_final(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::AddrInUse | io::ErrorKind::PermissionDenied)
+}
+
+fn open(address: SocketAddr, sharing: Sharing) -> io::Result<TcpListener> {
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
+    if address.is_ipv6() {
+        // The kernel's default is configurable (net.ipv6.bindv6only).
+        socket.set_only_v6(false)?;
+    }
+    // Without this option, connections of a process that has just ended block its port for a
+    // minute.
+    socket.set_reuse_address(true)?;
+    socket.set_reuse_port(sharing == Sharing::Shared)?;
+    // Accepted connections inherit this option, which detects clients whose machine is gone.
+    socket.set_keepalive(true)?;
+    socket.set_nonblocking(true)?;
+    socket.bind(&address.into())?;
+    socket.listen(BACKLOG_LEN)?;
+    TcpListener::from_std(socket.into())
+}
+
+/// Returns the client's address as the client knows it. A socket for both IPv4 and IPv6 reports
+/// IPv4 addresses as IPv6 ones (`::ffff:10.0.0.1`).
+pub fn canonical(address: SocketAddr) -> SocketAddr {
+    SocketAddr::new(address.ip().to_canonical(), address.port())
+}
