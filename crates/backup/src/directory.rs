@@ -9,6 +9,8 @@
 //! (`View::digest`). No file is ever changed. Two leaders may store the same changes twice, which
 //! does no harm.
 
+mod clusters;
+
 use std::fs::DirBuilder;
 use std::future::ready;
 use std::iter;
@@ -27,6 +29,8 @@ use crate::place::Place;
 use crate::refusal::Refusal;
 use crate::sealed::{self, Opener, seal};
 use crate::stored::{CHANGES, Content, Position, SNAPSHOTS, Stored, path, read_path, time_text};
+
+pub use clusters::latest;
 
 /// Smallest size of the parts in which snapshots are uploaded, in bytes.
 const PART_BYTES: u64 = 8 << 20;

@@ -3,20 +3,18 @@
 use std::fmt;
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt;
-use std::path::{Path as FilePath, PathBuf};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
 use object_store::ObjectStore;
 use object_store::local::LocalFileSystem;
-use object_store::path::Path;
 use parking_lot::Mutex;
 use settings::{CredentialSource, Location, PlaceConfig};
 use tls::CallerTls;
 use tracing::info;
 
 use crate::credentials::Credentials;
-use crate::directory::Directory;
 use crate::http::Connector;
 use crate::object_store::{aws, azure, google};
 use crate::refusal::Refusal;
@@ -66,6 +64,11 @@ impl Place {
         &self.0.config.url
     }
 
+    /// Returns the path below the URL.
+    pub(crate) fn prefix(&self) -> &str {
+        &self.0.config.prefix
+    }
+
     /// Returns the directory in which everything is stored, if the place is one.
     pub(crate) fn local(&self) -> Option<PathBuf> {
         match &self.0.config.location {
@@ -91,48 +94,6 @@ impl Place {
         }
         Ok(Arc::clone(&opened.store))
     }
-
-    /// Returns the backups of a cluster.
-    #[must_use]
-    pub fn directory(&self, cluster_id: u64) -> Directory {
-        Directory { place: self.clone(), cluster_id }
-    }
-
-    /// Lists the clusters that have backups.
-    ///
-    /// # Errors
-    ///
-    /// If the place cannot be read.
-    pub async fn clusters(&self) -> Result<Vec<Directory>> {
-        let found = self.store()?.list_with_delimiter(None).await.map_err(Refusal::from);
-        let found = found.with_context(|| format!("{} cannot be listed", self.url()))?;
-        let ids = found.common_prefixes.iter().filter_map(Path::filename);
-        let ids = ids.filter(|name| name.len() == 16);
-        Ok(ids
-            .filter_map(|name| u64::from_str_radix(name, 16).ok())
-            .map(|cluster_id| self.directory(cluster_id))
-            .collect())
-    }
-}
-
-/// Returns the directory with the latest backup.
-///
-/// # Errors
-///
-/// If there is none, or the place cannot be read.
-pub async fn latest(place: &Place) -> Result<Directory> {
-    let mut latest = None;
-    for directory in place.clusters().await? {
-        let newest = directory.newest().await?;
-        if latest.as_ref().is_none_or(|(found, _)| *found < newest) {
-            latest = Some((newest, directory));
-        }
-    }
-    let found = latest.filter(|(newest, _)| newest.is_some()).map(|(_, directory)| directory);
-    found.with_context(|| match &*place.0.config.prefix {
-        "" => format!("there are no backups at {}", place.url()),
-        prefix => format!("there are no backups at {} below {prefix}", place.url()),
-    })
 }
 
 impl fmt::Debug for Place {
@@ -164,7 +125,7 @@ fn open(
     }
 }
 
-fn local(path: &FilePath, prefix: &str) -> Result<Arc<dyn ObjectStore>> {
+fn local(path: &Path, prefix: &str) -> Result<Arc<dyn ObjectStore>> {
     // The directory itself is not created: a volume that is not mounted would stay unnoticed.
     ensure!(
         path.is_dir(),

@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::build::alone;
-use crate::error::ConfigError;
+use crate::error::{ConfigError, alone};
 use crate::location::{Location, is_prefix};
 use crate::values::Settings;
 

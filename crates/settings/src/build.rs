@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::duration::parse_duration;
-use crate::error::ConfigError;
+use crate::error::{ConfigError, alone};
 use crate::flag::Effect;
 use crate::notice::Notice;
 use crate::values::{Settings, Source, default};
@@ -296,10 +296,6 @@ fn certificate(
         (Some(_), None) => Err(alone(certificate, key)),
         (None, Some(_)) => Err(alone(key, certificate)),
     }
-}
-
-pub(crate) fn alone(given: &str, missing: &str) -> ConfigError {
-    ConfigError::Contradiction(format!("--{given} needs --{missing}: give both or neither"))
 }
 
 fn tls_policy(settings: &Settings) -> TlsPolicy {

@@ -108,3 +108,8 @@ impl ConfigError {
         }
     }
 }
+
+/// Returns the error for a flag that is given without its partner.
+pub(crate) fn alone(given: &str, missing: &str) -> ConfigError {
+    ConfigError::Contradiction(format!("--{given} needs --{missing}: give both or neither"))
+}

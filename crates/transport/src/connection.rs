@@ -22,14 +22,25 @@ use crate::driver::{Closable, Driver};
 use crate::executor::Eager;
 use crate::listener::{Place, Security, Serves};
 use crate::opening::{Opening, recognize};
+use crate::options::Options;
 use crate::pages::{Channel, Pages};
 use crate::peer::{Peer, Remote};
 use crate::refusals::Refusals;
 use crate::request::RequestMemory;
 use crate::routes::Routes;
-use crate::server::{Options, Phase};
 use crate::socket::{Counted, DetachedSocket, Prefixed, Socket};
 use crate::spans::Spans;
+
+/// The phases of a server's shutdown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Phase {
+    /// The server accepts connections and calls.
+    Serving,
+    /// The server accepts no more calls, and finishes those in progress.
+    Closing,
+    /// The server drops all remaining connections.
+    Closed,
+}
 
 /// Number of calls that a client may cancel before the server has looked at them. A client that
 /// opens and cancels one stream per call, as etcd's lease benchmark does, reaches some hundreds per

@@ -1,5 +1,7 @@
 //! Dispatches requests to gRPC services and HTTP pages.
 
+mod traced;
+
 use std::convert::Infallible;
 use std::future::Future;
 use std::pin::Pin;
@@ -14,6 +16,7 @@ use http_body_util::Full;
 use hyper::body::Incoming;
 use tonic::Status;
 
+use self::traced::{TracedBody, TracedCall};
 use crate::gateway::{self, Gateway};
 use crate::listener::Serves;
 use crate::pages::{Channel, PageFuture, Pages};
@@ -21,7 +24,6 @@ use crate::peer::Peer;
 use crate::request::{Held, RequestBody, RequestMemory, Source, take_held};
 use crate::routes::{Call, Routes};
 use crate::spans::{CallSpan, Spans};
-use crate::traced::{TracedBody, TracedCall};
 use crate::{oversize, piecewise};
 
 /// Dispatches the requests of one connection.

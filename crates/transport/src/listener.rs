@@ -9,7 +9,7 @@ use tokio::net::{TcpListener, UnixListener};
 
 use crate::peer::Remote;
 use crate::socket::Socket;
-use crate::tcp;
+use crate::tcp::{self, Sharing};
 
 /// An address to listen on.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,16 +51,6 @@ pub enum Serves {
     Pages,
     /// HTTP pages only, for monitoring. Settings that restrict clients do not apply.
     Metrics,
-}
-
-/// Whether other processes may listen on the same port, each receiving some of the connections.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Sharing {
-    /// No.
-    #[default]
-    Alone,
-    /// Yes (`SO_REUSEPORT`).
-    Shared,
 }
 
 /// An address to listen on, with its settings.

@@ -11,10 +11,10 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
-use crate::connection::{self, Common};
+use crate::connection::{self, Common, Phase};
 use crate::counters::ClientMetrics;
-use crate::gateway::Gateway;
 use crate::listener::{Listener, Place, Security, Serves};
+use crate::options::Options;
 use crate::pages::Pages;
 use crate::peer::Remote;
 use crate::refusals::Refusals;
@@ -30,41 +30,6 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Number of connections beyond the limit that addresses for HTTP pages accept, so that probes and
 /// metrics are answered while clients use all others.
 const MONITORING_CONNECTIONS: usize = 32;
-
-/// Limits for connections. The defaults are etcd's, where etcd has such a limit.
-#[derive(Clone, Debug)]
-pub struct Options {
-    /// Maximum number of concurrent calls on one connection.
-    pub concurrent_streams_max: u32,
-    /// Time without incoming data after which a connection is checked with a ping. `None` for
-    /// never.
-    pub keepalive_interval: Option<Duration>,
-    /// Time after which a connection is closed if the ping is not answered.
-    pub keepalive_timeout: Duration,
-    /// Time limit for the TLS handshake and the beginning of HTTP/2. With HTTP/1, also the time
-    /// limit for the headers of each request.
-    pub opening_timeout: Duration,
-    /// Maximum number of connections. Further ones are closed at once. `None` for no limit.
-    pub connections_max: Option<usize>,
-    /// Total memory for long requests in progress, in bytes. Further ones wait.
-    pub request_bytes_max: usize,
-    /// The JSON gateway. `None` if it is off.
-    pub gateway: Option<Gateway>,
-}
-
-impl Default for Options {
-    fn default() -> Options {
-        Options {
-            concurrent_streams_max: u32::MAX,
-            keepalive_interval: Some(Duration::from_secs(2 * 60 * 60)),
-            keepalive_timeout: Duration::from_secs(20),
-            opening_timeout: Duration::from_secs(20),
-            connections_max: None,
-            request_bytes_max: 64 << 20,
-            gateway: None,
-        }
-    }
-}
 
 /// Everything that a server needs to start.
 pub struct Plan<'a> {
@@ -88,17 +53,6 @@ pub struct Plan<'a> {
     /// kernel's queue, as in etcd, and clients use another member. Addresses that serve only HTTP
     /// pages do not wait.
     pub opened: watch::Receiver<bool>,
-}
-
-/// The phases of a server's shutdown.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Phase {
-    /// The server accepts connections and calls.
-    Serving,
-    /// The server accepts no more calls, and finishes those in progress.
-    Closing,
-    /// The server drops all remaining connections.
-    Closed,
 }
 
 /// A running server. Dropping it ends all connections at once.

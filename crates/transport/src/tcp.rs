@@ -6,7 +6,15 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::{TcpListener, lookup_host};
 
-use crate::listener::Sharing;
+/// Whether other processes may listen on the same port, each receiving some of the connections.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Sharing {
+    /// No.
+    #[default]
+    Alone,
+    /// Yes (`SO_REUSEPORT`).
+    Shared,
+}
 
 /// Connections that the kernel queues until the server accepts them.
 const BACKLOG_LEN: i32 = 4096;

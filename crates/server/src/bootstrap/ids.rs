@@ -17,15 +17,6 @@ pub(crate) fn member_id(peer_urls: &[Url], token: &str) -> u64 {
     hash(&[sorted.concat().as_bytes(), token.as_bytes()])
 }
 
-/// Returns the ID of a member that is added to an existing cluster at this time, in seconds since
-/// 1970. Because of the time, the ID differs from those of earlier members with the same URLs.
-#[must_use]
-pub(crate) fn added_member_id(peer_urls: &[String], unix_seconds: u64) -> u64 {
-    let mut sorted: Vec<&str> = peer_urls.iter().map(String::as_str).collect();
-    sorted.sort_unstable();
-    hash(&[sorted.concat().as_bytes(), unix_seconds.to_string().as_bytes()])
-}
-
 /// Returns the ID of the cluster with these initial members.
 #[must_use]
 pub(crate) fn cluster_id(member_ids: impl IntoIterator<Item = u64>) -> u64 {

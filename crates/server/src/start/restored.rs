@@ -6,9 +6,9 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail, ensure};
-use backup::directory::Directory;
+use backup::directory::{Directory, latest};
 use backup::lost::LostBackups;
-use backup::place::{Place, latest};
+use backup::place::Place;
 use backup::restore::{Moment, Restored, restore};
 use etcd_api::holdfast::RestoredMoment;
 use mvcc::Revision;

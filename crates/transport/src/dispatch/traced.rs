@@ -8,7 +8,7 @@ use http::{HeaderMap, Response};
 use http_body::{Body, Frame, SizeHint};
 use tonic::{Code, Status};
 
-use crate::dispatch::AnswerBody;
+use super::AnswerBody;
 use crate::routes::Call;
 use crate::spans::CallSpan;
 use crate::{oversize, piecewise};
