@@ -32,7 +32,7 @@ impl ChunkLoader {
 
     /// Returns whether a chunk was loaded.
     pub fn is_begun(&self) -> bool {
-        0 < self.loaded
+        self.loaded > 0
     }
 
     /// Returns the bytes after the last chunk; `None` if another chunk begins with them.
@@ -43,7 +43,7 @@ impl ChunkLoader {
 
     /// Returns the state machine, if the stream consisted only of chunks.
     pub(crate) fn finish(self) -> Result<StateMachine> {
-        ensure!(0 < self.loaded, "it is no snapshot");
+        ensure!(self.loaded > 0, "it is no snapshot");
         ensure!(self.rest.is_empty(), "it ends too early");
         self.finish_padded()
     }

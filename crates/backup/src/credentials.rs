@@ -4,7 +4,7 @@ use std::path::Path;
 use std::{env, fs, io};
 
 use anyhow::{Context, Result, anyhow, bail};
-use settings::{CredentialSource, Location, PlaceConfig};
+use settings::{CredentialSource, Location, RepositoryConfig};
 
 const AWS_KEY: &str = "AWS_ACCESS_KEY_ID";
 const AWS_SECRET: &str = "AWS_SECRET_ACCESS_KEY";
@@ -16,7 +16,7 @@ const AZURE_SAS: &str = "AZURE_STORAGE_SAS_TOKEN";
 /// What proves to an object store who calls.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Credentials {
-    /// Nothing: the place is a directory.
+    /// Nothing: the repository is a directory.
     None,
     /// A key of S3.
     Aws { id: String, secret: String, token: Option<String> },
@@ -31,8 +31,8 @@ pub(crate) enum Credentials {
 }
 
 impl Credentials {
-    /// Reads the credentials for a place.
-    pub(crate) fn read(config: &PlaceConfig) -> Result<Credentials> {
+    /// Reads the credentials for a repository.
+    pub(crate) fn read(config: &RepositoryConfig) -> Result<Credentials> {
         let value = |name: &str| match &config.credentials {
             CredentialSource::Environment => Ok(env::var(name).ok()),
             CredentialSource::Directory(directory) => read_file(&directory.join(name)),
@@ -68,7 +68,7 @@ impl Credentials {
 }
 
 /// Returns the error for missing credentials, which says where they are expected.
-fn missing(config: &PlaceConfig, names: &[&str], word: &str) -> anyhow::Error {
+fn missing(config: &RepositoryConfig, names: &[&str], word: &str) -> anyhow::Error {
     let (url, names) = (&config.url, names.join(&format!(" {word} ")));
     match &config.credentials {
         CredentialSource::Directory(directory) => anyhow!(
@@ -101,7 +101,7 @@ mod tests {
     fn files_have_the_names_of_variables() {
         let directory = tempfile::tempdir().unwrap();
         let read = |url: &str| {
-            let mut config = PlaceConfig::new(url.to_owned()).unwrap();
+            let mut config = RepositoryConfig::new(url.to_owned()).unwrap();
             config.credentials = CredentialSource::Directory(directory.path().to_owned());
             Credentials::read(&config).map_err(|error| error.to_string())
         };

@@ -25,8 +25,8 @@ use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, PutPayloadMut, WriteMultipart};
 use store::{ChangeFile, Snapshot};
 
-use crate::place::Place;
 use crate::refusal::Refusal;
+use crate::repository::Repository;
 use crate::sealed::{self, Opener, seal};
 use crate::stored::{CHANGES, Content, Position, SNAPSHOTS, Stored, path, read_path, time_text};
 
@@ -44,21 +44,21 @@ const PARTS_MAX: usize = 2;
 /// The backups of a cluster.
 #[derive(Clone, Debug)]
 pub struct Directory {
-    pub(crate) place: Place,
+    pub(crate) repository: Repository,
     /// ID of the cluster.
     pub cluster_id: u64,
 }
 
 impl Directory {
-    /// Creates the directory, if the place is one. Only this user can read it: it holds everything
+    /// Creates the directory, if the repository is one. Only this user can read it: it holds everything
     /// that the cluster does, also hashes of passwords.
     ///
     /// # Errors
     ///
-    /// If the place cannot be written.
+    /// If the repository cannot be written.
     pub fn create(&self) -> Result<()> {
-        let Some(place) = self.place.local() else { return Ok(()) };
-        let path = place.join(format!("{:016x}", self.cluster_id));
+        let Some(repository) = self.repository.local() else { return Ok(()) };
+        let path = repository.join(format!("{:016x}", self.cluster_id));
         let created = DirBuilder::new().recursive(true).mode(0o700).create(&path);
         created.with_context(|| format!("{} cannot be created", path.display()))
     }
@@ -71,16 +71,16 @@ impl Directory {
     ///
     /// # Errors
     ///
-    /// If the place cannot be read.
+    /// If the repository cannot be read.
     pub async fn snapshots(&self) -> Result<Vec<Stored>> {
-        self.read_names(self.place.store()?.list(Some(&self.path(SNAPSHOTS)))).await
+        self.read_names(self.repository.store()?.list(Some(&self.path(SNAPSHOTS)))).await
     }
 
     /// Returns the last moment that is stored.
     ///
     /// # Errors
     ///
-    /// If the place cannot be read.
+    /// If the repository cannot be read.
     pub async fn newest(&self) -> Result<Option<SystemTime>> {
         let Some(snapshot) = self.snapshots().await?.pop() else { return Ok(None) };
         let changes = self.changes_since(snapshot.until).await?;
@@ -91,10 +91,10 @@ impl Directory {
     ///
     /// # Errors
     ///
-    /// If the place cannot be read.
+    /// If the repository cannot be read.
     pub async fn changes_since(&self, from: SystemTime) -> Result<Vec<Stored>> {
         let offset = self.path(&format!("{CHANGES}/{}", time_text(from)));
-        let store = self.place.store()?;
+        let store = self.repository.store()?;
         self.read_names(store.list_with_offset(Some(&self.path(CHANGES)), &offset)).await
     }
 
@@ -102,12 +102,12 @@ impl Directory {
     ///
     /// # Errors
     ///
-    /// If the place cannot be read.
+    /// If the repository cannot be read.
     pub async fn changes_until(&self, end: SystemTime) -> Result<Vec<Stored>> {
         let end = self.path(&format!("{CHANGES}/{}", time_text(end)));
-        let found = self.place.store()?.list(Some(&self.path(CHANGES)));
+        let found = self.repository.store()?.list(Some(&self.path(CHANGES)));
         // Object stores list files in the order of their names, and directories do not.
-        let is_sorted = self.place.local().is_none();
+        let is_sorted = self.repository.local().is_none();
         let is_listed = move |file: &object_store::Result<ObjectMeta>| {
             file.as_ref().map_or(true, |file| file.location < end)
         };
@@ -126,7 +126,8 @@ impl Directory {
         let mut stored = Vec::new();
         while let Some(file) = found.next().await {
             let file = file.map_err(Refusal::from);
-            let file = file.with_context(|| format!("{} cannot be listed", self.place.url()))?;
+            let file =
+                file.with_context(|| format!("{} cannot be listed", self.repository.url()))?;
             if let Some((content, last, until)) = read_path(&file.location) {
                 let (path, bytes) = (file.location, file.size);
                 stored.push(Stored { path, content, last, until, bytes });
@@ -140,15 +141,15 @@ impl Directory {
     ///
     /// # Errors
     ///
-    /// If the place refuses it.
+    /// If the repository refuses it.
     pub async fn put_changes(&self, file: &ChangeFile, until: SystemTime) -> Result<()> {
         let last = Position { revision: file.last, digest: file.digest };
         let path = path(self.cluster_id, Content::Changes(file.after), last, until);
         let content = Box::new(iter::once(file.encode().into()));
-        let content = seal(self.place.keys(), path.as_ref(), content)?;
-        let put = self.place.store()?.put(&path, content.map(Bytes::from).collect()).await;
+        let content = seal(self.repository.keys(), path.as_ref(), content)?;
+        let put = self.repository.store()?.put(&path, content.map(Bytes::from).collect()).await;
         put.map_err(Refusal::from)
-            .with_context(|| format!("changes cannot be stored at {}", self.place.url()))?;
+            .with_context(|| format!("changes cannot be stored at {}", self.repository.url()))?;
         Ok(())
     }
 
@@ -156,14 +157,14 @@ impl Directory {
     ///
     /// # Errors
     ///
-    /// If the place refuses it.
+    /// If the repository refuses it.
     pub async fn put_snapshot(&self, snapshot: Snapshot, until: SystemTime) -> Result<Stored> {
         let last = Position { revision: snapshot.revision(), digest: snapshot.digest_of_changes() };
         let path = path(self.cluster_id, Content::Snapshot, last, until);
         let part_bytes = PART_BYTES.max(snapshot.bytes_hint().div_ceil(PARTS_PLANNED));
-        let content = seal(self.place.keys(), path.as_ref(), Box::new(snapshot.chunks()))?;
+        let content = seal(self.repository.keys(), path.as_ref(), Box::new(snapshot.chunks()))?;
         let stored = self.put_content(&path, content, usize::try_from(part_bytes)?).await;
-        let refused = || format!("a snapshot cannot be stored at {}", self.place.url());
+        let refused = || format!("a snapshot cannot be stored at {}", self.repository.url());
         let bytes = stored.with_context(refused)?;
         Ok(Stored { path, content: Content::Snapshot, last, until, bytes })
     }
@@ -175,7 +176,7 @@ impl Directory {
         mut content: sealed::Content,
         part_bytes: usize,
     ) -> Result<u64> {
-        let store = self.place.store()?;
+        let store = self.repository.store()?;
         let mut first = PutPayloadMut::new();
         for chunk in content.by_ref() {
             first.push(chunk.into());
@@ -215,9 +216,9 @@ impl Directory {
         mut take: impl FnMut(&[u8]) -> Result<()>,
     ) -> Result<()> {
         let unreadable = || format!("{} cannot be read", file.path);
-        let found = self.place.store()?.get(&file.path).await.map_err(Refusal::from);
+        let found = self.repository.store()?.get(&file.path).await.map_err(Refusal::from);
         let mut pieces = found.with_context(unreadable)?.into_stream();
-        let mut opener = Opener::new(self.place.keys().cloned(), file.name());
+        let mut opener = Opener::new(self.repository.keys().cloned(), file.name());
         while let Some(piece) = pieces.next().await {
             let piece = piece.map_err(Refusal::from).with_context(unreadable)?;
             take(&opener.push(&piece).with_context(unreadable)?)?;
@@ -240,17 +241,18 @@ impl Directory {
         Ok(content)
     }
 
-    /// Deletes files. Stops at the first one that the place refuses to delete.
+    /// Deletes files. Stops at the first one that the repository refuses to delete.
     ///
     /// # Errors
     ///
-    /// If the place refuses it.
+    /// If the repository refuses it.
     pub async fn delete(&self, files: Vec<Path>) -> Result<()> {
-        let store = self.place.store()?;
+        let store = self.repository.store()?;
         let mut deleted = store.delete_stream(stream::iter(files.into_iter().map(Ok)).boxed());
         while let Some(done) = deleted.next().await {
-            done.map_err(Refusal::from)
-                .with_context(|| format!("a file cannot be deleted at {}", self.place.url()))?;
+            done.map_err(Refusal::from).with_context(|| {
+                format!("a file cannot be deleted at {}", self.repository.url())
+            })?;
         }
         Ok(())
     }

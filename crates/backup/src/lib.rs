@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Whoever can accept a write can back it up, so there is no other process that could be missing.
-//! The history is the buffer: while the place for backups is away, nothing piles up in memory, and
+//! The history is the buffer: while the backup repository is away, nothing piles up in memory, and
 //! clients notice nothing. If it is away for longer than history is kept, a new snapshot begins a
 //! new series. The same happens if a new cluster has got the ID of an earlier one: a restore goes
 //! by time, so the backups of both stay usable.
@@ -22,10 +22,10 @@ pub mod directory;
 mod http;
 pub mod lost;
 mod object_store;
-mod orders;
 pub mod pins;
-pub mod place;
 mod refusal;
+pub mod repository;
+mod requests;
 pub mod restore;
 mod retention;
 mod sealed;
@@ -47,10 +47,10 @@ use settings::BackupConfig;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use self::orders::Orders;
 use self::pins::Pin;
-use self::place::Place;
 use self::refusal::{Kind, Refusal};
+use self::repository::Repository;
+use self::requests::Requests;
 use self::session::Session;
 use self::stored::Stored;
 
@@ -61,20 +61,20 @@ pub use counters::describe_metrics;
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 /// Time limit for storing the last changes when this member stops.
-const SHIP_MAX: Duration = Duration::from_secs(20);
+const FLUSH_MAX: Duration = Duration::from_secs(20);
 
 /// Backs the cluster up whenever this member leads.
 #[derive(Debug)]
 pub struct Backup {
     config: BackupConfig,
     handle: Handle,
-    seen: Mutex<Seen>,
-    orders: Orders,
+    status: Mutex<BackupStatus>,
+    requests: Requests,
 }
 
-/// What is known of the backups.
+/// The restorable time range, the newest snapshot and the last error.
 #[derive(Clone, Debug, Default)]
-pub struct Seen {
+pub struct BackupStatus {
     /// The first moment that can be restored.
     pub since: Option<SystemTime>,
     /// Everything up to this moment is stored.
@@ -90,7 +90,7 @@ pub struct Seen {
 pub struct Fault {
     /// The cause, for people.
     pub text: String,
-    /// Whether the place refuses the credentials, or they lack a permission.
+    /// Whether the repository refuses the credentials, or they lack a permission.
     pub is_denied: bool,
 }
 
@@ -104,8 +104,8 @@ impl Backup {
         let backup = Arc::new(Backup {
             config: config.clone(),
             handle: handle.clone(),
-            seen: Mutex::default(),
-            orders: Orders::default(),
+            status: Mutex::default(),
+            requests: Requests::default(),
         });
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.context("cannot start the asynchronous runtime for backups")?;
@@ -116,15 +116,15 @@ impl Backup {
         Ok(backup)
     }
 
-    /// Returns the URL of the place.
+    /// Returns the URL of the repository.
     #[must_use]
     pub fn url(&self) -> &str {
-        &self.config.place.url
+        &self.config.repository.url
     }
 
-    /// Returns what is known of the backups. Only the leader knows something.
-    pub fn seen(&self) -> Seen {
-        self.seen.lock().clone()
+    /// Returns the status of the backups. It is empty unless this member leads.
+    pub fn status(&self) -> BackupStatus {
+        self.status.lock().clone()
     }
 
     /// Stores a snapshot and keeps it for some time, whatever the retention says. If there is one
@@ -136,8 +136,8 @@ impl Backup {
     pub async fn create(&self, name: String, keep: Duration) -> Result<Pin> {
         // The snapshot must contain all writes that were acknowledged before this call.
         self.handle.read_index().await?;
-        let taken = self.orders.want(name, keep).context("too many snapshots are waiting")?;
-        taken.await.map_err(|_| match self.seen().fault {
+        let taken = self.requests.snapshot(name, keep).context("too many snapshots are waiting")?;
+        taken.await.map_err(|_| match self.status().fault {
             Some(fault) => anyhow!(fault.text),
             None => anyhow!("this member does not lead any more"),
         })
@@ -147,15 +147,15 @@ impl Backup {
     ///
     /// # Errors
     ///
-    /// If the place refuses it.
+    /// If the repository refuses it.
     pub async fn release(&self, name: &str) -> Result<()> {
-        let place = Place::open(&self.config.place)?;
-        place.directory(self.handle.identity().cluster_id).delete_pin(name).await
+        let repository = Repository::open(&self.config.repository)?;
+        repository.directory(self.handle.identity().cluster_id).delete_pin(name).await
     }
 
     /// Stores all changes before this member stops, unless that fails or takes too long.
-    pub async fn ship(&self) {
-        match timeout(SHIP_MAX, self.orders.ship()).await {
+    pub async fn flush(&self) {
+        match timeout(FLUSH_MAX, self.requests.flush()).await {
             Ok(Ok(())) => info!("stored the last changes"),
             Ok(Err(_)) | Err(_) => warn!("the last changes are not in the backups"),
         }
@@ -169,18 +169,18 @@ impl Backup {
             let stopped = tokio::select! {
                 stopped = self.store() => stopped,
                 _ = self.handle.until_role(|role| role != RoleKind::Leader) => {
-                    *self.seen.lock() = Seen::default();
-                    self.orders.clear();
+                    *self.status.lock() = BackupStatus::default();
+                    self.requests.clear();
                     continue;
                 }
             };
             if let Err(error) = stopped {
                 self.on_fault(&error);
             }
-            self.orders.clear();
+            self.requests.clear();
             tokio::select! {
                 () = sleep(random::jitter(RETRY_PAUSE)) => {}
-                () = self.orders.changed() => {}
+                () = self.requests.changed() => {}
             }
         }
     }
@@ -194,10 +194,10 @@ impl Backup {
     }
 
     fn on_stored(&self, until: SystemTime) {
-        let mut seen = self.seen.lock();
-        seen.until = Some(until);
-        if seen.fault.take().is_some() {
-            info!(url = self.config.place.url, "backups work again");
+        let mut status = self.status.lock();
+        status.until = Some(until);
+        if status.fault.take().is_some() {
+            info!(url = self.config.repository.url, "backups work again");
         }
     }
 
@@ -205,11 +205,11 @@ impl Backup {
         let refusal = error.chain().find_map(|cause| cause.downcast_ref::<Refusal>());
         let is_denied = refusal.is_some_and(|refusal| refusal.kind == Kind::Denied);
         let fault = Fault { text: format!("{error:#}"), is_denied };
-        let mut seen = self.seen.lock();
+        let mut status = self.status.lock();
         // It may fail for hours.
-        if seen.fault.as_ref() != Some(&fault) {
-            warn!(url = self.config.place.url, fault = fault.text, "cannot back up for now");
-            seen.fault = Some(fault);
+        if status.fault.as_ref() != Some(&fault) {
+            warn!(url = self.config.repository.url, fault = fault.text, "cannot back up for now");
+            status.fault = Some(fault);
         }
     }
 }

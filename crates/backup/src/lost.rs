@@ -6,13 +6,13 @@ use std::time::{Duration, Instant, SystemTime};
 use anyhow::{Context, Result, ensure};
 use etcd_api::holdfast::LatestBackupResponse;
 use mvcc::{Revision, View};
-use settings::{Config, PlaceConfig};
+use settings::{Config, RepositoryConfig};
 use store::History;
 use tokio::sync::Mutex;
 use tonic::Status;
 
 use crate::directory::Directory;
-use crate::place::Place;
+use crate::repository::Repository;
 use crate::restore::{Moment, Restored, restore};
 use crate::session::continues;
 use crate::stored::{Position, millis};
@@ -20,10 +20,10 @@ use crate::stored::{Position, millis};
 /// How long an answer is repeated. The operator asks every few seconds, and listings cost money.
 const ANSWER_LIFETIME: Duration = Duration::from_secs(10);
 
-/// The backups at this member's own place.
+/// The backups at this member's own repository.
 #[derive(Debug)]
 pub struct LostBackups {
-    place: Option<PlaceConfig>,
+    repository: Option<RepositoryConfig>,
     /// The last answer, with its time and the ID of the cluster.
     answer: Mutex<Option<(Instant, u64, LatestBackupResponse)>>,
     /// Why a recovery from the backups failed when this process started.
@@ -33,8 +33,8 @@ pub struct LostBackups {
 impl LostBackups {
     /// Creates a reader for the repository that the settings name, if any.
     pub fn new(config: &Config) -> LostBackups {
-        let place = config.backup.as_ref().map(|backup| backup.place.clone());
-        LostBackups { place, answer: Mutex::default(), failure: OnceLock::new() }
+        let repository = config.backup.as_ref().map(|backup| backup.repository.clone());
+        LostBackups { repository, answer: Mutex::default(), failure: OnceLock::new() }
     }
 
     /// Answers `Admission.LatestBackup`.
@@ -104,7 +104,8 @@ impl LostBackups {
     }
 
     fn directory(&self, cluster_id: u64) -> Result<Directory> {
-        let place = self.place.as_ref().context("this member was started without --backup-url")?;
-        Ok(Place::open(place)?.directory(cluster_id))
+        let repository =
+            self.repository.as_ref().context("this member was started without --backup-url")?;
+        Ok(Repository::open(repository)?.directory(cluster_id))
     }
 }

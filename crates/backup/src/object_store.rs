@@ -10,7 +10,7 @@ use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder, split_sas};
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::prefix::PrefixStore;
 use object_store::{BackoffConfig, ClientOptions, ObjectStore, RetryConfig};
-use settings::PlaceConfig;
+use settings::RepositoryConfig;
 
 use crate::credentials::Credentials;
 use crate::http::Connector;
@@ -51,7 +51,7 @@ const AZURE_PLATFORM: &[(&str, AzureConfigKey)] = &[
 /// Without credentials, the library would ask the cloud's metadata service. So it gets some, unless
 /// that is wanted. This holds for all stores here.
 pub(crate) fn aws(
-    config: &PlaceConfig,
+    config: &RepositoryConfig,
     (bucket, path): (&str, &str),
     credentials: &Credentials,
     connector: Connector,
@@ -88,7 +88,7 @@ pub(crate) fn aws(
 
 /// Opens a bucket of Google Cloud Storage.
 pub(crate) fn google(
-    config: &PlaceConfig,
+    config: &RepositoryConfig,
     (bucket, path): (&str, &str),
     credentials: &Credentials,
     connector: Connector,
@@ -111,7 +111,7 @@ pub(crate) fn google(
 
 /// Opens a container of Azure Blob Storage.
 pub(crate) fn azure(
-    config: &PlaceConfig,
+    config: &RepositoryConfig,
     (account, container, path): (&str, &str, &str),
     credentials: &Credentials,
     connector: Connector,
@@ -145,7 +145,7 @@ pub(crate) fn azure(
     Ok(below(builder.build().context("Azure Blob Storage cannot be used")?, path))
 }
 
-fn options(config: &PlaceConfig) -> ClientOptions {
+fn options(config: &RepositoryConfig) -> ClientOptions {
     ClientOptions::new().with_allow_http(config.endpoint.starts_with("http://"))
 }
 

@@ -24,7 +24,7 @@ const NAME_BYTES_MAX: usize = 253;
 /// Keeps a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pin {
-    /// Path of the snapshot below the place.
+    /// Path of the snapshot below the repository.
     pub snapshot: String,
     /// Its revision.
     pub revision: u64,
@@ -74,7 +74,7 @@ impl Directory {
 
     async fn read_pin(&self, path: &Path) -> Result<Option<Pin>> {
         let unreadable = || format!("{path} cannot be read");
-        let found = match self.place.store()?.get(path).await.map_err(Refusal::from) {
+        let found = match self.repository.store()?.get(path).await.map_err(Refusal::from) {
             Err(refusal) if refusal.kind == Kind::Missing => return Ok(None),
             found => found.with_context(unreadable)?,
         };
@@ -84,7 +84,7 @@ impl Directory {
 
     /// Returns the paths of all pins, with their contents.
     pub(crate) async fn pins(&self) -> Result<Vec<(Path, Pin)>> {
-        let found = self.place.store()?.list(Some(&self.path(PINS)));
+        let found = self.repository.store()?.list(Some(&self.path(PINS)));
         let found: Vec<_> = found.try_collect().await.map_err(Refusal::from)?;
         let mut pins = Vec::new();
         for file in found {
@@ -99,14 +99,14 @@ impl Directory {
     /// Stores a pin.
     pub(crate) async fn put_pin(&self, name: &str, pin: &Pin) -> Result<()> {
         let json = serde_json::to_vec(pin)?;
-        let put = self.place.store()?.put(&self.pin_path(name), json.into()).await;
+        let put = self.repository.store()?.put(&self.pin_path(name), json.into()).await;
         put.map_err(Refusal::from).with_context(|| format!("{name} cannot be stored"))?;
         Ok(())
     }
 
     /// Deletes a pin, if it exists.
     pub(crate) async fn delete_pin(&self, name: &str) -> Result<()> {
-        let deleted = self.place.store()?.delete(&self.pin_path(name)).await;
+        let deleted = self.repository.store()?.delete(&self.pin_path(name)).await;
         match deleted.map_err(Refusal::from) {
             Err(refusal) if refusal.kind == Kind::Missing => Ok(()),
             deleted => deleted.with_context(|| format!("{name} cannot be released")),

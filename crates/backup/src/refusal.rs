@@ -1,4 +1,4 @@
-//! Errors of places for backups, in words that stay the same as long as the cause does.
+//! Errors of backup repositories, in words that stay the same as long as the cause does.
 //!
 //! The texts of the crate `object_store` contain durations, request IDs and whole XML documents.
 
@@ -14,7 +14,7 @@ const TEXT_BYTES_MAX: usize = 200;
 const STATUS: [&str; 2] =
     ["Server returned non-2xx status code: ", "Server returned error response: "];
 
-/// Why a place for backups did not do what it was asked for.
+/// Why a backup repository did not do what it was asked for.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{text}")]
 pub(crate) struct Refusal {
@@ -86,7 +86,7 @@ fn summary(answer: &str) -> String {
 
 fn shortened(text: &str) -> String {
     let text = text.trim_end_matches(['.', ' ', '\n']);
-    match text.char_indices().find(|(at, _)| TEXT_BYTES_MAX <= *at) {
+    match text.char_indices().find(|(at, _)| *at >= TEXT_BYTES_MAX) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
     }

@@ -12,7 +12,7 @@
 //! ```
 //!
 //! Each file has its own key, which is derived from the given one (HKDF with SHA-256), the head and
-//! the path of the file. So no piece can be changed, left out, or moved to another place or file.
+//! the path of the file. So no piece can be changed, left out, or moved to another position or file.
 //! The key ID tells which key is needed. Numbers are little-endian.
 
 use std::fs;
@@ -44,8 +44,8 @@ pub struct Keys {
 impl Keys {
     /// Reads keys: one of 32 bytes, or lines with keys in hexadecimal or base64.
     pub(crate) fn read(path: &FilePath) -> Result<Keys> {
-        let place = || format!("--backup-encryption-key-file {}", path.display());
-        let bytes = fs::read(path).with_context(|| format!("{} cannot be read", place()))?;
+        let flag = || format!("--backup-encryption-key-file {}", path.display());
+        let bytes = fs::read(path).with_context(|| format!("{} cannot be read", flag()))?;
         let keys = match <[u8; KEY_BYTES]>::try_from(&bytes[..]) {
             Ok(key) => vec![key],
             Err(_) => {
@@ -61,7 +61,7 @@ impl Keys {
         ensure!(
             !keys.is_empty(),
             "{} holds no key: write 32 random bytes to it, or their hexadecimal or base64 text",
-            place()
+            flag()
         );
         Ok(Keys { path: path.to_owned(), keys })
     }
@@ -162,7 +162,7 @@ impl Sealer {
         self.0.rest.extend_from_slice(bytes);
         let mut out = Vec::new();
         // The last piece is marked, so one is always held back.
-        while PIECE_BYTES < self.0.rest.len() {
+        while self.0.rest.len() > PIECE_BYTES {
             let rest = self.0.rest.split_off(PIECE_BYTES);
             let piece = std::mem::replace(&mut self.0.rest, rest);
             out.extend(self.seal(piece, Piece::Inner));
@@ -211,7 +211,7 @@ impl Opener {
             State::Begun(begun) => {
                 begun.extend_from_slice(bytes);
                 let is_sealed = begun.starts_with(&MAGIC);
-                if is_sealed && HEAD_BYTES <= begun.len() {
+                if is_sealed && begun.len() >= HEAD_BYTES {
                     let rest = begun.split_off(HEAD_BYTES);
                     let key = self.key()?;
                     self.state = State::Sealed(Box::new(Pieces { key, rest, number: 0 }));

@@ -13,7 +13,7 @@ use tracing::{info, warn};
 
 use crate::directory::Directory;
 use crate::pins::Pin;
-use crate::place::Place;
+use crate::repository::Repository;
 use crate::stored::{Position, Stored, millis};
 use crate::{Backup, retention};
 
@@ -53,7 +53,7 @@ pub(crate) struct Session<'a> {
     /// The snapshot that is being uploaded, and its pin if somebody has ordered it.
     upload: JoinSet<Result<(Stored, Option<Pin>)>>,
     marks: VecDeque<Mark>,
-    side: Option<Side>,
+    leases_and_users: Option<LeasesAndUsers>,
     cleaned_at: Option<SystemTime>,
     /// Deletes old files. Returns the first moment that can still be restored.
     cleaning: JoinSet<Option<SystemTime>>,
@@ -64,8 +64,8 @@ impl Session<'_> {
     pub(crate) async fn begin(backup: &Backup) -> Result<Session<'_>> {
         let Backup { config, handle, .. } = backup;
         let published = handle.read_index().await?;
-        let place = Place::open(&config.place)?;
-        let directory = place.directory(handle.identity().cluster_id);
+        let repository = Repository::open(&config.repository)?;
+        let directory = repository.directory(handle.identity().cluster_id);
         directory.create()?;
         let snapshots = directory.snapshots().await?;
         let newest = snapshots.last();
@@ -76,12 +76,12 @@ impl Session<'_> {
         let chain = newest.map(|newest| newest.continued_by(&changes));
         let end = chain.filter(|chain| chain.gap.is_none()).map(|chain| chain.end);
         let stored = end.filter(|end| continues(&published.view, *end));
-        let url = config.place.url.as_str();
+        let url = config.repository.url.as_str();
         info!(url, revision = stored.map(|last| last.revision.0), "backing up");
         {
-            let mut seen = backup.seen.lock();
-            seen.since = snapshots.first().map(|first| first.until);
-            seen.snapshot = newest.cloned();
+            let mut status = backup.status.lock();
+            status.since = snapshots.first().map(|first| first.until);
+            status.snapshot = newest.cloned();
         }
         let mut ticks = interval(config.loss_max / 2 / MOMENTS);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -96,7 +96,7 @@ impl Session<'_> {
             snapshot_at: newest.map(|newest| newest.until),
             upload: JoinSet::new(),
             marks: VecDeque::new(),
-            side: None,
+            leases_and_users: None,
             cleaned_at: None,
             cleaning: JoinSet::new(),
         })
@@ -106,7 +106,7 @@ impl Session<'_> {
     pub(crate) async fn turn(&mut self) -> Result<()> {
         tokio::select! {
             _ = self.ticks.tick() => {}
-            () = self.backup.orders.changed() => {}
+            () = self.backup.requests.changed() => {}
             Some(uploaded) = self.upload.join_next() => {
                 let (snapshot, pin) = uploaded.context("the upload of a snapshot failed")??;
                 self.on_uploaded(snapshot, pin);
@@ -125,8 +125,8 @@ impl Session<'_> {
         let published = self.backup.handle.published();
         let at = self.clock.now();
         self.marks.push_back(Mark { at, revision: published.view.revision() });
-        let is_shipping = self.backup.orders.is_shipping();
-        if self.marks.len() < MOMENTS as usize && !is_shipping {
+        let is_flushing = self.backup.requests.is_flushing();
+        if self.marks.len() < MOMENTS as usize && !is_flushing {
             return Ok(());
         }
         match self.store_changes(last, &published).await {
@@ -141,8 +141,8 @@ impl Session<'_> {
         self.marks.clear();
         if self.is_based {
             self.backup.on_stored(at);
-            if is_shipping {
-                self.backup.orders.on_shipped();
+            if is_flushing {
+                self.backup.requests.on_flushed();
             }
         }
         Ok(())
@@ -151,21 +151,21 @@ impl Session<'_> {
     fn on_uploaded(&mut self, snapshot: Stored, pin: Option<Pin>) {
         info!(revision = snapshot.last.revision.0, bytes = snapshot.bytes, "stored a snapshot");
         self.is_based = self.stored.is_some();
-        let mut seen = self.backup.seen.lock();
-        seen.since = seen.since.or(Some(snapshot.until));
-        seen.snapshot = Some(snapshot);
-        drop(seen);
+        let mut status = self.backup.status.lock();
+        status.since = status.since.or(Some(snapshot.until));
+        status.snapshot = Some(snapshot);
+        drop(status);
         if let Some(pin) = pin {
-            self.backup.orders.answer_next(pin);
+            self.backup.requests.answer_next(pin);
         }
     }
 
     /// Returns the name of the next snapshot that somebody has ordered, and how long it is kept.
-    /// Answers orders for which there is one.
+    /// Answers requests for which there is one.
     async fn next_wanted(&self) -> Result<Option<(String, Duration)>> {
-        while let Some((name, keep)) = self.backup.orders.next() {
+        while let Some((name, keep)) = self.backup.requests.next() {
             match self.directory.pin(&name).await? {
-                Some(pin) => self.backup.orders.answer_next(pin),
+                Some(pin) => self.backup.requests.answer_next(pin),
                 None => return Ok(Some((name, keep))),
             }
         }
@@ -196,10 +196,15 @@ impl Session<'_> {
         mut stored: Position,
         published: &Published,
     ) -> Result<Position, Stop> {
-        let now =
-            Side { leases: self.backup.handle.lease_table().await?, auth: published.auth.clone() };
+        let now = LeasesAndUsers {
+            leases: self.backup.handle.lease_table().await?,
+            auth: published.auth.clone(),
+        };
         while let Some(last) = self.marks.back().copied() {
-            let is_changed = !self.side.as_ref().is_some_and(|side| side.is(&now));
+            let is_changed = !self
+                .leases_and_users
+                .as_ref()
+                .is_some_and(|leases_and_users| leases_and_users.is(&now));
             if stored.revision == last.revision && !is_changed {
                 break;
             }
@@ -221,7 +226,7 @@ impl Session<'_> {
             stored = last;
             self.marks.drain(..count);
             if is_last {
-                self.side = Some(now);
+                self.leases_and_users = Some(now);
                 break;
             }
         }
@@ -231,7 +236,7 @@ impl Session<'_> {
     /// Begins to delete files that are no longer needed, if it is time to.
     fn clean(&mut self, now: SystemTime) {
         if let Some(Ok(Some(since))) = self.cleaning.try_join_next() {
-            self.backup.seen.lock().since = Some(since);
+            self.backup.status.lock().since = Some(since);
         }
         if !self.cleaning.is_empty() || !is_due(now, self.cleaned_at, CLEAN_EVERY) {
             return;
@@ -281,14 +286,14 @@ impl Clock {
     }
 }
 
-/// What is stored beside keys.
-struct Side {
+/// The leases and users, which are stored beside the keys.
+struct LeasesAndUsers {
     leases: LeaseTable,
     auth: Auth,
 }
 
-impl Side {
-    fn is(&self, other: &Side) -> bool {
+impl LeasesAndUsers {
+    fn is(&self, other: &LeasesAndUsers) -> bool {
         self.auth.is_same_as(&other.auth) && self.leases() == other.leases()
     }
 
@@ -329,7 +334,7 @@ pub(crate) fn collect(
             // After an interruption, the changes up to one mark can fill many files.
             count -= usize::from(revision < until);
         }
-        if FILE_BYTES <= bytes {
+        if bytes >= FILE_BYTES {
             break;
         }
     }

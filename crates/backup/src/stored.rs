@@ -14,7 +14,7 @@ pub(crate) const CHANGES: &str = "changes";
 /// A stored file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stored {
-    /// Path in the place.
+    /// Path in the repository.
     pub(crate) path: Path,
     /// What it holds.
     pub content: Content,
@@ -55,7 +55,7 @@ pub(crate) struct Chain<'a> {
 }
 
 impl Stored {
-    /// Returns the path below the place.
+    /// Returns the path below the repository.
     #[must_use]
     pub fn name(&self) -> &str {
         self.path.as_ref()

@@ -4,13 +4,13 @@ use std::collections::VecDeque;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use mvcc::Revision;
-use settings::{PlaceConfig, Retention};
+use settings::{RepositoryConfig, Retention};
 use store::{AuthChange, ChangeFile, Command, History, LeaseTable, Put, StateMachine};
 use tempfile::TempDir;
 
 use crate::directory::Directory;
 use crate::pins::Pin;
-use crate::place::Place;
+use crate::repository::Repository;
 use crate::restore::{Moment as At, Restored, restore};
 use crate::retention::clean;
 use crate::session::{Collected, FILE_BYTES, Mark, collect, continues};
@@ -25,10 +25,11 @@ struct Writer {
 }
 
 impl Writer {
-    async fn new(place: &TempDir, seconds: u64) -> Writer {
-        let config = PlaceConfig::new(format!("file://{}", place.path().display())).unwrap();
-        let place = Place::open(&config).unwrap();
-        let directory = place.directory(1);
+    async fn new(repository: &TempDir, seconds: u64) -> Writer {
+        let config =
+            RepositoryConfig::new(format!("file://{}", repository.path().display())).unwrap();
+        let repository = Repository::open(&config).unwrap();
+        let directory = repository.directory(1);
         directory.create().unwrap();
         let state_machine = StateMachine::new();
         let stored = directory.put_snapshot(state_machine.snapshot(), at(seconds)).await.unwrap();
@@ -80,8 +81,8 @@ fn at(seconds: u64) -> SystemTime {
 
 #[tokio::test]
 async fn every_stored_moment_is_restored() {
-    let place = tempfile::tempdir().unwrap();
-    let mut writer = Writer::new(&place, 10).await;
+    let repository = tempfile::tempdir().unwrap();
+    let mut writer = Writer::new(&repository, 10).await;
     writer.put("a");
     writer.store(20).await;
     writer.put("b");
@@ -120,8 +121,8 @@ async fn every_stored_moment_is_restored() {
 
 #[tokio::test]
 async fn after_a_gap_the_last_moment_before_is_restored() {
-    let place = tempfile::tempdir().unwrap();
-    let mut writer = Writer::new(&place, 10).await;
+    let repository = tempfile::tempdir().unwrap();
+    let mut writer = Writer::new(&repository, 10).await;
     writer.put("a");
     writer.store(20).await;
     writer.put("b");
@@ -141,8 +142,8 @@ fn continued(writer: &Writer) -> Position {
 
 #[tokio::test]
 async fn new_cluster_with_the_id_of_an_earlier_one_begins_a_series() {
-    let place = tempfile::tempdir().unwrap();
-    let mut earlier = Writer::new(&place, 10).await;
+    let repository = tempfile::tempdir().unwrap();
+    let mut earlier = Writer::new(&repository, 10).await;
     earlier.put("earlier");
     earlier.put("earlier still");
     earlier.store(20).await;
@@ -157,7 +158,7 @@ async fn new_cluster_with_the_id_of_an_earlier_one_begins_a_series() {
         later.apply(&Command::Put(put)).result.unwrap();
     }
     assert!(!continues(&later.view(), earlier.stored), "it has another history");
-    let mut later = Writer { state_machine: later, ..Writer::new(&place, 30).await };
+    let mut later = Writer { state_machine: later, ..Writer::new(&repository, 30).await };
     later.snapshot(40).await;
     later.stored = continued(&later);
     later.put("last");
@@ -169,15 +170,15 @@ async fn new_cluster_with_the_id_of_an_earlier_one_begins_a_series() {
 
 #[tokio::test]
 async fn damaged_files_are_named() {
-    let place = tempfile::tempdir().unwrap();
-    let mut writer = Writer::new(&place, 10).await;
+    let repository = tempfile::tempdir().unwrap();
+    let mut writer = Writer::new(&repository, 10).await;
     writer.put("a");
     writer.store(20).await;
     let changes = writer.directory.changes_since(UNIX_EPOCH).await.unwrap();
     let snapshots = writer.directory.snapshots().await.unwrap();
     for file in snapshots.iter().chain(&changes) {
         let name = file.name();
-        let path = place.path().join(name);
+        let path = repository.path().join(name);
         let whole = std::fs::read(&path).unwrap();
         for damage in [&whole[..whole.len() - 1], &[&whole[..], b"x"].concat(), b""] {
             std::fs::write(&path, damage).unwrap();
@@ -191,8 +192,8 @@ async fn damaged_files_are_named() {
 
 #[tokio::test]
 async fn backups_are_verified_from_the_newest_snapshot_but_one() {
-    let place = tempfile::tempdir().unwrap();
-    let mut writer = Writer::new(&place, 10).await;
+    let repository = tempfile::tempdir().unwrap();
+    let mut writer = Writer::new(&repository, 10).await;
     writer.put("a");
     writer.store(20).await;
     writer.snapshot(25).await;
@@ -216,7 +217,7 @@ async fn backups_are_verified_from_the_newest_snapshot_but_one() {
         (&snapshots[2], true),
         (&changes[2], true),
     ] {
-        let path = place.path().join(file.name());
+        let path = repository.path().join(file.name());
         let whole = std::fs::read(&path).unwrap();
         std::fs::write(&path, &whole[..whole.len() - 1]).unwrap();
         let verified = verify(&writer.directory).await;
@@ -227,8 +228,8 @@ async fn backups_are_verified_from_the_newest_snapshot_but_one() {
 
 #[tokio::test]
 async fn missing_changes_are_noticed_unless_a_snapshot_follows() {
-    let place = tempfile::tempdir().unwrap();
-    let mut writer = Writer::new(&place, 10).await;
+    let repository = tempfile::tempdir().unwrap();
+    let mut writer = Writer::new(&repository, 10).await;
     writer.put("a");
     writer.stored = continued(&writer);
     writer.put("b");
@@ -241,8 +242,8 @@ async fn missing_changes_are_noticed_unless_a_snapshot_follows() {
 
 #[tokio::test]
 async fn pinned_snapshots_survive_the_retention_until_they_expire() {
-    let place = tempfile::tempdir().unwrap();
-    let mut writer = Writer::new(&place, 10).await;
+    let repository = tempfile::tempdir().unwrap();
+    let mut writer = Writer::new(&repository, 10).await;
     let year = Duration::from_secs(365 * 86_400);
     for seconds in [20, 30, 40] {
         writer.put("a");
@@ -269,16 +270,17 @@ async fn pinned_snapshots_survive_the_retention_until_they_expire() {
 
 #[tokio::test]
 async fn encrypted_backups_need_their_key_and_earlier_ones_stay_readable() {
-    let place = tempfile::tempdir().unwrap();
-    let mut writer = Writer::new(&place, 10).await;
+    let repository = tempfile::tempdir().unwrap();
+    let mut writer = Writer::new(&repository, 10).await;
     writer.put("a");
     writer.store(20).await;
-    let key = place.path().join("key");
+    let key = repository.path().join("key");
     std::fs::write(&key, [7; 32]).unwrap();
-    let mut config = PlaceConfig::new(format!("file://{}", place.path().display())).unwrap();
-    let plain = Place::open(&config).unwrap().directory(1);
+    let mut config =
+        RepositoryConfig::new(format!("file://{}", repository.path().display())).unwrap();
+    let plain = Repository::open(&config).unwrap().directory(1);
     config.encryption_keys = Some(key);
-    writer.directory = Place::open(&config).unwrap().directory(1);
+    writer.directory = Repository::open(&config).unwrap().directory(1);
     writer.put("secret value");
     writer.store(30).await;
     writer.snapshot(40).await;
@@ -288,7 +290,7 @@ async fn encrypted_backups_need_their_key_and_earlier_ones_stay_readable() {
     let error = restore(&plain, At::Latest, History::Kept).await.unwrap_err();
     assert!(format!("{error:#}").contains("it is encrypted with key"), "{error:#}");
     let newest = writer.directory.snapshots().await.unwrap().pop().unwrap();
-    let stored = std::fs::read(place.path().join(newest.name())).unwrap();
+    let stored = std::fs::read(repository.path().join(newest.name())).unwrap();
     assert!(!stored.windows(6).any(|bytes| bytes == b"secret"));
 }
 
@@ -324,8 +326,8 @@ fn large_changes_are_spread_over_files() {
 
 #[tokio::test]
 async fn history_that_is_not_wanted_takes_no_memory() {
-    let place = tempfile::tempdir().unwrap();
-    let mut writer = Writer::new(&place, 10).await;
+    let repository = tempfile::tempdir().unwrap();
+    let mut writer = Writer::new(&repository, 10).await;
     for seconds in 11..20 {
         (0..100).for_each(|number| writer.put(&number.to_string()));
         writer.store(seconds).await;

@@ -8,8 +8,8 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{debug, warn};
 
-use crate::source::Source;
-use crate::{Follower, Stop};
+use crate::source::SourceClient;
+use crate::{Mirror, Stop};
 
 /// Pause before the first comparison.
 const FIRST_PAUSE: Duration = Duration::from_secs(5);
@@ -21,9 +21,12 @@ const PAUSE_MIN: Duration = Duration::from_secs(60);
 /// nobody can write to a member of etcd while it hashes.
 const PAUSE_FACTOR: u32 = 1000;
 
-impl Follower {
+impl Mirror {
     /// Compares the hashes from time to time.
-    pub(crate) async fn compare_regularly(&self, source: &Source) -> Result<Infallible, Stop> {
+    pub(crate) async fn compare_regularly(
+        &self,
+        source: &SourceClient,
+    ) -> Result<Infallible, Stop> {
         if !self.handle.published().follow.is_comparable() {
             warn!("keys of the source had leases that do not exist: hashes cannot be compared");
             return std::future::pending().await;
@@ -38,7 +41,7 @@ impl Follower {
     }
 
     /// Compares the hashes at the current revision.
-    pub(crate) async fn compare(&self, source: &Source) -> Result<(), Stop> {
+    pub(crate) async fn compare(&self, source: &SourceClient) -> Result<(), Stop> {
         let published = self.handle.published();
         let revision = published.view.revision();
         let Some(theirs) = source.hash(revision.0).await? else { return Ok(()) };
@@ -55,14 +58,14 @@ impl Follower {
             return Ok(());
         };
         if theirs.hash != plain && theirs.hash != with_skips {
-            return Err(Stop::Parted(format!(
+            return Err(Stop::Diverged(format!(
                 "at revision {revision}, the source has the hash {:08x}, and this cluster \
                  {plain:08x}",
                 theirs.hash
             )));
         }
         debug!(%revision, hash = theirs.hash, "has the same contents as the source");
-        self.seen.lock().compared = revision.0;
+        self.observed.lock().compared = revision.0;
         Ok(())
     }
 }

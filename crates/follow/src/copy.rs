@@ -7,18 +7,18 @@ use store::FollowChange;
 use tracing::info;
 
 use crate::feed::Feed;
-use crate::source::Source;
-use crate::{Follower, PIECE_BYTES, Stop};
+use crate::source::SourceClient;
+use crate::{Mirror, PIECE_BYTES, Stop};
 
 /// Length of the hash behind the file.
 const HASH_BYTES: usize = 32;
 
-/// The first bytes of a snapshot from the first releases of Holdfast.
-const FIRST_RELEASES: &[u8] = b"HFIM";
+/// The first bytes of a snapshot in format 1.
+const FORMAT_1_MAGIC: &[u8] = b"HFIM";
 
-impl Follower {
+impl Mirror {
     /// Copies the source. Returns the changes since then, and perhaps some before.
-    pub(crate) async fn copy(&self, source: &Source) -> Result<Feed, Stop> {
+    pub(crate) async fn copy(&self, source: &SourceClient) -> Result<Feed, Stop> {
         let (_, revision) = source.revision().await?;
         let feed = Feed::open(source, revision + 1).await?;
         info!(source = source.text, revision, "copying the source");
@@ -55,9 +55,9 @@ impl Follower {
 
     /// Proposes a piece of the file. Returns the position behind it.
     async fn send(&self, at: u64, bytes: Bytes) -> Result<u64, Stop> {
-        if at == 0 && bytes.starts_with(FIRST_RELEASES) {
+        if at == 0 && bytes.starts_with(FORMAT_1_MAGIC) {
             return Err(Stop::Failed(anyhow!(
-                "the source runs the first release of Holdfast: upgrade it first"
+                "the source sends snapshots in format 1: upgrade it to Holdfast 0.2.0 first"
             )));
         }
         let behind = at + bytes.len() as u64;

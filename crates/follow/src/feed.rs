@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use tonic::Streaming;
 
 use crate::Stop;
-use crate::source::Source;
+use crate::source::SourceClient;
 
 /// How many bytes may wait while a copy is made.
 const WAITING_BYTES_MAX: usize = 1 << 30;
@@ -54,7 +54,7 @@ pub(crate) struct Feed {
 
 impl Feed {
     /// Watches all keys from a revision on.
-    pub(crate) async fn open(source: &Source, from: u64) -> Result<Feed, Stop> {
+    pub(crate) async fn open(source: &SourceClient, from: u64) -> Result<Feed, Stop> {
         let (requests, stream) = mpsc::channel(1);
         let create = api::WatchCreateRequest {
             key: Bytes::from_static(b"\0"),
@@ -119,7 +119,7 @@ async fn read(
         if !answer.fragment {
             while let Some(next) = take_revision(&mut events)? {
                 let waiting = waiting_bytes.fetch_add(next.bytes, Ordering::Relaxed);
-                if WAITING_BYTES_MAX < waiting {
+                if waiting > WAITING_BYTES_MAX {
                     return Err(Stop::Failed(anyhow!(
                         "the source changes faster than it can be copied: {waiting} bytes wait"
                     )));

@@ -20,8 +20,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{Response, Status};
 use transport::channel::Channel;
 
-use crate::Follower;
-use crate::source::Source;
+use crate::Mirror;
+use crate::source::SourceClient;
 
 /// Time limit for a write, also if it waits for a promotion.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -29,7 +29,7 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 /// Pause before a write that the source refused during a promotion is tried again.
 const PAUSE: Duration = Duration::from_millis(10);
 
-impl Follower {
+impl Mirror {
     /// Returns whether clients' writes are passed on now. Users are not known at the source, so
     /// this needs authentication to be off.
     #[must_use]
@@ -44,7 +44,7 @@ impl Follower {
     ///
     /// Those of the source. Also if it cannot be reached, or this cluster does not catch up in
     /// time.
-    pub async fn forward<T, C>(&self, call: impl Fn(Remote) -> C) -> Result<Option<T>, Status>
+    pub async fn forward<T, C>(&self, call: impl Fn(Upstream) -> C) -> Result<Option<T>, Status>
     where
         T: Answer,
         C: Future<Output = Result<Response<T>, Status>>,
@@ -52,7 +52,7 @@ impl Follower {
         let deadline = Instant::now() + TIMEOUT;
         while !self.is_promoted() {
             let source = self.connected().await?;
-            let answer = timeout_at(deadline, call(Remote(source))).await;
+            let answer = timeout_at(deadline, call(Upstream(source))).await;
             match answer.map_err(|_| Refusal::Timeout)? {
                 Ok(answer) => {
                     let mut answer = answer.into_inner();
@@ -137,12 +137,12 @@ impl Follower {
         Ok(())
     }
 
-    async fn connected(&self) -> Result<Arc<Source>, Status> {
+    async fn connected(&self) -> Result<Arc<SourceClient>, Status> {
         let connected = self.forwarding.lock().clone();
         if let Some(source) = connected {
             return Ok(source);
         }
-        let source = Source::connect(&self.config, 0).await;
+        let source = SourceClient::connect(&self.config, 0).await;
         let source = Arc::new(source.map_err(|error| unreachable_source(&error))?);
         *self.forwarding.lock() = Some(Arc::clone(&source));
         Ok(source)
@@ -177,9 +177,9 @@ answers!(
 
 /// A connection for one call of a client.
 #[derive(Debug)]
-pub struct Remote(Arc<Source>);
+pub struct Upstream(Arc<SourceClient>);
 
-impl Remote {
+impl Upstream {
     /// Returns a client for keys.
     #[must_use]
     pub fn kv(&self) -> KvClient<Channel> {

@@ -9,8 +9,8 @@ use replica::Published;
 use store::FollowStage;
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::Follower;
-use crate::source::Source;
+use crate::Mirror;
+use crate::source::SourceClient;
 
 /// How often each member asks the source for its revision.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -18,9 +18,9 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// How long the source may be silent before it counts as cut off.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 
-/// What a member has seen of the source.
+/// What a member has observed of the source.
 #[derive(Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct Observation {
     /// Revision of the source when it last answered.
     revision: u64,
     answered_at: Option<Instant>,
@@ -54,7 +54,7 @@ pub struct Lag {
     pub compared_revision: u64,
 }
 
-impl Seen {
+impl Observation {
     /// Records the answer to a question of `asked`.
     fn on_answer(&mut self, asked: Instant, revision: u64) {
         self.revision = revision;
@@ -70,11 +70,11 @@ impl Seen {
     }
 
     fn is_silent(&self) -> bool {
-        self.answered_at.is_none_or(|at| SILENCE_MAX < at.elapsed())
+        self.answered_at.is_none_or(|at| at.elapsed() > SILENCE_MAX)
     }
 }
 
-impl Follower {
+impl Mirror {
     /// Asks the source for its revision, as long as this cluster follows.
     pub(crate) async fn observe(self: Arc<Self>) {
         let mut clock = interval(INTERVAL);
@@ -86,16 +86,16 @@ impl Follower {
                 return;
             }
             if source.is_none() {
-                source = Source::connect(&self.config, attempt).await.ok();
+                source = SourceClient::connect(&self.config, attempt).await.ok();
             }
             let Some(connected) = &source else { continue };
             let asked = Instant::now();
             match connected.revision_of_member().await {
                 Ok(revision) => {
                     let ours = self.handle.published().view.revision().0;
-                    let mut seen = self.seen.lock();
-                    seen.on_answer(asked, revision);
-                    seen.on_reached(ours);
+                    let mut observed = self.observed.lock();
+                    observed.on_answer(asked, revision);
+                    observed.on_reached(ours);
                 }
                 Err(_) => source = None,
             }
@@ -106,18 +106,18 @@ impl Follower {
     #[must_use]
     pub fn lag(&self) -> Lag {
         let published = self.handle.published();
-        let mut seen = self.seen.lock();
-        seen.on_reached(published.view.revision().0);
+        let mut observed = self.observed.lock();
+        observed.on_reached(published.view.revision().0);
         let mut lag = lag_of(&published);
         if lag.state == FollowState::Promoted {
             return lag;
         }
-        lag.source_revision = seen.revision;
-        lag.age = seen.in_step_at.map(|at| at.elapsed());
-        lag.compared_revision = seen.compared;
-        let fault = seen.fault.clone().unwrap_or_default();
-        let is_silent = seen.is_silent();
-        drop(seen);
+        lag.source_revision = observed.revision;
+        lag.age = observed.in_step_at.map(|at| at.elapsed());
+        lag.compared_revision = observed.compared;
+        let fault = observed.fault.clone().unwrap_or_default();
+        let is_silent = observed.is_silent();
+        drop(observed);
         match lag.state {
             FollowState::NotFollowing | FollowState::Copying if !fault.is_empty() => {
                 lag.explanation = fault;
@@ -157,7 +157,7 @@ pub fn lag_of(published: &Published) -> Lag {
         FollowStage::Copying => {
             (FollowState::Copying, "the first copy of the source is on its way".to_owned())
         }
-        FollowStage::Following if 0 < copied_bytes => (
+        FollowStage::Following if copied_bytes > 0 => (
             FollowState::CopyingAgain,
             "this cluster was too far behind, and copies the source again".to_owned(),
         ),
@@ -165,10 +165,9 @@ pub fn lag_of(published: &Published) -> Lag {
             (FollowState::Following, "this cluster has what the source has".to_owned())
         }
         FollowStage::Parted(why) => (FollowState::Parted, why.to_string()),
-        FollowStage::Promoted(revision) => (
-            FollowState::Promoted,
-            format!("this cluster is one of its own since revision {revision}"),
-        ),
+        FollowStage::Promoted(revision) => {
+            (FollowState::Promoted, format!("promoted at revision {revision}"))
+        }
     };
     Lag {
         state,
@@ -189,17 +188,17 @@ mod tests {
     fn member_is_as_old_as_the_last_answer_that_it_has_reached() {
         let begun = Instant::now();
         let at = |seconds| begun + Duration::from_secs(seconds);
-        let mut seen = Seen::default();
-        assert!(seen.is_silent());
+        let mut observed = Observation::default();
+        assert!(observed.is_silent());
         for (seconds, revision) in [(0, 5), (1, 5), (2, 8), (3, 9)] {
-            seen.on_answer(at(seconds), revision);
+            observed.on_answer(at(seconds), revision);
         }
-        assert!(!seen.is_silent());
-        seen.on_reached(4);
-        assert_eq!(seen.in_step_at, None);
-        seen.on_reached(7);
-        assert_eq!(seen.in_step_at, Some(at(1)));
-        seen.on_reached(9);
-        assert_eq!((seen.in_step_at, seen.open.len()), (Some(at(3)), 0));
+        assert!(!observed.is_silent());
+        observed.on_reached(4);
+        assert_eq!(observed.in_step_at, None);
+        observed.on_reached(7);
+        assert_eq!(observed.in_step_at, Some(at(1)));
+        observed.on_reached(9);
+        assert_eq!((observed.in_step_at, observed.open.len()), (Some(at(3)), 0));
     }
 }

@@ -31,15 +31,16 @@ mod counters;
 mod feed;
 mod forward;
 mod lag;
+mod polling;
 mod promote;
 mod replay;
-mod side;
 mod source;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::anyhow;
+use member::Feature;
 use parking_lot::Mutex;
 use raft::RoleKind;
 use replica::Unavailable;
@@ -49,14 +50,14 @@ use tracing::{error, info, warn};
 
 pub use self::counters::describe_metrics;
 use self::feed::Feed;
-pub use self::forward::{Answer, Remote};
-use self::lag::Seen;
+pub use self::forward::{Answer, Upstream};
+use self::lag::Observation;
 pub use self::lag::{Lag, lag_of};
 pub use self::promote::Promoted;
 use member::{Handle, random};
 use settings::FollowConfig;
 
-use self::source::Source;
+use self::source::SourceClient;
 
 /// Pause before the source is called again after a failure, on average.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -70,12 +71,12 @@ const PIECE_BYTES: usize = 384 << 10;
 
 /// Follows the source, as far as this member takes part.
 #[derive(Debug)]
-pub struct Follower {
+pub struct Mirror {
     config: FollowConfig,
     handle: Handle,
-    seen: Mutex<Seen>,
+    observed: Mutex<Observation>,
     /// The connection for writes of clients.
-    forwarding: Mutex<Option<Arc<Source>>>,
+    forwarding: Mutex<Option<Arc<SourceClient>>>,
 }
 
 /// Why the leader stops replaying.
@@ -83,8 +84,8 @@ pub struct Follower {
 enum Stop {
     /// The source has to be copied again, for this reason.
     Behind(String),
-    /// Something does not fit, and a person has to decide.
-    Parted(String),
+    /// The histories differ. Mirroring stops until `holdfast follow restart`.
+    Diverged(String),
     /// A call failed.
     Failed(anyhow::Error),
 }
@@ -95,18 +96,18 @@ impl<E: Into<anyhow::Error>> From<E> for Stop {
     }
 }
 
-impl Follower {
+impl Mirror {
     /// Starts to follow the source. Ends when this cluster is promoted.
-    pub fn start(config: &FollowConfig, handle: &Handle) -> Arc<Follower> {
-        let follower = Arc::new(Follower {
+    pub fn start(config: &FollowConfig, handle: &Handle) -> Arc<Mirror> {
+        let mirror = Arc::new(Mirror {
             config: config.clone(),
             handle: handle.clone(),
-            seen: Mutex::default(),
+            observed: Mutex::default(),
             forwarding: Mutex::default(),
         });
-        tokio::spawn(Arc::clone(&follower).observe());
-        tokio::spawn(Arc::clone(&follower).lead());
-        follower
+        tokio::spawn(Arc::clone(&mirror).observe());
+        tokio::spawn(Arc::clone(&mirror).lead());
+        mirror
     }
 
     /// Follows the source whenever this member leads.
@@ -116,7 +117,7 @@ impl Follower {
             let stopped = tokio::select! {
                 stopped = self.follow(attempt) => stopped,
                 _ = self.handle.until_role(|role| role != RoleKind::Leader) => {
-                    self.seen.lock().fault = None;
+                    self.observed.lock().fault = None;
                     continue;
                 }
             };
@@ -124,26 +125,26 @@ impl Follower {
                 Ok(()) => return,
                 Err(Stop::Behind(why)) => why,
                 Err(Stop::Failed(error)) => format!("{error:#}"),
-                Err(Stop::Parted(why)) => {
-                    self.part(why).await;
+                Err(Stop::Diverged(why)) => {
+                    self.record_divergence(why).await;
                     continue;
                 }
             };
             if !self.is_promoted() {
-                let mut seen = self.seen.lock();
+                let mut observed = self.observed.lock();
                 // It may fail every second for hours.
-                if seen.fault.as_ref() != Some(&why) {
+                if observed.fault.as_ref() != Some(&why) {
                     warn!(why, "cannot follow the source for now");
-                    seen.fault = Some(why);
+                    observed.fault = Some(why);
                 }
             }
             sleep(random::jitter(RETRY_PAUSE)).await;
         }
     }
 
-    /// Records for good that something did not fit.
-    async fn part(&self, why: String) {
-        error!(why, "stopped following the source; `holdfast follow restart` copies it anew");
+    /// Records in the log that the histories differ.
+    async fn record_divergence(&self, why: String) {
+        error!(why, "stopped following the source; `holdfast follow restart` copies it again");
         match self.propose(FollowChange::Part { why }).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => warn!(%error, "cannot record why following stopped"),
@@ -163,10 +164,10 @@ impl Follower {
             info!("this cluster was promoted: --follow has no effect any more");
             return Ok(());
         }
-        let source = Source::connect(&self.config, attempt).await?;
+        let source = SourceClient::connect(&self.config, attempt).await?;
         let (cluster, revision) = source.revision().await?;
         let (ours, known) = (published.view.revision().0, published.follow.source());
-        let mut must_copy = BEHIND_MAX < revision.saturating_sub(ours);
+        let mut must_copy = revision.saturating_sub(ours) > BEHIND_MAX;
         match published.follow.stage() {
             FollowStage::Never => {
                 self.begin(cluster).await?;
@@ -178,14 +179,14 @@ impl Follower {
             }
             FollowStage::Copying => must_copy = true,
             _ if known != cluster => {
-                return Err(Stop::Parted(format!(
+                return Err(Stop::Diverged(format!(
                     "the source is cluster {cluster:x}, and was {known:x} before"
                 )));
             }
             FollowStage::Following | FollowStage::Parted(_) | FollowStage::Promoted(_) => {}
         }
         if revision < ours {
-            return Err(Stop::Parted(format!(
+            return Err(Stop::Diverged(format!(
                 "the source is at revision {revision}, which is before revision {ours} here: it \
                  was restored from a backup"
             )));
@@ -199,10 +200,10 @@ impl Follower {
             Ok(_) | Err(Stop::Behind(_)) => self.copy(&source).await?,
             Err(stop) => return Err(stop),
         };
-        self.seen.lock().fault = None;
+        self.observed.lock().fault = None;
         let stop = tokio::select! {
             Err(stop) = self.replay(&source, &mut feed) => stop,
-            Err(stop) = self.keep_side_state(&source, users) => stop,
+            Err(stop) = self.poll_source(&source, users) => stop,
             Err(stop) = self.compare_regularly(&source) => stop,
             () = self.until_promoted() => return Ok(()),
         };
@@ -210,9 +211,9 @@ impl Follower {
     }
 
     async fn begin(&self, cluster: u64) -> Result<(), Stop> {
-        if !self.handle.all_are_third_release() {
+        if !self.handle.all_support(Feature::Users) {
             return Err(Stop::Failed(anyhow!(
-                "a member runs an earlier release, or has not connected yet"
+                "a member cannot follow yet: it has not connected, or needs an upgrade to 0.2.0"
             )));
         }
         match self.propose(FollowChange::Begin { source: cluster, again: false }).await? {

@@ -1,4 +1,4 @@
-//! Making this a cluster of its own.
+//! Promotion: makes this cluster independent of the source.
 //!
 //! ```text
 //!   checks ─► Attempt ─► alarm CORRUPT at the source ─► its last revision ─► Promote
@@ -18,8 +18,8 @@ use store::{Command, FollowChange, FollowStage, Rejection};
 use tokio::time::timeout;
 use tracing::info;
 
-use crate::source::{Attempt, Source};
-use crate::{Follower, Stop};
+use crate::source::{Attempt, SourceClient};
+use crate::{Mirror, Stop};
 
 /// How many revisions this cluster may be behind when a promotion begins.
 const BEHIND_MAX: u64 = 1000;
@@ -36,7 +36,7 @@ pub struct Promoted {
     pub pause: Duration,
 }
 
-impl Follower {
+impl Mirror {
     /// Checks whether this cluster can be promoted, and estimates the pause. Changes nothing.
     ///
     /// # Errors
@@ -51,7 +51,7 @@ impl Follower {
         Ok(Promoted { revision, pause: begun.elapsed() * 2 })
     }
 
-    /// Ends writes at the source, and makes this a cluster of its own.
+    /// Ends writes at the source, and promotes this cluster.
     ///
     /// # Errors
     ///
@@ -82,7 +82,7 @@ impl Follower {
         }
     }
 
-    /// Makes this a cluster of its own with what it has. The source is not asked.
+    /// Promotes this cluster with what it has. The source is not asked.
     ///
     /// # Errors
     ///
@@ -92,7 +92,7 @@ impl Follower {
         let published = self.handle.read_index().await?;
         let revision = published.view.revision().0;
         match published.follow.stage() {
-            FollowStage::Following | FollowStage::Parted(_) if 1 < revision => {}
+            FollowStage::Following | FollowStage::Parted(_) if revision > 1 => {}
             FollowStage::Never
             | FollowStage::Copying
             | FollowStage::Following
@@ -114,7 +114,7 @@ impl Follower {
     pub async fn cancel_promotion(&self) -> Result<()> {
         // From here on, earlier attempts can no longer succeed.
         let attempt = self.new_attempt().await?;
-        let source = Source::connect(&self.config, 0).await?;
+        let source = SourceClient::connect(&self.config, 0).await?;
         source.unfreeze(attempt).await?;
         if source.is_corrupt(attempt).await? {
             bail!(
@@ -132,7 +132,7 @@ impl Follower {
     ///
     /// If this cluster does not follow, or the source cannot be reached.
     pub async fn restart(&self) -> Result<()> {
-        let source = Source::connect(&self.config, 0).await?;
+        let source = SourceClient::connect(&self.config, 0).await?;
         let (source, revision) = source.revision().await?;
         let ours = self.handle.read_index().await?.view.revision().0;
         if revision < ours {
@@ -146,7 +146,7 @@ impl Follower {
     }
 
     /// Returns a connection to the source if this cluster can be promoted now.
-    async fn ready_source(&self) -> Result<(Source, u64)> {
+    async fn ready_source(&self) -> Result<(SourceClient, u64)> {
         let published = self.handle.read_index().await?;
         match published.follow.stage() {
             FollowStage::Following => {}
@@ -157,7 +157,7 @@ impl Follower {
                 bail!("this cluster cannot be promoted: {}", self.lag().explanation)
             }
         }
-        let source = Source::connect(&self.config, 0).await?;
+        let source = SourceClient::connect(&self.config, 0).await?;
         let (cluster, revision) = source.revision().await?;
         if cluster != published.follow.source() {
             bail!("the source is another cluster than before: {cluster:x}");
@@ -176,7 +176,7 @@ impl Follower {
             match self.compare(&source).await {
                 Ok(()) => {}
                 Err(Stop::Failed(error)) => return Err(error),
-                Err(Stop::Behind(why) | Stop::Parted(why)) => bail!(why),
+                Err(Stop::Behind(why) | Stop::Diverged(why)) => bail!(why),
             }
         }
         Ok((source, revision))
@@ -198,7 +198,7 @@ impl Follower {
         }
     }
 
-    async fn take_over(&self, source: &Source, attempt: Attempt) -> Result<u64> {
+    async fn take_over(&self, source: &SourceClient, attempt: Attempt) -> Result<u64> {
         let last = source.freeze(attempt).await?;
         let mut changes = self.handle.changes();
         let reached = async {
@@ -213,7 +213,7 @@ impl Follower {
         match self.take_leases(source).await {
             Ok(()) => {}
             Err(Stop::Failed(error)) => return Err(error.context("taking over leases")),
-            Err(Stop::Behind(why) | Stop::Parted(why)) => bail!(why),
+            Err(Stop::Behind(why) | Stop::Diverged(why)) => bail!(why),
         }
         let promote = FollowChange::Promote { revision: last, attempt: attempt.number };
         self.propose(promote).await??;

@@ -7,17 +7,17 @@ use mvcc::{EventFilter, EventLimits, KeyRange, Kind, Previous, Revision, Store, 
 use store::{FollowChange, Record};
 
 use crate::feed::{Changes, Feed};
-use crate::source::Source;
-use crate::{Follower, PIECE_BYTES, Stop};
+use crate::source::SourceClient;
+use crate::{Mirror, PIECE_BYTES, Stop};
 
 /// Time to live of a lease that is already gone at the source. The deletion of its keys follows.
 const GONE_TTL: i64 = 60;
 
-impl Follower {
+impl Mirror {
     /// Makes the changes of the source here, as they come.
     pub(crate) async fn replay(
         &self,
-        source: &Source,
+        source: &SourceClient,
         feed: &mut Feed,
     ) -> Result<Infallible, Stop> {
         loop {
@@ -34,7 +34,7 @@ impl Follower {
     }
 
     /// Makes changes of whole revisions. Those that are here already are skipped.
-    async fn make(&self, source: &Source, batch: Vec<Changes>) -> Result<(), Stop> {
+    async fn make(&self, source: &SourceClient, batch: Vec<Changes>) -> Result<(), Stop> {
         let mut before = None;
         loop {
             let view = self.handle.published().view.clone();
@@ -53,7 +53,7 @@ impl Follower {
             // A command of an earlier leader may have made some of them meanwhile, or dropped a
             // lease that they need. So it takes two refusals at the same revision.
             if before == Some(ours) {
-                return Err(Stop::Parted(misfit(&view, &records)));
+                return Err(Stop::Diverged(misfit(&view, &records)));
             }
             let leases = self.missing(source, &leases).await?;
             if self.propose_in_pieces(FollowChange::Replay { leases, records }).await?.is_ok() {
@@ -66,7 +66,7 @@ impl Follower {
     /// Returns those leases that this cluster does not have yet, with their time to live.
     async fn missing(
         &self,
-        source: &Source,
+        source: &SourceClient,
         leases: &BTreeSet<i64>,
     ) -> Result<Vec<(i64, i64)>, Stop> {
         if leases.is_empty() {
@@ -101,7 +101,7 @@ fn check_known(view: &View, changes: &Changes) -> Result<(), Stop> {
         |record: &&Record| known.events.iter().any(|event| is_same(record, event.version));
     match changes.records.iter().find(|record| !is_known(record)) {
         None => Ok(()),
-        Some(record) => Err(Stop::Parted(format!(
+        Some(record) => Err(Stop::Diverged(format!(
             "revision {} has other changes at the source than here, such as {}: it was restored \
              from a backup",
             changes.revision,

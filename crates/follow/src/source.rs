@@ -42,7 +42,7 @@ pub(crate) struct Attempt {
 
 /// A connection to a member of the source.
 #[derive(Clone, Debug)]
-pub(crate) struct Source {
+pub(crate) struct SourceClient {
     /// URL of the member.
     pub(crate) text: String,
     kv: KvClient<Channel>,
@@ -52,11 +52,11 @@ pub(crate) struct Source {
     auth: AuthClient<Channel>,
 }
 
-impl Source {
+impl SourceClient {
     /// Connects to a member: to one that does not lead, if there is one, because a copy and a watch
     /// that is behind delay the writes of the member that sends them. `attempt` changes which
     /// members are tried first.
-    pub(crate) async fn connect(config: &FollowConfig, attempt: usize) -> Result<Source> {
+    pub(crate) async fn connect(config: &FollowConfig, attempt: usize) -> Result<SourceClient> {
         let tls = tls_of(config)?;
         let credentials = match &config.user {
             None => Credentials::None,
@@ -72,9 +72,9 @@ impl Source {
         let len = config.urls.len();
         for url in config.urls.iter().cycle().skip(attempt % len).take(len) {
             let connected =
-                timeout(CALL_TIMEOUT, Source::open(url, tls.as_ref(), &credentials)).await;
+                timeout(CALL_TIMEOUT, SourceClient::open(url, tls.as_ref(), &credentials)).await;
             match connected.with_context(|| format!("connecting to {url} timed out")) {
-                Ok(Ok((source, leads))) if leads && 1 < len => leader = Some(source),
+                Ok(Ok((source, leads))) if leads && len > 1 => leader = Some(source),
                 Ok(Ok((source, _))) => return Ok(source),
                 Ok(Err(error)) | Err(error) => failure = Some(error),
             }
@@ -91,11 +91,11 @@ impl Source {
         url: &Url,
         tls: Option<&CallerTls>,
         credentials: &Credentials,
-    ) -> Result<(Source, bool)> {
+    ) -> Result<(SourceClient, bool)> {
         let endpoint = Endpoint { text: url.to_string(), url: url.clone() };
         let (channel, origin) = Channel::connect(&endpoint, tls, credentials).await?;
         let (kv, lease) = (channel.clone(), channel.clone());
-        let mut source = Source {
+        let mut source = SourceClient {
             text: endpoint.text,
             // Answers have no limit, as in etcd's own client.
             kv: KvClient::with_origin(kv, origin.clone()).max_decoding_message_size(usize::MAX),
@@ -193,7 +193,7 @@ impl Source {
         let mut client = self.lease.clone();
         let call = client.lease_time_to_live(api::LeaseTimeToLiveRequest { id, keys: false });
         let answer = self.call("a lease", CALL_TIMEOUT, call).await?;
-        Ok(Some(answer.granted_ttl).filter(|_| 0 <= answer.ttl))
+        Ok(Some(answer.granted_ttl).filter(|_| answer.ttl >= 0))
     }
 
     /// Hashes the contents up to a revision. `None` if the source has compacted it meanwhile.

@@ -275,7 +275,7 @@ impl Driver {
             let unsynced = self.replica.unsynced();
             let Some(write) = self.replica.begin_sync()? else { continue };
             let is_beside =
-                BESIDE_ENTRIES_MIN <= unsynced.entries || SLOW_WRITE < self.linger.last_write();
+                unsynced.entries >= BESIDE_ENTRIES_MIN || self.linger.last_write() > SLOW_WRITE;
             let patience = if is_beside { Duration::ZERO } else { SLOW_WRITE };
             let began = Instant::now();
             match self.log_writer.write(write, unsynced, patience) {

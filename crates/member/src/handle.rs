@@ -27,15 +27,16 @@ use crate::weight::weight;
 /// Number of leases that the driver lists before it processes other events.
 const LEASES_LISTED_AT_ONCE: usize = 5_000;
 
-/// What a peer supports. Later releases support everything that earlier ones do.
+/// A feature that needs all members to support it. A member that supports one supports all that
+/// are listed before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Release {
-    /// The first release.
-    First,
-    /// Transactions that are nested deeper.
-    Second,
+pub enum Feature {
+    /// What every version supports.
+    Base,
+    /// Transactions that are nested deeper than the log format of 0.1.0 allowed at first.
+    DeepTransactions,
     /// Commands about users, roles and following another cluster.
-    Third,
+    Users,
 }
 
 /// A handle to the running member. Cheap to clone, and usable from every thread.
@@ -67,8 +68,8 @@ pub struct Shared {
     /// Since when each peer is connected.
     pub(crate) reached: Reached,
     bulk: Bulk,
-    /// What the peers support that have called.
-    releases: Mutex<BTreeMap<u64, Release>>,
+    /// The newest feature of each peer that has called.
+    features: Mutex<BTreeMap<u64, Feature>>,
     request_metrics: RequestMetrics,
     published: ArcSwap<Published>,
     pub(crate) remembered: Remembered,
@@ -99,7 +100,7 @@ impl Shared {
             peer_faults: PeerFaults::default(),
             reached: Reached::default(),
             bulk: Bulk::default(),
-            releases: Mutex::default(),
+            features: Mutex::default(),
             request_metrics: RequestMetrics::default(),
             remembered: Remembered::default(),
             published: ArcSwap::new(published),
@@ -122,8 +123,8 @@ impl Shared {
     }
 
     /// Records what a calling peer supports.
-    pub(crate) fn on_release(&self, peer: u64, release: Release) {
-        self.releases.lock().insert(peer, release);
+    pub(crate) fn on_feature(&self, peer: u64, feature: Feature) {
+        self.features.lock().insert(peer, feature);
     }
 
     /// Records that this member has lost its leader, which was silent for an election timeout.
@@ -193,27 +194,15 @@ impl Handle {
         &self.shared.bulk
     }
 
-    /// Returns whether every member can read transactions that are nested deeper than the first
-    /// release supports. A member that has not called since this one started counts as one that
-    /// cannot.
+    /// Returns whether every member supports a feature. A member that has not called since this one
+    /// started counts as one that does not.
     #[must_use]
-    pub fn all_read_deep_txns(&self) -> bool {
-        self.all_have(Release::Second)
-    }
-
-    /// Returns whether every member can execute commands about users, roles and following another
-    /// cluster. A member that has not called since this one started counts as one that cannot.
-    #[must_use]
-    pub fn all_are_third_release(&self) -> bool {
-        self.all_have(Release::Third)
-    }
-
-    fn all_have(&self, release: Release) -> bool {
-        let releases = self.shared.releases.lock();
+    pub fn all_support(&self, feature: Feature) -> bool {
+        let features = self.shared.features.lock();
         let me = self.shared.identity.member_id;
         let members = self.published().membership.members();
         let has =
-            |member: &MemberId| releases.get(&member.0).is_some_and(|other| release <= *other);
+            |member: &MemberId| features.get(&member.0).is_some_and(|other| *other >= feature);
         members.iter().all(|member| member.0 == me || has(member))
     }
 

@@ -78,8 +78,8 @@ impl Inbox {
                 return Err(Unavailable::Stopped);
             }
             // An empty queue accepts a command of any size.
-            let is_too_much = 0 < state.bytes && BYTES_MAX < state.bytes + bytes;
-            if WAITING_MAX <= state.waiters.len() || is_too_much {
+            let is_too_much = state.bytes > 0 && BYTES_MAX < state.bytes + bytes;
+            if state.waiters.len() >= WAITING_MAX || is_too_much {
                 return Err(Unavailable::Busy);
             }
             state.tickets_len += 1;

@@ -45,8 +45,7 @@ mod weight;
 
 pub use counters::{Metrics, RequestMetrics};
 pub use driver::{Driver, Exit, LOST_DATA_REMEDY};
-pub(crate) use handle::Release;
-pub use handle::{Executed, Handle, Identity, Shared};
+pub use handle::{Executed, Feature, Handle, Identity, Shared};
 pub use peer_faults::PeerFaults;
 pub use refusal::{IntoRefusal, describe_shortage, refused};
 pub use weight::weight;

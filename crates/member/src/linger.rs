@@ -36,11 +36,11 @@ impl Linger {
         self.until
     }
 
-    /// Tells whether a write must begin now. `is_needed` says whether data waits for one.
+    /// Returns whether a write must begin now. `is_needed` says whether data waits for one.
     pub(crate) fn is_due(&mut self, is_needed: bool, now: Instant) -> bool {
         let fastest = self.writes.into_iter().min().unwrap_or_default();
         let until = self.until.unwrap_or(now + (fastest / PART).min(WAIT_MAX));
-        self.until = (is_needed && SLOW <= fastest && now < until).then_some(until);
+        self.until = (is_needed && fastest >= SLOW && now < until).then_some(until);
         is_needed && self.until.is_none()
     }
 }

@@ -44,12 +44,12 @@ impl PeerFaults {
 
     fn record_at(&self, peer: u64, reason: &str, now: Instant) -> bool {
         let mut by_peer = self.by_peer.lock();
-        if PEERS_MAX <= by_peer.len() && !by_peer.contains_key(&peer) {
+        if by_peer.len() >= PEERS_MAX && !by_peer.contains_key(&peer) {
             by_peer.clear();
         }
         let fault = by_peer.entry(peer).or_default();
         fault.reason = escaped(reason).into_owned();
-        if CAUSES_MAX <= fault.causes.len() {
+        if fault.causes.len() >= CAUSES_MAX {
             fault.causes.clear();
         }
         // Some reasons contain a time or a count, which does not make them a different cause.

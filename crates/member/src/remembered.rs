@@ -39,7 +39,7 @@ impl Remembered {
     /// Forgets the revisions that are too many, too old, or compacted in the current view.
     pub(crate) fn trim(&self, view: &View) {
         let mut state = self.0.lock();
-        let ended = state.period.take_if(|(began, _)| PERIOD < began.elapsed());
+        let ended = state.period.take_if(|(began, _)| began.elapsed() > PERIOD);
         state.period.get_or_insert_with(|| (Instant::now(), view.revision()));
         let first = ended.map(|(_, revision)| revision).max(view.compacted());
         if let Some(old) = state.views.trim(first.unwrap_or_default(), REVISIONS_MAX) {

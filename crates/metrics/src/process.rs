@@ -167,7 +167,7 @@ mod tests {
     #[test]
     fn this_process_has_memory_and_started_in_the_past() {
         let process = Process::now();
-        assert!(0 < process.resident_bytes && 0 < process.open_fds && 0 < process.threads);
+        assert!(process.resident_bytes > 0 && process.open_fds > 0 && process.threads > 0);
         assert!(1.6e9 < process.start_seconds, "{process:?}");
     }
 }

@@ -45,6 +45,6 @@ mod tests {
             lines.next().expect("it is shown").trim().parse().expect("it is a number")
         };
         let size = value("holdfast_volume_bytes ");
-        assert!(0 < size && value("holdfast_volume_free_bytes ") <= size);
+        assert!(size > 0 && value("holdfast_volume_free_bytes ") <= size);
     }
 }

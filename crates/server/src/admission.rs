@@ -25,7 +25,7 @@ pub(crate) struct Order {
 }
 
 /// What a member without data does.
-struct Doing {
+struct Activity {
     /// What it is waiting for, for people.
     why: String,
     is_restoring: bool,
@@ -34,41 +34,41 @@ struct Doing {
 /// The service while the member waits for admission.
 #[derive(Clone)]
 pub(crate) struct Awaiting {
-    doing: Arc<Mutex<Doing>>,
+    doing: Arc<Mutex<Activity>>,
     orders: mpsc::Sender<Order>,
     backups: Arc<LostBackups>,
 }
 
 /// The receiving end of the orders, for the task that finds out the member's ID.
-pub(crate) struct Orders {
-    doing: Arc<Mutex<Doing>>,
+pub(crate) struct FormRequests {
+    doing: Arc<Mutex<Activity>>,
     orders: mpsc::Receiver<Order>,
 }
 
 /// Creates the service and the receiver of its orders.
-pub(crate) fn awaiting(backups: LostBackups) -> (Awaiting, Orders) {
+pub(crate) fn awaiting(backups: LostBackups) -> (Awaiting, FormRequests) {
     let why = "waiting for an answer from its peers".to_owned();
-    let doing = Arc::new(Mutex::new(Doing { why, is_restoring: false }));
+    let doing = Arc::new(Mutex::new(Activity { why, is_restoring: false }));
     let (sender, orders) = mpsc::channel(1);
     (
         Awaiting { doing: doing.clone(), orders: sender, backups: Arc::new(backups) },
-        Orders { doing, orders },
+        FormRequests { doing, orders },
     )
 }
 
-impl Orders {
+impl FormRequests {
     /// Sets what the member is waiting for. Returns whether that has changed.
     pub(crate) fn wait_for(&self, why: &str) -> bool {
         let mut doing = self.doing.lock();
         let why = escaped(why);
         let is_news = doing.why != why;
-        *doing = Doing { why: why.into_owned(), is_restoring: false };
+        *doing = Activity { why: why.into_owned(), is_restoring: false };
         is_news
     }
 
     /// Says that the member restores a backup.
     pub(crate) fn restore(&self) {
-        *self.doing.lock() = Doing { why: "restoring a backup".to_owned(), is_restoring: true };
+        *self.doing.lock() = Activity { why: "restoring a backup".to_owned(), is_restoring: true };
     }
 
     /// Waits for an order.
@@ -87,7 +87,7 @@ impl Admission for Awaiting {
         &self,
         _request: Request<StateRequest>,
     ) -> Result<Response<StateResponse>, Status> {
-        let Doing { why, is_restoring } = &*self.doing.lock();
+        let Activity { why, is_restoring } = &*self.doing.lock();
         let awaiting = why.clone();
         let is_restoring = *is_restoring;
         Ok(Response::new(StateResponse { awaiting, is_restoring, ..StateResponse::default() }))

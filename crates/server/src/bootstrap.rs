@@ -10,7 +10,7 @@ mod founding;
 mod ids;
 mod peer_urls;
 
-pub(crate) use existing::{Admission, RemoteCluster, RemoteMember, admission, find_by_peer_urls};
+pub(crate) use existing::{JoiningIds, RemoteCluster, RemoteMember, admission, find_by_peer_urls};
 pub(crate) use founding::{Founders, founding, founding_of};
 pub(crate) use ids::{cluster_id, member_id, recovered_cluster_id, restored_cluster_id};
 pub(crate) use peer_urls::resolve;

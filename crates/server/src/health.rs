@@ -68,7 +68,7 @@ impl Health for MemberHealth {
     }
 
     fn following(&self) -> Option<Value> {
-        let lag = self.parts.get()?.follower.as_ref()?.lag();
+        let lag = self.parts.get()?.mirror.as_ref()?.lag();
         if lag.state == FollowState::Promoted {
             return None;
         }

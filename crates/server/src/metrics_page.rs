@@ -74,11 +74,11 @@ impl Metrics {
         parts.map_or(&no_requests, |parts| parts.handle.request_metrics()).describe(&mut page);
         self.services.describe(&mut page);
         self.clients.describe(&mut page);
-        if let Some(follower) = parts.and_then(|parts| parts.follower.as_ref()) {
-            follow::describe_metrics(&follower.lag(), &mut page);
+        if let Some(mirror) = parts.and_then(|parts| parts.mirror.as_ref()) {
+            follow::describe_metrics(&mirror.lag(), &mut page);
         }
         if let Some(backup) = parts.and_then(|parts| parts.backup.as_ref()) {
-            backup::describe_metrics(&backup.seen(), &mut page);
+            backup::describe_metrics(&backup.status(), &mut page);
         }
         self.health.describe(&mut page);
         self.volume.describe(&mut page);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use backup::Backup;
-use follow::Follower;
+use follow::Mirror;
 use member::Handle;
 use settings::Config;
 
@@ -14,7 +14,7 @@ use settings::Config;
 pub(crate) struct Parts {
     pub(crate) handle: Handle,
     /// The task that follows another cluster, with `--follow`.
-    pub(crate) follower: Option<Arc<Follower>>,
+    pub(crate) mirror: Option<Arc<Mirror>>,
     /// The task that stores backups, with `--backup-url`.
     pub(crate) backup: Option<Arc<Backup>>,
 }
@@ -23,8 +23,8 @@ impl Parts {
     /// Starts the tasks that the settings ask for.
     pub(crate) fn start(config: &Config, handle: Handle) -> Result<Parts> {
         member::background::start(config, &handle);
-        let follower = config.follow.as_ref().map(|follow| Follower::start(follow, &handle));
+        let mirror = config.follow.as_ref().map(|follow| Mirror::start(follow, &handle));
         let backup = config.backup.as_ref().map(|backup| Backup::start(backup, &handle));
-        Ok(Parts { handle, follower, backup: backup.transpose()? })
+        Ok(Parts { handle, mirror, backup: backup.transpose()? })
     }
 }

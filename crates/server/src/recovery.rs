@@ -48,11 +48,11 @@ pub(crate) struct Decision {
     pub(crate) cluster_id: u64,
     /// The member.
     pub(crate) member_id: u64,
-    pub(crate) fate: Fate,
+    pub(crate) fate: Action,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum Action {
     /// It becomes the only member of a new cluster.
     Recover {
         /// Name of the decision, from which the ID of the new cluster follows.
@@ -110,7 +110,7 @@ pub(crate) async fn carry_out(
         (found.cluster_id, found.member_id) == (decision.cluster_id, decision.member_id)
     });
     match &decision.fate {
-        Fate::Recover { approval, skip_revisions, backup } if is_meant => {
+        Action::Recover { approval, skip_revisions, backup } if is_meant => {
             let peer_urls = config.urls.advertise_peer.iter().map(Url::to_string).collect();
             let attributes =
                 MemberAttributes { name: config.name.clone(), peer_urls, ..Default::default() };
@@ -137,13 +137,13 @@ pub(crate) async fn carry_out(
             }
         }
         // The data may have been moved already, and the log not.
-        Fate::Retire if is_meant || !is_there => {
+        Action::Retire if is_meant || !is_there => {
             force_new_cluster::set_aside(&dir, config.wal_dir.as_deref())
                 .context("cannot move the data of the lost cluster aside")?;
             let cluster = format!("{:x}", decision.cluster_id);
             tracing::warn!(cluster, "left the lost cluster, its data is kept aside");
         }
-        Fate::Recover { .. } | Fate::Retire => {}
+        Action::Recover { .. } | Action::Retire => {}
     }
     fs::remove_file(&path).and_then(|()| File::open(&config.data_dir)?.sync_all())?;
     Ok(())
@@ -169,10 +169,10 @@ async fn newest_state(
 
 fn text(decision: &Decision) -> String {
     let (word, skip, approval, backup) = match &decision.fate {
-        Fate::Recover { approval, skip_revisions, backup } => {
+        Action::Recover { approval, skip_revisions, backup } => {
             ("recover", *skip_revisions, &**approval, *backup)
         }
-        Fate::Retire => ("retire", 0, NO_APPROVAL, None),
+        Action::Retire => ("retire", 0, NO_APPROVAL, None),
     };
     let Decision { cluster_id, member_id, .. } = decision;
     let backup = backup.map(|revision| format!(" {revision}")).unwrap_or_default();
@@ -190,12 +190,12 @@ fn parse(text: &str) -> Result<Decision> {
         cluster_id: u64::from_str_radix(cluster_id, 16)?,
         member_id: u64::from_str_radix(member_id, 16)?,
         fate: match word {
-            "recover" => Fate::Recover {
+            "recover" => Action::Recover {
                 approval: approval.to_owned(),
                 skip_revisions: skip_revisions.parse()?,
                 backup: rest.first().map(|revision| revision.parse().map(Revision)).transpose()?,
             },
-            "retire" => Fate::Retire,
+            "retire" => Action::Retire,
             other => anyhow::bail!("{other:?} is no decision"),
         },
     };
@@ -209,9 +209,12 @@ mod tests {
 
     #[test]
     fn decisions_are_read_as_they_were_written() {
-        let fate =
-            |backup| Fate::Recover { approval: "recover-1".to_owned(), skip_revisions: 7, backup };
-        for fate in [fate(None), fate(Some(Revision(9))), Fate::Retire] {
+        let fate = |backup| Action::Recover {
+            approval: "recover-1".to_owned(),
+            skip_revisions: 7,
+            backup,
+        };
+        for fate in [fate(None), fate(Some(Revision(9))), Action::Retire] {
             let decision = Decision { cluster_id: 0xc1, member_id: u64::MAX, fate };
             let written = text(&decision);
             assert_eq!(parse(&written).unwrap(), decision);

@@ -188,13 +188,13 @@ fn shards() -> io::Result<Shards> {
 /// Creates the services of one shard.
 fn routes(
     config: &Config,
-    Parts { handle, follower, backup }: &Parts,
+    Parts { handle, mirror, backup }: &Parts,
     authenticator: &Arc<Authenticator>,
     decisions: &Arc<Decisions>,
     metrics: &Arc<services::Metrics>,
 ) -> Routes {
-    let checks = services::Admission::new(handle.clone(), authenticator.clone(), follower.clone());
-    services::routes(config, handle, follower.clone(), backup.clone(), authenticator, metrics)
+    let checks = services::Admission::new(handle.clone(), authenticator.clone(), mirror.clone());
+    services::routes(config, handle, mirror.clone(), backup.clone(), authenticator, metrics)
         .add_service(AdmissionServer::new(Admitted { checks, decisions: decisions.clone() }))
 }
 
@@ -241,7 +241,7 @@ async fn stop(
     if handle.published().role == raft::RoleKind::Leader {
         // The others may be stopping too.
         if let Some(backup) = backup {
-            backup.ship().await;
+            backup.flush().await;
         }
         let handover_timeout = HANDOVER_TIMEOUT + 2 * handle.identity().election_timeout;
         tokio::select! {

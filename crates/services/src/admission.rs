@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use etcd_api::Refusal;
-use follow::Follower;
+use follow::Mirror;
 use member::{Executed, Handle, refused, weight};
 use mvcc::Revision;
 use replica::Published;
@@ -52,7 +52,7 @@ pub struct Admission {
     handle: Handle,
     authenticator: Arc<Authenticator>,
     /// The task that follows another cluster, with `--follow`.
-    follower: Option<Arc<Follower>>,
+    mirror: Option<Arc<Mirror>>,
     leader_lost: Arc<Notify>,
 }
 
@@ -62,9 +62,9 @@ impl Admission {
     pub fn new(
         handle: Handle,
         authenticator: Arc<Authenticator>,
-        follower: Option<Arc<Follower>>,
+        mirror: Option<Arc<Mirror>>,
     ) -> Admission {
-        Admission { handle, authenticator, follower, leader_lost: Arc::default() }
+        Admission { handle, authenticator, mirror, leader_lost: Arc::default() }
     }
 
     /// Returns the handle of the member.
@@ -91,14 +91,14 @@ impl Admission {
     }
 
     /// Returns the task that follows another cluster, if there is one.
-    pub(crate) fn follower(&self) -> Option<&Arc<Follower>> {
-        self.follower.as_ref()
+    pub(crate) fn mirror(&self) -> Option<&Arc<Mirror>> {
+        self.mirror.as_ref()
     }
 
     /// Returns what passes this client's writes on to another cluster, if that is to be done.
     #[must_use]
-    pub fn forwarder(&self) -> Option<&Arc<Follower>> {
-        self.follower().filter(|follower| follower.forwards(&self.handle.published()))
+    pub fn forwarder(&self) -> Option<&Arc<Mirror>> {
+        self.mirror().filter(|mirror| mirror.forwards(&self.handle.published()))
     }
 
     // === Permissions ===
@@ -251,7 +251,7 @@ impl Admission {
             tokio::time::sleep(self.handle.identity().election_timeout).await;
             let is_led = self.handle.published().leader.is_some();
             leaderless = if is_led { 0 } else { leaderless + 1 };
-            if LEADERLESS_MAX <= leaderless {
+            if leaderless >= LEADERLESS_MAX {
                 self.leader_lost.notify_waiters();
             }
         }

@@ -78,7 +78,7 @@ pub(crate) async fn in_pieces(
     mut pieces: impl Iterator<Item = Bytes> + Send + 'static,
     held_bytes: usize,
 ) -> Result<Answer, Status> {
-    if ANSWER_BYTES_MAX < len {
+    if len > ANSWER_BYTES_MAX {
         return Err(Status::resource_exhausted(format!(
             "grpc: trying to send message larger than max ({len} vs. {ANSWER_BYTES_MAX})"
         )));
@@ -104,7 +104,7 @@ pub(crate) fn range_effort(view: &View, recent: Option<&RecentViews>, range: &Ra
         let sizes = view.sizes();
         return sizes.keys + sizes.past_versions;
     }
-    let limit = usize::try_from(range.limit).ok().filter(|limit| 0 < *limit);
+    let limit = usize::try_from(range.limit).ok().filter(|limit| *limit > 0);
     let limit = limit.filter(|_| is_in_key_order(range));
     if range.count_only || limit.is_some_and(|limit| limit <= VERSIONS_AT_ONCE) {
         return 1;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use etcd_api::etcdserverpb::auth_server::Auth;
 use etcd_api::{Refusal, authpb, etcdserverpb as api, unknown};
-use member::refused;
+use member::{Feature, refused};
 use replica::Published;
 use store::{AuthChange, Caller, Command, Permission, PermissionKind, ROOT};
 use tonic::{Request, Response, Status};
@@ -47,10 +47,10 @@ impl AuthService {
     }
 
     async fn propose(&self, sender: &Sender, change: AuthChange) -> Result<Header, Status> {
-        if !self.admission.handle().all_are_third_release() {
+        if !self.admission.handle().all_support(Feature::Users) {
             return Err(Status::failed_precondition(
                 "etcdserver: users and roles can be changed only while all members are connected \
-                 and run a release that supports them",
+                 and run Holdfast 0.2.0 or later",
             ));
         }
         let done = self.admission.propose(sender, Command::Auth(change)).await?;

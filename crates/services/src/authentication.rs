@@ -241,10 +241,10 @@ impl Authenticator {
         checked.remove(token);
         let mut found = self.check_anew(auth, token, now)?;
         let caller = self.caller(auth, &mut found, now);
-        if CHECKED_MAX <= checked.len() {
+        if checked.len() >= CHECKED_MAX {
             checked.retain(|_, known| known.is_valid(auth, now));
         }
-        if CHECKED_MAX <= checked.len() {
+        if checked.len() >= CHECKED_MAX {
             checked.clear();
         }
         checked.insert(Bytes::copy_from_slice(token), found);
@@ -307,7 +307,7 @@ impl OperatorToken {
             .with_context(|| format!("cannot read --operator-token-file {}", path.display()))?;
         let token = token.trim_ascii();
         ensure!(
-            OPERATOR_TOKEN_BYTES_MIN <= token.len(),
+            token.len() >= OPERATOR_TOKEN_BYTES_MIN,
             "the token in --operator-token-file {} has {} characters, but must have at least \
              {OPERATOR_TOKEN_BYTES_MIN}",
             path.display(),

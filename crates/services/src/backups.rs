@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use backup::pins::is_name;
 use backup::stored::millis;
-use backup::{Backup, Seen};
+use backup::{Backup, BackupStatus};
 use etcd_api::holdfast as api;
 use etcd_api::holdfast::backups_server::Backups;
 use raft::RoleKind;
@@ -85,11 +85,11 @@ fn unavailable(error: &anyhow::Error) -> Status {
     Status::unavailable(format!("holdfast: {error:#}"))
 }
 
-fn state(seen: &Seen) -> api::BackupState {
-    match &seen.fault {
+fn state(status: &BackupStatus) -> api::BackupState {
+    match &status.fault {
         Some(fault) if fault.is_denied => api::BackupState::Denied,
         Some(_) => api::BackupState::Failing,
-        None if seen.until.is_none() => api::BackupState::Starting,
+        None if status.until.is_none() => api::BackupState::Starting,
         None => api::BackupState::Current,
     }
 }
@@ -108,14 +108,14 @@ impl Backups for BackupsService {
             let Some(backup) = self.leading(&request).await? else {
                 return Ok(api::BackupStatusResponse::default());
             };
-            let seen = backup.seen();
-            let snapshot = seen.snapshot.as_ref();
+            let status = backup.status();
+            let snapshot = status.snapshot.as_ref();
             Ok(api::BackupStatusResponse {
-                state: state(&seen).into(),
-                explanation: seen.fault.as_ref().map_or("", |fault| &fault.text).to_owned(),
+                state: state(&status).into(),
+                explanation: status.fault.as_ref().map_or("", |fault| &fault.text).to_owned(),
                 url: backup.url().to_owned(),
-                since_milliseconds: seen.since.map_or(0, millis),
-                until_milliseconds: seen.until.map_or(0, millis),
+                since_milliseconds: status.since.map_or(0, millis),
+                until_milliseconds: status.until.map_or(0, millis),
                 snapshot_revision: snapshot.map_or(0, |snapshot| signed(snapshot.last.revision.0)),
                 snapshot_bytes: snapshot.map_or(0, |snapshot| snapshot.bytes),
             })

@@ -162,7 +162,7 @@ struct Observer {
 }
 
 /// What an observer finds in a state.
-enum Seen {
+enum Observation {
     /// A value or a leader that was not returned yet.
     Leader(api::LeaderResponse),
     /// Nothing new. The next change will be one of these.
@@ -187,8 +187,8 @@ impl Observer {
     async fn wait(&mut self) -> Result<api::LeaderResponse, Status> {
         loop {
             let changes = match self.look()? {
-                Seen::Leader(response) => return Ok(response),
-                Seen::Nothing(changes) => changes,
+                Observation::Leader(response) => return Ok(response),
+                Observation::Nothing(changes) => changes,
             };
             self.queues.watch.changes(&changes)?.wait().await?;
         }
@@ -196,7 +196,7 @@ impl Observer {
 
     /// Looks for the next value or leader in the current state. Does not keep the state, because
     /// that would keep all its keys in memory.
-    fn look(&mut self) -> Result<Seen, Status> {
+    fn look(&mut self) -> Result<Observation, Status> {
         let published = self.queues.admission.handle().published();
         let header = self.queues.admission.header(&published);
         let next_revision = published.view.revision().next();
@@ -208,9 +208,11 @@ impl Observer {
             *from = found.next;
             match found.events.first().map(|event| event.version) {
                 Some(version) if version.is_tombstone() => break,
-                Some(version) => return Ok(Seen::Leader(answer(header, version))),
+                Some(version) => return Ok(Observation::Leader(answer(header, version))),
                 None if found.next < next_revision => {}
-                None => return Ok(Seen::Nothing(queue::watch(key.clone(), Bytes::new(), *from))),
+                None => {
+                    return Ok(Observation::Nothing(queue::watch(key.clone(), Bytes::new(), *from)));
+                }
             }
         }
         let range = queue::oldest(&self.name);
@@ -218,8 +220,8 @@ impl Observer {
         self.leader =
             leader.as_ref().map(|leader| (Bytes::copy_from_slice(leader.key()), next_revision));
         Ok(match leader {
-            Some(leader) => Seen::Leader(answer(header, &leader)),
-            None => Seen::Nothing(queue::watch(range.key, range.range_end, next_revision)),
+            Some(leader) => Observation::Leader(answer(header, &leader)),
+            None => Observation::Nothing(queue::watch(range.key, range.range_end, next_revision)),
         })
     }
 }

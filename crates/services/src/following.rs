@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use etcd_api::holdfast as api;
 use etcd_api::holdfast::following_server::Following;
-use follow::{Follower, lag_of};
+use follow::{Mirror, lag_of};
 use tonic::{Request, Response, Status};
 
 use crate::admission::{Admission, Learner};
@@ -16,7 +16,7 @@ use crate::counters::Metrics;
 
 const NAME: &str = "holdfast.v1.Following";
 
-/// Shows how far the member is behind, and makes the cluster one of its own.
+/// Shows how far the member is behind, and promotes the cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct FollowingService {
     admission: Admission,
@@ -46,10 +46,10 @@ impl FollowingService {
     }
 
     /// Checks the caller, and returns what follows the source.
-    async fn follower<T>(&self, request: &Request<T>) -> Result<Arc<Follower>, Status> {
+    async fn mirror<T>(&self, request: &Request<T>) -> Result<Arc<Mirror>, Status> {
         let sender = Sender::of(request);
         self.admission.admit_admin(&sender, request.metadata(), Learner::Refuses).await?;
-        self.admission.follower().cloned().ok_or_else(|| {
+        self.admission.mirror().cloned().ok_or_else(|| {
             Status::failed_precondition(
                 "holdfast: this member was started without --follow: call another one, or set it",
             )
@@ -86,12 +86,12 @@ impl Following for FollowingService {
             let sender = Sender::of(&request);
             let published =
                 self.admission.admit_admin(&sender, request.metadata(), Learner::Serves).await?;
-            let follower = self.admission.follower();
-            let lag = follower.map_or_else(|| lag_of(&published), |follower| follower.lag());
+            let mirror = self.admission.mirror();
+            let lag = mirror.map_or_else(|| lag_of(&published), |mirror| mirror.lag());
             Ok(api::FollowStatusResponse {
                 state: lag.state.into(),
                 explanation: lag.explanation,
-                source: follower.map(|follower| follower.urls().collect()).unwrap_or_default(),
+                source: mirror.map(|mirror| mirror.urls().collect()).unwrap_or_default(),
                 revision: signed(lag.revision),
                 source_revision: signed(lag.source_revision),
                 lag_milliseconds: lag.age.map_or(0, millis),
@@ -107,13 +107,13 @@ impl Following for FollowingService {
         request: Request<api::PromoteRequest>,
     ) -> Result<Response<api::PromoteResponse>, Status> {
         let work = async {
-            let follower = self.follower(&request).await?;
+            let mirror = self.mirror(&request).await?;
             let api::PromoteRequest { dry_run, source_lost } = *request.get_ref();
             let promoted = complete(async move {
                 match (dry_run, source_lost) {
-                    (true, _) => follower.check_promotion().await,
-                    (false, true) => follower.promote_without_source().await,
-                    (false, false) => follower.promote().await,
+                    (true, _) => mirror.check_promotion().await,
+                    (false, true) => mirror.promote_without_source().await,
+                    (false, false) => mirror.promote().await,
                 }
             });
             let promoted = promoted.await?;
@@ -130,8 +130,8 @@ impl Following for FollowingService {
         request: Request<api::CancelPromotionRequest>,
     ) -> Result<Response<api::CancelPromotionResponse>, Status> {
         let work = async {
-            let follower = self.follower(&request).await?;
-            complete(async move { follower.cancel_promotion().await }).await?;
+            let mirror = self.mirror(&request).await?;
+            complete(async move { mirror.cancel_promotion().await }).await?;
             Ok(api::CancelPromotionResponse {})
         };
         self.methods.cancel_promotion.answer(work).await
@@ -142,8 +142,8 @@ impl Following for FollowingService {
         request: Request<api::RestartRequest>,
     ) -> Result<Response<api::RestartResponse>, Status> {
         let work = async {
-            let follower = self.follower(&request).await?;
-            complete(async move { follower.restart().await }).await?;
+            let mirror = self.mirror(&request).await?;
+            complete(async move { mirror.restart().await }).await?;
             Ok(api::RestartResponse {})
         };
         self.methods.restart.answer(work).await

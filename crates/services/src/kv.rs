@@ -14,8 +14,9 @@ use std::time::{Duration, Instant};
 
 use etcd_api::etcdserverpb::kv_server::Kv;
 use etcd_api::{Encoded, Refusal, Undecoded, etcdserverpb as api};
-use member::refused;
+use member::{Feature, refused};
 use prost::Message;
+use read::PageStream;
 use replica::Published;
 use store::{Caller, Command, DeletedRange, Response as Executed, TXN_DEPTH_FIRST_RELEASE, Txn};
 use tonic::{Request, Response, Status};
@@ -27,7 +28,6 @@ use crate::authentication::Sender;
 use crate::call::{Counted, Method};
 use crate::convert::{self, TxnRequest, delete_range_answer, put_answer, txn_answer, wire};
 use crate::counters::{Metrics, Outcome, RequestKind};
-use read::PageStream;
 
 const NAME: &str = "etcdserverpb.KV";
 
@@ -67,8 +67,8 @@ impl KvService {
         let sender = Sender::of(&request);
         self.admission.admit(request.metadata(), Learner::Refuses).await?;
         let request = request.into_inner();
-        if let Some(follower) = self.admission.forwarder()
-            && let Some(done) = Box::pin(forward::put(follower, &request)).await?
+        if let Some(mirror) = self.admission.forwarder()
+            && let Some(done) = Box::pin(forward::put(mirror, &request)).await?
         {
             return Ok(done);
         }
@@ -89,8 +89,8 @@ impl KvService {
         let sender = Sender::of(&request);
         self.admission.admit(request.metadata(), Learner::Refuses).await?;
         let request = request.into_inner();
-        if let Some(follower) = self.admission.forwarder()
-            && let Some(done) = Box::pin(forward::delete_range(follower, &request)).await?
+        if let Some(mirror) = self.admission.forwarder()
+            && let Some(done) = Box::pin(forward::delete_range(mirror, &request)).await?
         {
             return Ok(done);
         }
@@ -115,7 +115,7 @@ impl KvService {
         let published = self.admission.admit(request.metadata(), Learner::Refuses).await?;
         let Undecoded(request) = request.into_inner();
         let len = request.len();
-        let forwarded = self.admission.forwarder().map(|follower| (follower, request.clone()));
+        let forwarded = self.admission.forwarder().map(|mirror| (mirror, request.clone()));
         let TxnRequest { txn, is_serializable } = convert::txn(request)?;
         let consistency = Consistency::of(is_serializable);
         store::check_txn(&txn, self.limits.txn_operations_max).map_err(refused)?;
@@ -125,7 +125,7 @@ impl KvService {
             // Otherwise it would keep old tree nodes until they have left the processor's cache.
             drop(published);
             let done = match forwarded {
-                Some((follower, request)) => Box::pin(forward::txn(follower, &request)).await,
+                Some((mirror, request)) => Box::pin(forward::txn(mirror, &request)).await,
                 None => Ok(None),
             };
             let result = match done {
@@ -167,10 +167,12 @@ impl KvService {
         txn: Txn,
     ) -> Result<Answer, Status> {
         self.check_size(request_len)?;
-        if TXN_DEPTH_FIRST_RELEASE < txn.depth() && !self.admission.handle().all_read_deep_txns() {
+        if txn.depth() > TXN_DEPTH_FIRST_RELEASE
+            && !self.admission.handle().all_support(Feature::DeepTransactions)
+        {
             return Err(Status::invalid_argument(format!(
                 "etcdserver: the transaction is nested more than {TXN_DEPTH_FIRST_RELEASE} deep, \
-                 which requires all members to be connected and to run this release"
+                 which requires all members to be connected and to run Holdfast 0.2.0 or later"
             )));
         }
         let done = self.admission.propose(sender, Command::Txn(txn)).await?;
@@ -190,8 +192,8 @@ impl KvService {
         self.admission
             .admit_admin(&Sender::of(&request), request.metadata(), Learner::Refuses)
             .await?;
-        if let Some(follower) = self.admission.forwarder()
-            && let Some(done) = forward::compact(follower, request.get_ref()).await?
+        if let Some(mirror) = self.admission.forwarder()
+            && let Some(done) = forward::compact(mirror, request.get_ref()).await?
         {
             return Ok(done);
         }

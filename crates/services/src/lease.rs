@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use etcd_api::etcdserverpb::lease_server::Lease;
 use etcd_api::{Refusal, etcdserverpb as api};
-use follow::Remote;
+use follow::Upstream;
 use member::{random, refused};
 use store::{Access, Caller, Command, LeaseKeys, LeaseTable, Response as Executed};
 use tokio_stream::{Stream, StreamExt};
@@ -46,10 +46,10 @@ impl LeaseService {
         let published = self.admission.admit(request.metadata(), Learner::Refuses).await?;
         self.admission.check_identity(&published, &sender)?;
         let request = request.into_inner();
-        if let Some(follower) = self.admission.forwarder() {
-            let call = |source: Remote| async move { source.lease().lease_grant(request).await };
-            if let Some(granted) = follower.forward(call).await? {
-                follower.take_lease(granted.id, granted.ttl).await?;
+        if let Some(mirror) = self.admission.forwarder() {
+            let call = |source: Upstream| async move { source.lease().lease_grant(request).await };
+            if let Some(granted) = mirror.forward(call).await? {
+                mirror.take_lease(granted.id, granted.ttl).await?;
                 return Ok(granted);
             }
         }
@@ -70,9 +70,9 @@ impl LeaseService {
         let sender = Sender::of(&request);
         self.admission.admit(request.metadata(), Learner::Refuses).await?;
         let request = request.into_inner();
-        if let Some(follower) = self.admission.forwarder() {
-            let call = |source: Remote| async move { source.lease().lease_revoke(request).await };
-            if let Some(revoked) = follower.forward(call).await? {
+        if let Some(mirror) = self.admission.forwarder() {
+            let call = |source: Upstream| async move { source.lease().lease_revoke(request).await };
+            if let Some(revoked) = mirror.forward(call).await? {
                 return Ok(revoked);
             }
         }
@@ -111,10 +111,10 @@ impl LeaseService {
         self.admission.check_identity(&published, &sender)?;
         drop(published);
         let request = request.into_inner();
-        if let Some(follower) = self.admission.forwarder() {
+        if let Some(mirror) = self.admission.forwarder() {
             let call =
-                |source: Remote| async move { source.lease().lease_time_to_live(request).await };
-            if let Some(answer) = follower.forward(call).await? {
+                |source: Upstream| async move { source.lease().lease_time_to_live(request).await };
+            if let Some(answer) = mirror.forward(call).await? {
                 return Ok(answer);
             }
         }
@@ -203,8 +203,8 @@ async fn renew(
         let keys = admission.handle().lease_keys(id).await.map_err(refused)?;
         check_keys(admission, sender, Access::Write, &keys)?;
     }
-    if let Some(follower) = admission.forwarder()
-        && let Some(ttl) = Box::pin(follower.renew(id)).await?
+    if let Some(mirror) = admission.forwarder()
+        && let Some(ttl) = Box::pin(mirror.renew(id)).await?
     {
         let header = Some(admission.header(&admission.handle().published()).message());
         return Ok(api::LeaseKeepAliveResponse { header, id, ttl });

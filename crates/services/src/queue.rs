@@ -42,7 +42,7 @@ pub(crate) struct Queues {
 }
 
 /// A client's key in a queue. If it is dropped while the client waits, the key is deleted.
-pub(crate) struct Place {
+pub(crate) struct QueueEntry {
     queues: Queues,
     /// `None` once the client has what it waited for.
     key: Option<Bytes>,
@@ -91,7 +91,7 @@ impl Queues {
         name: &[u8],
         lease: i64,
         value: Bytes,
-    ) -> Result<Place, Status> {
+    ) -> Result<QueueEntry, Status> {
         // Without this permission the client cannot wait, and would leave a key for nothing.
         let queue = oldest(name);
         let published = self.admission.handle().published();
@@ -101,7 +101,7 @@ impl Queues {
         let key = Bytes::from([name, format!("/{lease:x}").as_bytes()].concat());
         let put = Put { key: key.clone(), value: value.clone(), lease, ..Put::default() };
         let read = Range { key: key.clone(), ..Range::default() };
-        let mut place = Place {
+        let mut place = QueueEntry {
             queues: self.clone(),
             key: Some(key.clone()),
             created: Revision(0),
@@ -182,7 +182,7 @@ impl Queues {
     }
 }
 
-impl Place {
+impl QueueEntry {
     /// Waits until the client is first. Returns the state in which it is; `None` if its key is gone
     /// by then.
     pub(crate) async fn wait(&self, name: &[u8]) -> Result<Option<Arc<Published>>, Status> {
@@ -203,7 +203,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for QueueEntry {
     /// Deletes the key of a client that no longer waits, so that it blocks nobody.
     fn drop(&mut self) {
         let Some(key) = self.key.take() else { return };

@@ -66,7 +66,7 @@ pub(crate) async fn has_enough_healthy(
 ) -> Result<(), Refusal> {
     let me = handle.identity().member_id;
     let is_healthy = |id: u64| {
-        id == me || handle.connected_for(id).is_some_and(|duration| HEALTHY_AFTER <= duration)
+        id == me || handle.connected_for(id).is_some_and(|duration| duration >= HEALTHY_AFTER)
     };
     let members = published.members.keys().copied();
     let voters: Vec<u64> = members.filter(|id| !published.is_learner(*id)).collect();

@@ -16,8 +16,8 @@ const PLATFORM: &str = "platform";
 /// Where and how the cluster is backed up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupConfig {
-    /// The place.
-    pub place: PlaceConfig,
+    /// The repository.
+    pub repository: RepositoryConfig,
     /// How much may be lost if all members are.
     pub loss_max: Duration,
     /// Interval of snapshots, from which a restore begins.
@@ -39,10 +39,10 @@ pub struct Retention {
     pub monthly: usize,
 }
 
-/// A place for backups, and how to reach it.
+/// A backup repository, and how to reach it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PlaceConfig {
-    /// URL of the place, as it was given.
+pub struct RepositoryConfig {
+    /// URL of the repository, as it was given.
     pub url: String,
     /// What the URL says.
     pub location: Location,
@@ -54,13 +54,13 @@ pub struct PlaceConfig {
     pub endpoint: String,
     /// CA certificates that verify the server, in addition to the public ones.
     pub trusted_ca: Option<PathBuf>,
-    /// Source of the credentials.
+    /// Origin of the credentials.
     pub credentials: CredentialSource,
     /// File with the keys with which backups are encrypted.
     pub encryption_keys: Option<PathBuf>,
 }
 
-/// Where the credentials for a place are found.
+/// Where the credentials for a repository are found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CredentialSource {
     /// Environment variables.
@@ -91,7 +91,8 @@ impl BackupConfig {
             ));
         }
         Ok(Some(BackupConfig {
-            place: PlaceConfig::of(settings, url)?.with_prefix(&settings.text("backup-prefix"))?,
+            repository: RepositoryConfig::of(settings, url)?
+                .with_prefix(&settings.text("backup-prefix"))?,
             loss_max,
             snapshot_every: settings.duration("backup-snapshot-interval"),
             retention: Retention {
@@ -104,29 +105,29 @@ impl BackupConfig {
     }
 }
 
-impl PlaceConfig {
-    /// Returns the same place with another path below the URL.
+impl RepositoryConfig {
+    /// Returns the same repository with another path below the URL.
     ///
     /// # Errors
     ///
     /// If it is no relative path.
-    pub fn with_prefix(&self, prefix: &str) -> Result<PlaceConfig, ConfigError> {
+    pub fn with_prefix(&self, prefix: &str) -> Result<RepositoryConfig, ConfigError> {
         if !is_prefix(prefix) {
             return Err(ConfigError::Contradiction(format!(
                 "--backup-prefix {prefix} is no relative path: write names of letters, digits and \
                  -_.= with / between them"
             )));
         }
-        Ok(PlaceConfig { prefix: prefix.to_owned(), ..self.clone() })
+        Ok(RepositoryConfig { prefix: prefix.to_owned(), ..self.clone() })
     }
 
-    /// Returns settings for the place at a URL, with credentials from the environment.
+    /// Returns settings for the repository at a URL, with credentials from the environment.
     ///
     /// # Errors
     ///
     /// If no backups can be stored at the URL.
-    pub fn new(url: String) -> Result<PlaceConfig, ConfigError> {
-        Ok(PlaceConfig {
+    pub fn new(url: String) -> Result<RepositoryConfig, ConfigError> {
+        Ok(RepositoryConfig {
             location: Location::parse(&url).map_err(ConfigError::Contradiction)?,
             url,
             prefix: String::new(),
@@ -138,13 +139,13 @@ impl PlaceConfig {
         })
     }
 
-    /// Reads the settings for the place at a URL.
+    /// Reads the settings for the repository at a URL.
     ///
     /// # Errors
     ///
     /// If no backups can be stored at the URL, or a setting does not fit to it.
-    pub fn of(settings: &Settings, url: String) -> Result<PlaceConfig, ConfigError> {
-        let mut config = PlaceConfig::new(url)?;
+    pub fn of(settings: &Settings, url: String) -> Result<RepositoryConfig, ConfigError> {
+        let mut config = RepositoryConfig::new(url)?;
         config.region = settings.text("backup-region");
         if !config.region.is_empty() && !matches!(config.location, Location::S3 { .. }) {
             return Err(ConfigError::Contradiction(format!(

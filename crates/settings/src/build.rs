@@ -7,7 +7,7 @@ use crate::duration::parse_duration;
 use crate::error::{ConfigError, alone};
 use crate::flag::Effect;
 use crate::notice::Notice;
-use crate::values::{Settings, Source, default};
+use crate::values::{Origin, Settings, default};
 use crate::{
     AllowList, AuthConfig, AutoCompaction, BackupConfig, CertificateFiles, ClusterConfig,
     ClusterStart, Config, Durability, FeatureGates, FollowConfig, HttpSecurity, InitialCluster,
@@ -117,8 +117,8 @@ fn note_effects(settings: &Settings, notices: &mut Vec<Notice>) -> Result<(), Co
             }
             Effect::Refused(advice) => {
                 if given.value != default(flag) {
-                    let place = settings.place(flag.name);
-                    return Err(ConfigError::Refused { place, advice });
+                    let origin = settings.origin_text(flag.name);
+                    return Err(ConfigError::Refused { origin, advice });
                 }
             }
         }
@@ -131,7 +131,7 @@ fn millis(settings: &Settings, name: &str) -> Duration {
 }
 
 fn member_urls(settings: &Settings) -> MemberUrls {
-    let is_from_file = matches!(settings.source("listen-client-urls"), Some(Source::File(_)));
+    let is_from_file = matches!(settings.origin("listen-client-urls"), Some(Origin::File(_)));
     let must_advertise = settings.is_set("listen-client-urls")
         && !settings.is_set("advertise-client-urls")
         && !is_from_file;
@@ -162,7 +162,10 @@ fn cluster(
         InitialCluster::alone(name, &urls.advertise_peer)
     } else {
         InitialCluster::parse(&text).map_err(|error| {
-            ConfigError::Contradiction(format!("{}: {error}", settings.place("initial-cluster")))
+            ConfigError::Contradiction(format!(
+                "{}: {error}",
+                settings.origin_text("initial-cluster")
+            ))
         })?
     };
     let join = settings.list("join");
@@ -322,7 +325,7 @@ fn cors(settings: &Settings) -> Result<AllowList, ConfigError> {
         let is_origin = rest.is_some_and(|rest| !rest.is_empty() && !rest.contains(['/', '?']));
         if !is_origin && !origin.is_empty() && origin != "*" {
             return Err(ConfigError::Value {
-                place: settings.place("cors"),
+                origin: settings.origin_text("cors"),
                 expected: "origins such as https://example.com:8443, or *".to_owned(),
                 given: origin,
             });
@@ -336,7 +339,7 @@ fn cors(settings: &Settings) -> Result<AllowList, ConfigError> {
 fn auth(settings: &Settings, notices: &mut Vec<Notice>) -> Result<AuthConfig, ConfigError> {
     let text = settings.text("auth-token");
     let tokens = TokenKind::parse(&text, notices).map_err(|expected| ConfigError::Value {
-        place: settings.place("auth-token"),
+        origin: settings.origin_text("auth-token"),
         expected,
         given: text,
     })?;
@@ -373,7 +376,7 @@ fn check_log_rotation(settings: &Settings) -> Result<(), ConfigError> {
         return Ok(());
     }
     Err(ConfigError::Value {
-        place: settings.place("log-rotation-config-json"),
+        origin: settings.origin_text("log-rotation-config-json"),
         expected: r#"a JSON object such as {"maxsize": 100}"#.to_owned(),
         given: text,
     })
@@ -383,7 +386,7 @@ fn check_log_rotation(settings: &Settings) -> Result<(), ConfigError> {
 fn auto_compaction(settings: &Settings) -> Result<AutoCompaction, ConfigError> {
     let text = settings.text("auto-compaction-retention");
     let invalid = |expected: &str| ConfigError::Value {
-        place: settings.place("auto-compaction-retention"),
+        origin: settings.origin_text("auto-compaction-retention"),
         expected: expected.to_owned(),
         given: text.clone(),
     };
@@ -418,7 +421,7 @@ fn spans(settings: &Settings) -> Result<Option<SpansConfig>, ConfigError> {
     };
     if !authority.is_some_and(is_address) {
         return Err(ConfigError::Value {
-            place: settings.place("distributed-tracing-address"),
+            origin: settings.origin_text("distributed-tracing-address"),
             expected: "an address of the form host:port, such as localhost:4317".to_owned(),
             given: address,
         });
@@ -434,7 +437,7 @@ fn spans(settings: &Settings) -> Result<Option<SpansConfig>, ConfigError> {
 
 fn log(settings: &Settings) -> Result<LogConfig, ConfigError> {
     let names = settings.paths("log-outputs");
-    if 1 < names.len() && names.iter().any(|name| name.as_os_str() == "default") {
+    if names.len() > 1 && names.iter().any(|name| name.as_os_str() == "default") {
         let names: Vec<_> = names.iter().map(|name| name.to_string_lossy()).collect();
         return Err(ConfigError::Contradiction(format!(
             "--log-outputs {} combines default with other outputs; use stderr instead of default",

@@ -115,7 +115,7 @@ fn check_timing(config: &Config) -> Result<(), ConfigError> {
              [{heartbeat}ms]"
         )));
     }
-    if ELECTION_MAX < config.timing.election {
+    if config.timing.election > ELECTION_MAX {
         return Err(wrong(format!(
             "--election-timeout[{election}ms] is too long, and should be at most {}ms",
             ELECTION_MAX.as_millis()
@@ -257,7 +257,7 @@ fn give_advice(config: &Config, settings: &Settings, notices: &mut Vec<Notice>) 
                 .to_owned(),
         ));
     }
-    if REQUEST_BYTES_RECOMMENDED < config.limits.request_bytes {
+    if config.limits.request_bytes > REQUEST_BYTES_RECOMMENDED {
         notices.push(Notice::warn(format!(
             "--max-request-bytes is {}; requests above {REQUEST_BYTES_RECOMMENDED} bytes delay \
              heartbeats",

@@ -23,11 +23,11 @@ pub(crate) fn read(path: &Path) -> Result<String, ConfigError> {
         .and_then(|file| file.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes))
         .map_err(|source: io::Error| ConfigError::FileUnreadable { path: path.into(), source })?;
     let unusable = |reason| ConfigError::FileUnusable { path: path.into(), reason };
-    if FILE_BYTES_MAX < bytes.len() {
+    if bytes.len() > FILE_BYTES_MAX {
         return Err(unusable(format!("the file is larger than {FILE_BYTES_MAX} bytes")));
     }
     let text = decode(&bytes).map_err(unusable)?;
-    if DEPTH_MAX < depth(&text) {
+    if depth(&text) > DEPTH_MAX {
         return Err(unusable(format!("brackets are nested more than {DEPTH_MAX} levels deep")));
     }
     Ok(text)

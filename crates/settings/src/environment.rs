@@ -9,7 +9,7 @@ use crate::flag::{Effect, Flag};
 use crate::nearest::{misspelt, nearest};
 use crate::notice::Notice;
 use crate::table;
-use crate::values::{Settings, Source};
+use crate::values::{Origin, Settings};
 
 /// Environment variables by their names. Values may be paths that are not UTF-8.
 pub type Environment = BTreeMap<String, OsString>;
@@ -49,11 +49,11 @@ pub(crate) fn apply(
         if settings.is_set(flag.target()) {
             notices.push(Notice::warn(format!(
                 "{variable} is ignored, because {} is given",
-                settings.place(flag.target())
+                settings.origin_text(flag.target())
             )));
             continue;
         }
-        settings.set(flag, value, Source::Environment(variable.clone()))?;
+        settings.set(flag, value, Origin::Environment(variable.clone()))?;
         notices.push(Notice::info(format!("using {variable} for --{}", flag.target())));
     }
     for variable in environment.keys() {

@@ -7,10 +7,10 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// A value is invalid for its flag.
-    #[error("invalid value `{given}` for {place}: expected {expected}")]
+    #[error("invalid value `{given}` for {origin}: expected {expected}")]
     Value {
         /// Flag, environment variable or key of the file.
-        place: String,
+        origin: String,
         /// Description of valid values.
         expected: String,
         /// The invalid value.
@@ -65,10 +65,10 @@ pub enum ConfigError {
         expected: &'static str,
     },
     /// A flag of etcd asks for something that Holdfast does not support.
-    #[error("{place} cannot be used: {advice}")]
+    #[error("{origin} cannot be used: {advice}")]
     Refused {
         /// Flag, environment variable or key of the file.
-        place: String,
+        origin: String,
         /// What to do instead.
         advice: &'static str,
     },

@@ -8,7 +8,7 @@ use crate::error::ConfigError;
 use crate::flag::{Effect, Flag, Kind};
 use crate::nearest::nearest;
 use crate::notice::Notice;
-use crate::values::{Settings, Source};
+use crate::values::{Origin, Settings};
 use crate::{document, table};
 
 /// Keys that etcd accepts and that have no effect here.
@@ -122,7 +122,7 @@ impl File<'_> {
         if text.is_empty() && flag.kind != Kind::Text {
             return Ok(());
         }
-        self.settings.set(flag, text.as_ref(), Source::File(key.to_owned()))
+        self.settings.set(flag, text.as_ref(), Origin::File(key.to_owned()))
     }
 
     /// Returns a value as it would be written on the command line; `None` for null.

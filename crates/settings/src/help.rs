@@ -32,7 +32,7 @@ Usage:
     Show how far this cluster is behind the one that it follows, or make it one of its own.
 
   holdfast backup status|verify|restore URL
-    Show or verify what the backups at a place hold, or restore a member as of any moment.
+    Show or verify what the backups at a origin hold, or restore a member as of any moment.
 
   holdfast backup create|release NAME --endpoints URLS
     Store a snapshot beside the other backups and keep it, or keep it no longer.

@@ -80,6 +80,6 @@ mod tests {
             }
             taken += usize::from(check(&bytes));
         }
-        assert!(0 < taken && taken < ROUNDS, "{taken} of {ROUNDS} were accepted");
+        assert!(taken > 0 && taken < ROUNDS, "{taken} of {ROUNDS} were accepted");
     }
 }

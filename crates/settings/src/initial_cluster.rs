@@ -61,7 +61,7 @@ impl InitialCluster {
             })?;
             members.entry(name.to_owned()).or_default().push(url);
         }
-        if MEMBERS_MAX < members.len() {
+        if members.len() > MEMBERS_MAX {
             return Err(InitialClusterError::TooMany(members.len()));
         }
         for urls in members.values_mut() {

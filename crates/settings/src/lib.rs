@@ -43,7 +43,7 @@ use std::time::Duration;
 
 pub use allow_list::AllowList;
 pub use auth::{AuthConfig, JWT_ALGORITHMS, JwtOptions, TokenKind};
-pub use backup::{BackupConfig, CredentialSource, PlaceConfig, Retention};
+pub use backup::{BackupConfig, CredentialSource, RepositoryConfig, Retention};
 pub use environment::Environment;
 pub use error::ConfigError;
 pub use features::FeatureGates;
@@ -55,11 +55,11 @@ pub use url::{Scheme, Url, UrlError, joined};
 
 pub use arguments::parse as parse_arguments;
 pub use help::print_flags;
-pub use table::{BACKUP_PLACE, Group};
+pub use table::{Group, REPOSITORY_FLAGS};
 
 pub use escape::{escaped, escaped_path};
 pub use initial_cluster::{InitialCluster, InitialClusterError};
-pub use values::{Settings, Source};
+pub use values::{Origin, Settings};
 
 /// The settings of a member.
 #[derive(Clone, Debug)]
@@ -434,7 +434,7 @@ pub fn load(arguments: &[OsString], environment: &Environment) -> Result<Loaded,
     let mut notices = Vec::new();
     let mut settings = Settings::new(table::GROUPS);
     for (flag, value) in &parsed.flags {
-        settings.set(flag, value, Source::Arguments)?;
+        settings.set(flag, value, Origin::Arguments)?;
     }
     if let Some(word) = parsed.words.into_iter().next() {
         return Err(ConfigError::NotAFlag(word.to_string_lossy().into_owned()));

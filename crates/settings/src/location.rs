@@ -1,11 +1,11 @@
-//! URLs of places for backups.
+//! URLs of backup repositories.
 
 use std::path::PathBuf;
 
 const FORMS: &str = "file:///DIRECTORY, s3://BUCKET/PATH, gs://BUCKET/PATH or \
                      az://ACCOUNT/CONTAINER/PATH";
 
-/// A place where backups can be stored. A path is relative, and may be empty.
+/// A repository where backups can be stored. A path is relative, and may be empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Location {
     /// A directory.
@@ -40,9 +40,9 @@ impl Location {
     ///
     /// # Errors
     ///
-    /// If it names no place for backups. The text says which URLs do.
+    /// If it names no backup repository. The text says which URLs do.
     pub fn parse(url: &str) -> Result<Location, String> {
-        let wrong = || format!("{url} is no place for backups: write {FORMS}");
+        let wrong = || format!("{url} is not the URL of a backup repository: write {FORMS}");
         let (scheme, rest) = url.split_once("://").ok_or_else(wrong)?;
         if scheme == "file" {
             return match rest.starts_with('/') {

@@ -35,7 +35,7 @@ fn edit_distance(from: &str, to: &str) -> usize {
         for (j, other) in to.iter().enumerate() {
             let replaced = above[j] + usize::from(letter != other);
             let mut best = replaced.min(above[j + 1] + 1).min(row[j] + 1);
-            if 0 < i && 0 < j && *letter == to[j - 1] && from[i - 1] == *other {
+            if i > 0 && j > 0 && *letter == to[j - 1] && from[i - 1] == *other {
                 best = best.min(above_that[j - 1] + 1);
             }
             row.push(best);

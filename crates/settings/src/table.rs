@@ -7,7 +7,7 @@ mod operation;
 mod security;
 
 use crate::flag::{Flag, past};
-pub use operation::BACKUP_PLACE;
+pub use operation::REPOSITORY_FLAGS;
 
 /// A group of flags.
 #[derive(Clone, Copy, Debug)]

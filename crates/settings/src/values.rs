@@ -10,9 +10,9 @@ use crate::flag::{Flag, Value};
 use crate::table::{Group, find_in};
 use crate::url::Url;
 
-/// Source of a value.
+/// Where a value was set.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum Origin {
     /// The command line.
     Arguments,
     /// The environment variable of this name.
@@ -32,18 +32,18 @@ pub struct Settings {
 #[derive(Debug)]
 pub(crate) struct Given {
     pub(crate) value: Value,
-    source: Source,
+    origin: Origin,
     /// Name under which the flag was set, which may be an old one.
     pub(crate) named: &'static Flag,
 }
 
-impl Source {
-    /// Returns how error messages refer to the place where `flag` was set.
-    pub(crate) fn place(&self, flag: &Flag) -> String {
+impl Origin {
+    /// Returns how error messages refer to the origin of a value of `flag`.
+    pub(crate) fn origin_text(&self, flag: &Flag) -> String {
         match self {
-            Source::Arguments => format!("--{}", flag.name),
-            Source::Environment(variable) => variable.clone(),
-            Source::File(key) => format!("`{key}` in the configuration file"),
+            Origin::Arguments => format!("--{}", flag.name),
+            Origin::Environment(variable) => variable.clone(),
+            Origin::File(key) => format!("`{key}` in the configuration file"),
         }
     }
 }
@@ -64,38 +64,38 @@ impl Settings {
         &mut self,
         flag: &'static Flag,
         text: &OsStr,
-        source: Source,
+        origin: Origin,
     ) -> Result<(), ConfigError> {
         let named = flag;
         let flag = self.known(named.target());
         let value = flag.read(text).map_err(|expected| ConfigError::Value {
-            place: source.place(named),
+            origin: origin.origin_text(named),
             expected,
             given: text.to_string_lossy().into_owned(),
         })?;
         let has_own_value =
             self.values.get(flag.name).is_some_and(|given| given.named.name == flag.name);
         if named.name == flag.name || !has_own_value {
-            self.values.insert(flag.name, Given { value, source, named });
+            self.values.insert(flag.name, Given { value, origin, named });
         }
         Ok(())
     }
 
-    /// Returns the source of a flag's value; `None` if it was not set.
-    pub fn source(&self, name: &str) -> Option<&Source> {
-        self.values.get(name).map(|given| &given.source)
+    /// Returns the origin of a flag's value; `None` if it was not set.
+    pub fn origin(&self, name: &str) -> Option<&Origin> {
+        self.values.get(name).map(|given| &given.origin)
     }
 
     /// Returns whether a flag was set.
     pub(crate) fn is_set(&self, name: &str) -> bool {
-        self.source(name).is_some()
+        self.origin(name).is_some()
     }
 
-    /// Returns how error messages refer to the place where a flag was set, or to the flag itself.
-    pub(crate) fn place(&self, name: &str) -> String {
+    /// Returns how error messages refer to the origin of a flag's value, or to the flag itself.
+    pub(crate) fn origin_text(&self, name: &str) -> String {
         match self.values.get(name) {
-            Some(given) => given.source.place(given.named),
-            None => Source::Arguments.place(self.known(name)),
+            Some(given) => given.origin.origin_text(given.named),
+            None => Origin::Arguments.origin_text(self.known(name)),
         }
     }
 

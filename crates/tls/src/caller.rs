@@ -10,7 +10,7 @@ use settings::{CertificateFiles, TlsConfig, TlsPolicy, TlsVersion};
 
 use crate::chain::Chains;
 use crate::error::TlsError;
-use crate::material::{self, Role, Side};
+use crate::material::{self, FlagGroup, Role};
 use crate::reload::{CHECK_INTERVAL, Reloading};
 use crate::server::{files, rules};
 use crate::suites;
@@ -52,12 +52,12 @@ const POLICY: TlsPolicy = TlsPolicy {
 impl CallerTls {
     /// Creates a configuration for members whose certificates a CA has signed.
     pub(crate) fn new(tls: &TlsConfig, policy: &TlsPolicy) -> Result<CallerTls, TlsError> {
-        CallerTls::make(Side::Peer, tls, policy, Verification::Required)
+        CallerTls::make(FlagGroup::Peer, tls, policy, Verification::Required)
     }
 
     /// Creates a configuration for members with self-signed certificates.
     pub(crate) fn unverified(tls: &TlsConfig, policy: &TlsPolicy) -> Result<CallerTls, TlsError> {
-        CallerTls::make(Side::Peer, tls, policy, Verification::Impossible)
+        CallerTls::make(FlagGroup::Peer, tls, policy, Verification::Impossible)
     }
 
     /// Creates a configuration for a command line tool.
@@ -72,7 +72,7 @@ impl CallerTls {
         };
         let Tool { identity, trusted_ca, is_unverified: _ } = tool;
         let tls = TlsConfig { identity, trusted_ca, ..TlsConfig::default() };
-        CallerTls::make(Side::Tool, &tls, &POLICY, verification)
+        CallerTls::make(FlagGroup::Tool, &tls, &POLICY, verification)
     }
 
     /// Creates a configuration for object stores. Public CAs are trusted, and those in a file.
@@ -82,11 +82,11 @@ impl CallerTls {
     /// If the file cannot be used.
     pub fn of_object_store(trusted_ca: Option<PathBuf>) -> Result<CallerTls, TlsError> {
         let tls = TlsConfig { trusted_ca, ..TlsConfig::default() };
-        CallerTls::make(Side::ObjectStore, &tls, &POLICY, Verification::Required)
+        CallerTls::make(FlagGroup::ObjectStore, &tls, &POLICY, Verification::Required)
     }
 
     fn make(
-        side: Side,
+        side: FlagGroup,
         tls: &TlsConfig,
         policy: &TlsPolicy,
         verification: Verification,
@@ -105,7 +105,7 @@ impl CallerTls {
 }
 
 fn client_config(
-    side: Side,
+    side: FlagGroup,
     tls: &TlsConfig,
     policy: &TlsPolicy,
     verification: Verification,
@@ -117,10 +117,10 @@ fn client_config(
         (Verification::Required, trusted_ca) => {
             let mut roots = match trusted_ca {
                 Some(path) => material::roots(side, path)?,
-                None if side == Side::ObjectStore => Vec::new(),
+                None if side == FlagGroup::ObjectStore => Vec::new(),
                 None => material::system_roots(),
             };
-            if side == Side::ObjectStore {
+            if side == FlagGroup::ObjectStore {
                 roots.extend(material::public_roots());
             }
             (Some(Chains { roots, purpose: Purpose::Server, algorithms }), rules(side, tls)?)
@@ -146,7 +146,7 @@ fn client_config(
             builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(shown)))
         }
     };
-    let protocol = if side == Side::ObjectStore { &b"http/1.1"[..] } else { b"h2" };
+    let protocol = if side == FlagGroup::ObjectStore { &b"http/1.1"[..] } else { b"h2" };
     config.alpn_protocols = vec![protocol.to_vec()];
     config.resumption = Resumption::disabled();
     Ok(config)

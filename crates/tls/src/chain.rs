@@ -150,7 +150,7 @@ impl Chains {
                 continue;
             }
             search.signatures += 1;
-            if SIGNATURES_MAX < search.signatures {
+            if search.signatures > SIGNATURES_MAX {
                 return Err(ChainError::TooLong);
             }
             if let Err(error) = self.check_issuer(chain, issuer, is_root, search.now) {

@@ -8,14 +8,14 @@ use settings::TlsVersion;
 
 /// A file, and the flag that names it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Source {
+pub struct NamedFile {
     /// The flag with its dashes, or a description if no flag names the file.
     pub flag: &'static str,
     /// Path of the file.
     pub path: PathBuf,
 }
 
-impl std::fmt::Display for Source {
+impl std::fmt::Display for NamedFile {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} ({})", self.path.display(), self.flag)
     }
@@ -28,7 +28,7 @@ pub enum TlsError {
     #[error("{source_file} cannot be read: check that it exists and that this user may read it")]
     Unreadable {
         /// The file.
-        source_file: Source,
+        source_file: NamedFile,
         /// Error of the operating system.
         source: io::Error,
     },
@@ -36,7 +36,7 @@ pub enum TlsError {
     #[error("{source_file} cannot be used: {found}; expected {expected}")]
     Unusable {
         /// The file.
-        source_file: Source,
+        source_file: NamedFile,
         /// What is wrong with the content.
         found: String,
         /// Description of valid content.
@@ -46,9 +46,9 @@ pub enum TlsError {
     #[error("the key in {key} does not belong to the first certificate in {certificate}: {reason}")]
     Mismatch {
         /// File of the certificate.
-        certificate: Source,
+        certificate: NamedFile,
         /// File of the key.
-        key: Source,
+        key: NamedFile,
         /// Details of the mismatch.
         reason: String,
     },

@@ -9,7 +9,7 @@ use rustls::pki_types::{SignatureVerificationAlgorithm, SubjectPublicKeyInfoDer}
 use rustls::sign::SigningKey;
 use x509_parser::prelude::{FromDer, SubjectPublicKeyInfo, X509Certificate};
 
-use crate::error::{Source, TlsError};
+use crate::error::{NamedFile, TlsError};
 use crate::material::{self, unusable};
 use crate::pem::Block;
 use crate::signatures::P521_SHA512;
@@ -122,7 +122,7 @@ impl Keys {
     ) -> Result<Keys, KeysError> {
         let algorithm =
             Algorithm::find(algorithm).ok_or_else(|| KeysError::Unknown(algorithm.to_owned()))?;
-        let source = |path: &Path| Source { flag: "--auth-token", path: path.to_owned() };
+        let source = |path: &Path| NamedFile { flag: "--auth-token", path: path.to_owned() };
         if let Kind::Secret(kind) = algorithm.kind {
             let source_file = source(private.ok_or(KeysError::Missing)?);
             let bytes = std::fs::read(&source_file.path)
@@ -211,7 +211,7 @@ impl Form {
 }
 
 /// Reads the public key in a file, which may be a certificate.
-fn public_key(source_file: &Source) -> Result<Vec<u8>, TlsError> {
+fn public_key(source_file: &NamedFile) -> Result<Vec<u8>, TlsError> {
     let blocks = material::blocks(source_file, PUBLIC_KEY_FORMS)?;
     let key = blocks.iter().find_map(public_key_in);
     key.ok_or_else(|| unusable(source_file, &"it has no public key", PUBLIC_KEY_FORMS))

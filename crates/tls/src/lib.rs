@@ -66,7 +66,7 @@ pub use error::handshake_failure;
 pub use identity::Identity;
 pub use server::ServerTls;
 
-use material::Side;
+use material::FlagGroup;
 use settings::{CertificateFiles, Config, Url};
 
 /// Creates the TLS configurations of all listeners and outgoing connections.
@@ -111,11 +111,11 @@ impl TlsFactory {
         let speaks_tls = |urls: &[Url]| urls.iter().any(|url| url.scheme().is_tls());
         let server = |side, tls: &_| ServerTls::new(side, tls, policy).map(Arc::new);
         let client_server = match client.identity {
-            Some(_) => Some(server(Side::Client, &client)?),
+            Some(_) => Some(server(FlagGroup::Client, &client)?),
             None => None,
         };
         let peer_server = match peer.identity {
-            Some(_) => Some(server(Side::Peer, &peer)?),
+            Some(_) => Some(server(FlagGroup::Peer, &peer)?),
             None => None,
         };
         let calls_with_tls = peer_server.is_some() || speaks_tls(&urls.advertise_peer);

@@ -13,7 +13,7 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;
 use x509_parser::revocation_list::CertificateRevocationList;
 
-use crate::error::{Source, TlsError};
+use crate::error::{NamedFile, TlsError};
 use crate::identity::Identity;
 use crate::pem::{self, Block};
 use crate::signatures::signing_key;
@@ -25,9 +25,9 @@ const KEY_FORMS: &str = "an RSA key of 2048 bits or more, or one of P-256, P-384
 
 const CERTIFICATE_FORM: &str = "a certificate in PEM (BEGIN CERTIFICATE) or DER";
 
-/// Side whose flags name the files.
+/// The group of flags that names the files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Side {
+pub(crate) enum FlagGroup {
     /// Flags for connections with clients.
     Client,
     /// Flags for connections with other members.
@@ -51,65 +51,69 @@ pub(crate) enum Role {
     Calling,
 }
 
-impl Side {
+impl FlagGroup {
     /// Returns the flags for a certificate and its key.
     pub(crate) fn pair(self, role: Role) -> (&'static str, &'static str) {
         match (self, role) {
-            (Side::Client, Role::Called) => ("--cert-file", "--key-file"),
-            (Side::Client, Role::Calling) => ("--client-cert-file", "--client-key-file"),
-            (Side::Peer, Role::Called) => ("--peer-cert-file", "--peer-key-file"),
-            (Side::Peer, Role::Calling) => ("--peer-client-cert-file", "--peer-client-key-file"),
-            (Side::Tool | Side::ObjectStore, Role::Called | Role::Calling) => ("--cert", "--key"),
+            (FlagGroup::Client, Role::Called) => ("--cert-file", "--key-file"),
+            (FlagGroup::Client, Role::Calling) => ("--client-cert-file", "--client-key-file"),
+            (FlagGroup::Peer, Role::Called) => ("--peer-cert-file", "--peer-key-file"),
+            (FlagGroup::Peer, Role::Calling) => {
+                ("--peer-client-cert-file", "--peer-client-key-file")
+            }
+            (FlagGroup::Tool | FlagGroup::ObjectStore, Role::Called | Role::Calling) => {
+                ("--cert", "--key")
+            }
         }
     }
 
     /// Returns the flag for the CA certificates.
     pub(crate) fn roots(self) -> &'static str {
         match self {
-            Side::Client => "--trusted-ca-file",
-            Side::Peer => "--peer-trusted-ca-file",
-            Side::Tool => "--cacert",
-            Side::ObjectStore => "--backup-cacert",
+            FlagGroup::Client => "--trusted-ca-file",
+            FlagGroup::Peer => "--peer-trusted-ca-file",
+            FlagGroup::Tool => "--cacert",
+            FlagGroup::ObjectStore => "--backup-cacert",
         }
     }
 
     /// Returns the flag for the allowed common names.
     pub(crate) fn allowed_names(self) -> &'static str {
         match self {
-            Side::Client => "--client-cert-allowed-cn",
-            Side::Peer => "--peer-cert-allowed-cn",
-            Side::Tool | Side::ObjectStore => "--allowed-cn",
+            FlagGroup::Client => "--client-cert-allowed-cn",
+            FlagGroup::Peer => "--peer-cert-allowed-cn",
+            FlagGroup::Tool | FlagGroup::ObjectStore => "--allowed-cn",
         }
     }
 
     /// Returns the flag for the allowed host names.
     pub(crate) fn allowed_hostnames(self) -> &'static str {
         match self {
-            Side::Client => "--client-cert-allowed-hostname",
-            Side::Peer => "--peer-cert-allowed-hostname",
-            Side::Tool | Side::ObjectStore => "--allowed-hostname",
+            FlagGroup::Client => "--client-cert-allowed-hostname",
+            FlagGroup::Peer => "--peer-cert-allowed-hostname",
+            FlagGroup::Tool | FlagGroup::ObjectStore => "--allowed-hostname",
         }
     }
 
     /// Returns the flag for the revocation list.
     pub(crate) fn revoked(self) -> &'static str {
         match self {
-            Side::Client => "--client-crl-file",
-            Side::Peer => "--peer-crl-file",
-            Side::Tool | Side::ObjectStore => "--crl",
+            FlagGroup::Client => "--client-crl-file",
+            FlagGroup::Peer => "--peer-crl-file",
+            FlagGroup::Tool | FlagGroup::ObjectStore => "--crl",
         }
     }
 }
 
 /// Reads a certificate and its key.
 pub(crate) fn shown(
-    side: Side,
+    side: FlagGroup,
     role: Role,
     files: &CertificateFiles,
 ) -> Result<CertifiedKey, TlsError> {
     let (certificate_flag, key_flag) = side.pair(role);
-    let certificate_file = Source { flag: certificate_flag, path: files.certificate.clone() };
-    let key_file = Source { flag: key_flag, path: files.key.clone() };
+    let certificate_file = NamedFile { flag: certificate_flag, path: files.certificate.clone() };
+    let key_file = NamedFile { flag: key_flag, path: files.key.clone() };
     let chain = certificates(&certificate_file)?;
     let keys = keys(&key_file)?;
     let first = chain.first().expect("a file without certificates was refused");
@@ -123,7 +127,7 @@ pub(crate) fn shown(
 
 /// Logs a warning for each expired certificate in a file.
 pub(crate) fn warn_of_expired(flag: &'static str, path: &Path) {
-    let source_file = Source { flag, path: path.to_owned() };
+    let source_file = NamedFile { flag, path: path.to_owned() };
     let now = now();
     for certificate in certificates(&source_file).into_iter().flatten() {
         if certificate.has_expired(now) {
@@ -141,7 +145,7 @@ pub(crate) fn warn_if_nameless(flag: &'static str, path: &Path, leaf: &Certifica
     let names = Certificate::read(leaf).ok().and_then(|certificate| certificate.names);
     if names.is_none_or(|names| names.hosts.is_empty() && names.addresses.is_empty()) {
         warn!(
-            file = %Source { flag, path: path.to_owned() },
+            file = %NamedFile { flag, path: path.to_owned() },
             "certificate has no subjectAltName: clients that verify it will refuse it"
         );
     }
@@ -185,8 +189,8 @@ fn describe(certificate: &Certificate) -> String {
 }
 
 /// Reads CA certificates.
-pub(crate) fn roots(side: Side, path: &Path) -> Result<Vec<Certificate>, TlsError> {
-    certificates(&Source { flag: side.roots(), path: path.to_owned() })
+pub(crate) fn roots(side: FlagGroup, path: &Path) -> Result<Vec<Certificate>, TlsError> {
+    certificates(&NamedFile { flag: side.roots(), path: path.to_owned() })
 }
 
 /// Reads the CA certificates that the operating system trusts. As in etcd, they are used if no file
@@ -207,7 +211,7 @@ pub(crate) fn public_roots() -> Vec<Certificate> {
 }
 
 /// Reads all certificates in a file. There must be at least one.
-fn certificates(source_file: &Source) -> Result<Vec<Certificate>, TlsError> {
+fn certificates(source_file: &NamedFile) -> Result<Vec<Certificate>, TlsError> {
     let mut found = Vec::new();
     let blocks = blocks(source_file, CERTIFICATE_FORM)?;
     for block in &blocks {
@@ -230,7 +234,7 @@ const NOT_DER: &str = "it is encrypted, or binary but not DER; convert PKCS#12 (
                        `openssl pkcs12 -nodes -in FILE -out FILE.pem`";
 
 /// Reads all keys in a file. There must be at least one.
-pub(crate) fn keys(source_file: &Source) -> Result<Vec<Arc<dyn SigningKey>>, TlsError> {
+pub(crate) fn keys(source_file: &NamedFile) -> Result<Vec<Arc<dyn SigningKey>>, TlsError> {
     let blocks = blocks(source_file, KEY_FORMS)?;
     let mut found = Vec::new();
     for block in &blocks {
@@ -259,14 +263,22 @@ pub(crate) fn keys(source_file: &Source) -> Result<Vec<Arc<dyn SigningKey>>, Tls
 }
 
 /// Reads the objects in a file.
-pub(crate) fn blocks(source_file: &Source, expected: &'static str) -> Result<Vec<Block>, TlsError> {
+pub(crate) fn blocks(
+    source_file: &NamedFile,
+    expected: &'static str,
+) -> Result<Vec<Block>, TlsError> {
     let bytes = std::fs::read(&source_file.path)
         .map_err(|source| TlsError::Unreadable { source_file: source_file.clone(), source })?;
     pem::blocks(&bytes).map_err(|error| unusable(source_file, &error, expected))
 }
 
 /// Returns the error for a file without the expected content, which lists what it contains instead.
-fn lacking(source_file: &Source, what: &str, blocks: &[Block], expected: &'static str) -> TlsError {
+fn lacking(
+    source_file: &NamedFile,
+    what: &str,
+    blocks: &[Block],
+    expected: &'static str,
+) -> TlsError {
     let labels: Vec<&str> = blocks.iter().filter_map(|block| block.label.as_deref()).collect();
     let found = match labels.is_empty() {
         true => format!("it contains no {what}"),
@@ -277,9 +289,9 @@ fn lacking(source_file: &Source, what: &str, blocks: &[Block], expected: &'stati
 
 impl Revoked {
     /// Reads one or more revocation lists in PEM, or one in DER.
-    pub(crate) fn read(side: Side, path: &Path) -> Result<Revoked, TlsError> {
+    pub(crate) fn read(side: FlagGroup, path: &Path) -> Result<Revoked, TlsError> {
         const FORM: &str = "a revocation list in PEM (BEGIN X509 CRL) or DER";
-        let source_file = Source { flag: side.revoked(), path: path.to_owned() };
+        let source_file = NamedFile { flag: side.revoked(), path: path.to_owned() };
         let blocks = blocks(&source_file, FORM)?;
         let is_list = |block: &&Block| matches!(block.label.as_deref(), None | Some("X509 CRL"));
         if blocks.iter().find(is_list).is_none() {
@@ -310,7 +322,7 @@ fn trimmed(serial: &[u8]) -> Vec<u8> {
 }
 
 pub(crate) fn unusable(
-    source_file: &Source,
+    source_file: &NamedFile,
     found: &dyn std::fmt::Display,
     expected: &'static str,
 ) -> TlsError {
@@ -326,7 +338,7 @@ mod tests {
     fn public_cas_are_known_without_any_file() {
         let roots = public_roots();
         assert_eq!(roots.len(), webpki_root_certs::TLS_SERVER_ROOT_CERTS.len());
-        assert!(100 < roots.len(), "only {} CAs", roots.len());
+        assert!(roots.len() > 100, "only {} CAs", roots.len());
         assert!(roots.iter().all(|root| root.issuing.is_authority));
     }
 }

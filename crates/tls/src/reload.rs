@@ -25,11 +25,11 @@ pub(crate) struct Reloading<T> {
     make: Make<T>,
     files: Vec<PathBuf>,
     interval: Duration,
-    seen: Mutex<Seen>,
+    seen: Mutex<FileStates>,
 }
 
 /// State of the files when the value was created.
-struct Seen {
+struct FileStates {
     checked_at: Instant,
     stamps: Vec<Option<Stamp>>,
     /// Error that was logged last, so that it is logged only once.
@@ -67,7 +67,7 @@ impl<T> Reloading<T> {
         // Taken before the files are read, so that later changes are noticed.
         let stamps = stamps(&files);
         let value = ArcSwap::from_pointee(make()?);
-        let seen = Seen { checked_at: Instant::now(), stamps, complaint: None };
+        let seen = FileStates { checked_at: Instant::now(), stamps, complaint: None };
         Ok(Reloading { value, make: Box::new(make), files, interval, seen: Mutex::new(seen) })
     }
 
@@ -79,7 +79,7 @@ impl<T> Reloading<T> {
         self.value.load_full()
     }
 
-    fn refresh(&self, seen: &mut Seen) {
+    fn refresh(&self, seen: &mut FileStates) {
         if seen.checked_at.elapsed() < self.interval {
             return;
         }
@@ -91,7 +91,7 @@ impl<T> Reloading<T> {
         match (self.make)() {
             Ok(value) => {
                 self.value.store(Arc::new(value));
-                *seen = Seen { checked_at: seen.checked_at, stamps, complaint: None };
+                *seen = FileStates { checked_at: seen.checked_at, stamps, complaint: None };
                 info!(files = ?self.files, "reloaded certificates");
             }
             // The next check tries again: perhaps only one of two files has been replaced.

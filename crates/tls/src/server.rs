@@ -14,7 +14,7 @@ use settings::{TlsConfig, TlsPolicy};
 
 use crate::chain::Chains;
 use crate::error::TlsError;
-use crate::material::{self, Revoked, Role, Side};
+use crate::material::{self, FlagGroup, Revoked, Role};
 use crate::reload::{CHECK_INTERVAL, Reloading};
 use crate::suites;
 use crate::verifier::{ClientVerifier, Rules};
@@ -29,7 +29,7 @@ pub struct ServerTls {
 impl ServerTls {
     /// Creates the configuration from its files.
     pub(crate) fn new(
-        side: Side,
+        side: FlagGroup,
         tls: &TlsConfig,
         policy: &TlsPolicy,
     ) -> Result<ServerTls, TlsError> {
@@ -38,7 +38,7 @@ impl ServerTls {
 
     pub(crate) fn with_check_interval(
         interval: Duration,
-        side: Side,
+        side: FlagGroup,
         tls: &TlsConfig,
         policy: &TlsPolicy,
     ) -> Result<ServerTls, TlsError> {
@@ -69,7 +69,7 @@ pub(crate) fn files(tls: &TlsConfig, role: Role) -> Vec<PathBuf> {
 }
 
 fn server_config(
-    side: Side,
+    side: FlagGroup,
     tls: &TlsConfig,
     policy: &TlsPolicy,
 ) -> Result<ServerConfig, TlsError> {
@@ -100,7 +100,7 @@ fn server_config(
 }
 
 fn client_verifier(
-    side: Side,
+    side: FlagGroup,
     tls: &TlsConfig,
     algorithms: WebPkiSupportedAlgorithms,
 ) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
@@ -121,7 +121,7 @@ fn client_verifier(
 }
 
 /// Returns the rules for certificates in addition to a valid chain.
-pub(crate) fn rules(side: Side, tls: &TlsConfig) -> Result<Rules, TlsError> {
+pub(crate) fn rules(side: FlagGroup, tls: &TlsConfig) -> Result<Rules, TlsError> {
     if !tls.allowed_names.is_empty() && !tls.allowed_hostnames.is_empty() {
         return Err(TlsError::Excluded {
             first: side.allowed_names(),

@@ -17,7 +17,7 @@ use settings::{CertificateFiles, TlsConfig, TlsPolicy, TlsVersion};
 use tempfile::TempDir;
 use x509_parser::asn1_rs::{Any, FromDer as _};
 
-use crate::material::Side;
+use crate::material::FlagGroup;
 use crate::{CallerTls, ServerTls, Tool};
 
 pub use logged::Logged;
@@ -31,7 +31,7 @@ pub struct Authority {
 
 /// A certificate issued by an authority.
 #[derive(Clone, Debug)]
-pub struct Made {
+pub struct Issued {
     /// The files of the certificate and its key.
     pub files: CertificateFiles,
     /// The serial number.
@@ -63,7 +63,7 @@ impl Authority {
 
     /// Issues a certificate with a common name and other names. Its files are named after the
     /// common name.
-    pub fn issue(&mut self, common_name: &str, names: &[&str]) -> Made {
+    pub fn issue(&mut self, common_name: &str, names: &[&str]) -> Issued {
         let names: Vec<String> = names.iter().map(|&name| name.to_owned()).collect();
         let mut params = CertificateParams::new(names).unwrap();
         params.distinguished_name = rcgen::DistinguishedName::new();
@@ -79,11 +79,11 @@ impl Authority {
         };
         std::fs::write(&files.certificate, certificate.pem()).unwrap();
         std::fs::write(&files.key, key.serialize_pem()).unwrap();
-        Made { files, serial }
+        Issued { files, serial }
     }
 
     /// Issues a certificate of version 1, like `openssl x509 -req` without extensions.
-    pub fn issue_version_1(&mut self, common_name: &str) -> Made {
+    pub fn issue_version_1(&mut self, common_name: &str) -> Issued {
         let made = self.issue(common_name, &[]);
         let certificate = CertificateDer::from_pem_file(&made.files.certificate).unwrap();
         let old = version_1(&certificate, self.issuer.key());
@@ -116,7 +116,7 @@ impl Authority {
     }
 
     /// Returns the configuration of a client that trusts this authority.
-    pub fn tool(&self, identity: Option<&Made>) -> CallerTls {
+    pub fn tool(&self, identity: Option<&Issued>) -> CallerTls {
         let identity = identity.map(|made| made.files.clone());
         let tool = Tool { identity, trusted_ca: Some(self.root()), is_unverified: false };
         CallerTls::of_tool(tool).unwrap()
@@ -173,7 +173,7 @@ pub fn shown(files: &CertificateFiles) -> TlsConfig {
 
 /// Returns a server configuration that checks its files before each handshake.
 pub fn server(tls: &TlsConfig) -> Result<ServerTls, crate::TlsError> {
-    ServerTls::with_check_interval(Duration::ZERO, Side::Client, tls, &policy())
+    ServerTls::with_check_interval(Duration::ZERO, FlagGroup::Client, tls, &policy())
 }
 
 /// Replaces a file, so that the change is noticed even if the length stays the same.

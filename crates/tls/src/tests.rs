@@ -193,7 +193,7 @@ fn files_are_not_checked_before_the_interval_has_passed() {
     let member = authority.issue("member", &["before"]);
     let hour = std::time::Duration::from_secs(3600);
     let tls = shown(&member.files);
-    let server = ServerTls::with_check_interval(hour, Side::Client, &tls, &policy()).unwrap();
+    let server = ServerTls::with_check_interval(hour, FlagGroup::Client, &tls, &policy()).unwrap();
     let first = server.config();
     let renewed = authority.issue("renewed", &["after"]);
     overwrite(&member.files.certificate, &renewed.files.certificate);
@@ -274,7 +274,7 @@ async fn client_with_a_certificate_of_version_1_is_accepted() {
     let tls = TlsConfig { trusted_ca: Some(authority.root()), ..shown(&member.files) };
     for version in [TlsVersion::V12, TlsVersion::V13] {
         let policy = TlsPolicy { version_max: version, ..policy() };
-        let server = ServerTls::new(Side::Client, &tls, &policy).unwrap();
+        let server = ServerTls::new(FlagGroup::Client, &tls, &policy).unwrap();
         let tool = authority.tool(Some(&caller));
         let identity = shake(server.config(), tool.config(), "localhost").await.unwrap();
         assert_eq!(identity.unwrap().to_string(), "CN=alice");
@@ -290,7 +290,7 @@ async fn members_and_callers_may_have_keys_on_p_521() {
     let tls = TlsConfig { trusted_ca: Some(path), ..shown(&files) };
     for version in [TlsVersion::V12, TlsVersion::V13] {
         let policy = TlsPolicy { version_max: version, ..policy() };
-        let server = ServerTls::new(Side::Peer, &tls, &policy).unwrap();
+        let server = ServerTls::new(FlagGroup::Peer, &tls, &policy).unwrap();
         let caller = CallerTls::new(&tls, &policy).unwrap();
         let identity = shake(server.config(), caller.config(), "localhost").await.unwrap();
         assert_eq!(identity.unwrap().host_names, ["localhost"]);
@@ -425,7 +425,7 @@ async fn only_versions_between_the_bounds_are_accepted() {
     let tls = TlsConfig { trusted_ca: Some(authority.root()), ..shown(&member.files) };
     let speaking = |version| {
         let policy = TlsPolicy { version_min: version, version_max: version, ..policy() };
-        let server = ServerTls::new(Side::Peer, &shown(&member.files), &policy).unwrap();
+        let server = ServerTls::new(FlagGroup::Peer, &shown(&member.files), &policy).unwrap();
         (server.config(), CallerTls::new(&tls, &policy).unwrap().config())
     };
     let (old_server, old_caller) = speaking(TlsVersion::V12);

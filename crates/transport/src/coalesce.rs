@@ -81,10 +81,10 @@ fn lock<S>(shared: &Mutex<Shared<S>>) -> MutexGuard<'_, Shared<S>> {
 }
 
 impl<S: AsyncWrite + Unpin> Pump<S> {
-    /// Tells whether the current turn has moved much data.
+    /// Returns whether the current turn has moved much data.
     pub(crate) fn is_turn_long(&self) -> bool {
         let shared = lock(&self.shared);
-        LONG_TURN_BYTES <= shared.turn_bytes.max(shared.read_bytes)
+        shared.turn_bytes.max(shared.read_bytes) >= LONG_TURN_BYTES
     }
 
     /// Ends a turn: sends the written bytes to the stream. Ready when nothing is left.
@@ -151,11 +151,11 @@ impl<S: AsyncWrite + Unpin> Shared<S> {
 
     /// Waits until there is room for a write.
     fn poll_room(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if TURN_BYTES_MAX <= self.turn_bytes {
+        if self.turn_bytes >= TURN_BYTES_MAX {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
-        if PENDING_BYTES_MAX <= self.pending_len() {
+        if self.pending_len() >= PENDING_BYTES_MAX {
             self.is_write_waiting = true;
             ready!(self.poll_pump(cx))?;
         }
@@ -171,7 +171,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Coalesce<S> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let (mut shared, before) = (lock(&self.shared), buffer.filled().len());
-        if LONG_TURN_BYTES <= shared.read_bytes {
+        if shared.read_bytes >= LONG_TURN_BYTES {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
@@ -317,6 +317,6 @@ mod tests {
         assert!(pump.poll(&mut cx).is_ready());
         assert_eq!(lock(&pump.shared).pending.capacity(), 0);
         let spare = SPARE.take();
-        assert!(4 <= spare.capacity(), "the buffer is kept for the next connection");
+        assert!(spare.capacity() >= 4, "the buffer is kept for the next connection");
     }
 }

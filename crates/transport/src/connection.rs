@@ -20,7 +20,7 @@ use crate::counters::ClientMetrics;
 use crate::dispatch::Dispatch;
 use crate::driver::{Closable, Driver};
 use crate::executor::Eager;
-use crate::listener::{Place, Security, Serves};
+use crate::listener::{Address, Security, Serves};
 use crate::opening::{Opening, recognize};
 use crate::options::Options;
 use crate::pages::{Channel, Pages};
@@ -75,7 +75,7 @@ pub(crate) struct Common {
     pub(crate) phase: watch::Receiver<Phase>,
     pub(crate) spans: Option<Arc<Spans>>,
     /// The address of the listener.
-    pub(crate) place: Place,
+    pub(crate) at: Address,
     pub(crate) refusals: Arc<Refusals>,
 }
 

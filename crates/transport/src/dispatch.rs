@@ -21,7 +21,7 @@ use crate::gateway::{self, Gateway};
 use crate::listener::Serves;
 use crate::pages::{Channel, PageFuture, Pages};
 use crate::peer::Peer;
-use crate::request::{Held, RequestBody, RequestMemory, Source, take_held};
+use crate::request::{Held, MessageSource, RequestBody, RequestMemory, take_held};
 use crate::routes::{Call, Routes};
 use crate::spans::{CallSpan, Spans};
 use crate::{oversize, piecewise};
@@ -106,7 +106,7 @@ impl hyper::service::Service<Request<Incoming>> for Dispatch {
 impl Dispatch {
     /// Wraps the body of a request, so that it waits for memory.
     fn metered(&self, request: Request<Incoming>) -> Request<RequestBody> {
-        request.map(|body| RequestBody::new(Source::Client(body), self.memory.clone()))
+        request.map(|body| RequestBody::new(MessageSource::Client(body), self.memory.clone()))
     }
 
     /// Answers a request to the JSON gateway.
@@ -120,7 +120,8 @@ impl Dispatch {
         let memory = self.memory.clone();
         let call = move |mut request: Request<tonic::body::Body>| -> gateway::Pending {
             request.extensions_mut().insert(peer);
-            let request = request.map(|body| RequestBody::new(Source::Gateway(body), memory));
+            let request =
+                request.map(|body| RequestBody::new(MessageSource::Gateway(body), memory));
             let call = routes.answer(request);
             Box::pin(async move {
                 match call {

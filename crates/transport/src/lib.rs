@@ -86,7 +86,7 @@ mod tests;
 
 pub use counters::ClientMetrics;
 pub use gateway::Gateway;
-pub use listener::{BindError, Listen, Listener, Place, Security, Serves, bind};
+pub use listener::{Address, BindError, Listen, Listener, Security, Serves, bind};
 pub use options::Options;
 pub use oversize::too_large;
 pub use peer::{Peer, Remote};

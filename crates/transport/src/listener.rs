@@ -13,7 +13,7 @@ use crate::tcp::{self, Sharing};
 
 /// An address to listen on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum Address {
     /// A TCP address.
     Tcp {
         /// A name or an IP address, without the brackets of IPv6. `0.0.0.0`, `::` and an empty host
@@ -57,7 +57,7 @@ pub enum Serves {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listen {
     /// The address.
-    pub place: Place,
+    pub at: Address,
     /// Whether it uses TLS.
     pub security: Security,
     /// The kinds of requests that it serves.
@@ -69,7 +69,7 @@ pub struct Listen {
 /// A listening address.
 #[derive(Debug)]
 pub struct Listener {
-    pub(crate) place: Place,
+    pub(crate) at: Address,
     pub(crate) security: Security,
     pub(crate) serves: Serves,
     socket: Listening,
@@ -97,12 +97,12 @@ impl Drop for Removed {
 pub enum BindError {
     /// The host name has no address.
     #[error(
-        "cannot listen on {place}: the name `{host}` has no address; use a name that this machine \
+        "cannot listen on {at}: the name `{host}` has no address; use a name that this machine \
          can resolve, or an IP address such as 0.0.0.0"
     )]
     Unresolvable {
         /// The configured address.
-        place: Place,
+        at: Address,
         /// The host name.
         host: String,
         /// The resolver's error. `None` if it found no address.
@@ -110,80 +110,79 @@ pub enum BindError {
     },
     /// Another process listens there.
     #[error(
-        "cannot listen on {place}: the address is in use; stop the process that uses it, or choose \
+        "cannot listen on {at}: the address is in use; stop the process that uses it, or choose \
          another port"
     )]
     InUse {
         /// The address.
-        place: Place,
+        at: Address,
     },
     /// The address belongs to another machine.
     #[error(
-        "cannot listen on {place}: {address} is not an address of this machine; listen on one that \
+        "cannot listen on {at}: {address} is not an address of this machine; listen on one that \
          is, or on 0.0.0.0, and use this one in the advertised URLs"
     )]
     NotHere {
         /// The configured address.
-        place: Place,
+        at: Address,
         /// The IP address that it resolves to.
         address: SocketAddr,
     },
     /// The process lacks permission.
     #[error(
-        "cannot listen on {place}: permission denied; ports below 1024 and other users' \
+        "cannot listen on {at}: permission denied; ports below 1024 and other users' \
          directories need privileges, so choose another address or run with these privileges"
     )]
     Denied {
         /// The address.
-        place: Place,
+        at: Address,
     },
     /// The same address is configured twice, for different kinds of requests.
     #[error(
-        "cannot listen on {place}: the address is configured for {first} and for {second}; give \
+        "cannot listen on {at}: the address is configured for {first} and for {second}; give \
          each its own address"
     )]
     Conflict {
         /// The address.
-        place: Place,
+        at: Address,
         /// What it was configured for first.
         first: Serves,
         /// What it was configured for next.
         second: Serves,
     },
     /// Another error.
-    #[error("cannot listen on {place}")]
+    #[error("cannot listen on {at}")]
     Other {
         /// The address.
-        place: Place,
+        at: Address,
         /// The error of the system.
         source: io::Error,
     },
 }
 
-impl Place {
+impl Address {
     /// Returns whether both are the same address, possibly written differently.
-    fn is_same(&self, other: &Place) -> bool {
+    fn is_same(&self, other: &Address) -> bool {
         let is_wildcard = |host: &str| matches!(host, "" | "0.0.0.0" | "::");
         match (self, other) {
-            (Place::Tcp { host, port }, Place::Tcp { host: other_host, port: other_port }) => {
+            (Address::Tcp { host, port }, Address::Tcp { host: other_host, port: other_port }) => {
                 let is_same_host =
                     host == other_host || is_wildcard(host) && is_wildcard(other_host);
                 port == other_port && is_same_host
             }
-            (Place::Unix { path }, Place::Unix { path: other }) => path == other,
-            (Place::Tcp { .. }, Place::Unix { .. }) | (Place::Unix { .. }, Place::Tcp { .. }) => {
-                false
-            }
+            (Address::Unix { path }, Address::Unix { path: other }) => path == other,
+            (Address::Tcp { .. }, Address::Unix { .. })
+            | (Address::Unix { .. }, Address::Tcp { .. }) => false,
         }
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Place::Tcp { host, port } if host.contains(':') => write!(f, "[{host}]:{port}"),
-            Place::Tcp { host, port } => write!(f, "{host}:{port}"),
-            Place::Unix { path } => write!(f, "unix:{}", path.display()),
+            Address::Tcp { host, port } if host.contains(':') => write!(f, "[{host}]:{port}"),
+            Address::Tcp { host, port } => write!(f, "{host}:{port}"),
+            Address::Unix { path } => write!(f, "unix:{}", path.display()),
         }
     }
 }
@@ -203,12 +202,12 @@ impl Listen {
     /// Creates the settings for a URL.
     #[must_use]
     pub fn at(url: &Url, serves: Serves, sharing: Sharing) -> Listen {
-        let place = match url.socket_path() {
-            Some(path) => Place::Unix { path },
-            None => Place::Tcp { host: url.host().to_owned(), port: url.port() },
+        let at = match url.socket_path() {
+            Some(path) => Address::Unix { path },
+            None => Address::Tcp { host: url.host().to_owned(), port: url.port() },
         };
         let security = if url.scheme().is_tls() { Security::Tls } else { Security::Plain };
-        Listen { place, security, serves, sharing }
+        Listen { at, security, serves, sharing }
     }
 }
 
@@ -221,12 +220,12 @@ impl Listen {
 pub async fn bind(wishes: &[Listen]) -> Result<Vec<Listener>, BindError> {
     let mut listeners = Vec::new();
     for wish in merge(wishes)? {
-        let socket = match &wish.place {
-            Place::Tcp { host, port } => bind_tcp(&wish.place, host, *port, wish.sharing).await?,
-            Place::Unix { path } => bind_unix(&wish.place, path)?,
+        let socket = match &wish.at {
+            Address::Tcp { host, port } => bind_tcp(&wish.at, host, *port, wish.sharing).await?,
+            Address::Unix { path } => bind_unix(&wish.at, path)?,
         };
-        let Listen { place, security, serves, sharing: _ } = wish;
-        listeners.push(Listener { place, security, serves, socket });
+        let Listen { at, security, serves, sharing: _ } = wish;
+        listeners.push(Listener { at, security, serves, socket });
     }
     Ok(listeners)
 }
@@ -235,15 +234,15 @@ pub async fn bind(wishes: &[Listen]) -> Result<Vec<Listener>, BindError> {
 fn merge(wishes: &[Listen]) -> Result<Vec<Listen>, BindError> {
     let mut merged: Vec<Listen> = Vec::new();
     for wish in wishes {
-        let is_any_port = matches!(wish.place, Place::Tcp { port: 0, .. });
-        let same = merged.iter_mut().find(|other| !is_any_port && other.place.is_same(&wish.place));
+        let is_any_port = matches!(wish.at, Address::Tcp { port: 0, .. });
+        let same = merged.iter_mut().find(|other| !is_any_port && other.at.is_same(&wish.at));
         let Some(same) = same else {
             merged.push(wish.clone());
             continue;
         };
         if same.serves != wish.serves {
             return Err(BindError::Conflict {
-                place: wish.place.clone(),
+                at: wish.at.clone(),
                 first: same.serves,
                 second: wish.serves,
             });
@@ -256,28 +255,28 @@ fn merge(wishes: &[Listen]) -> Result<Vec<Listen>, BindError> {
 }
 
 async fn bind_tcp(
-    place: &Place,
+    at: &Address,
     host: &str,
     port: u16,
     sharing: Sharing,
 ) -> Result<Listening, BindError> {
     let unresolvable =
-        |source| BindError::Unresolvable { place: place.clone(), host: host.to_owned(), source };
+        |source| BindError::Unresolvable { at: at.clone(), host: host.to_owned(), source };
     let found = tcp::resolve(host, port).await.map_err(|error| unresolvable(Some(error)))?;
     let address = found.ok_or_else(|| unresolvable(None))?;
     let listener = tcp::listen(address, sharing);
-    listener.map(Listening::Tcp).map_err(|source| refused(place, Some(address), source))
+    listener.map(Listening::Tcp).map_err(|source| refused(at, Some(address), source))
 }
 
-fn bind_unix(place: &Place, path: &Path) -> Result<Listening, BindError> {
+fn bind_unix(at: &Address, path: &Path) -> Result<Listening, BindError> {
     // If nothing listens on the file, a killed process has left it behind.
     if std::os::unix::net::UnixStream::connect(path).is_ok() {
-        return Err(BindError::InUse { place: place.clone() });
+        return Err(BindError::InUse { at: at.clone() });
     }
     if is_socket(path) {
-        std::fs::remove_file(path).map_err(|source| refused(place, None, source))?;
+        std::fs::remove_file(path).map_err(|source| refused(at, None, source))?;
     }
-    let listener = UnixListener::bind(path).map_err(|source| refused(place, None, source))?;
+    let listener = UnixListener::bind(path).map_err(|source| refused(at, None, source))?;
     Ok(Listening::Unix(listener, Removed(path.to_owned())))
 }
 
@@ -286,19 +285,19 @@ fn is_socket(path: &Path) -> bool {
     std::fs::symlink_metadata(path).is_ok_and(|metadata| metadata.file_type().is_socket())
 }
 
-fn refused(place: &Place, address: Option<SocketAddr>, source: io::Error) -> BindError {
-    let place = place.clone();
+fn refused(at: &Address, address: Option<SocketAddr>, source: io::Error) -> BindError {
+    let at = at.clone();
     if source.kind() == io::ErrorKind::AddrInUse {
-        return BindError::InUse { place };
+        return BindError::InUse { at };
     }
     if source.kind() == io::ErrorKind::PermissionDenied {
-        return BindError::Denied { place };
+        return BindError::Denied { at };
     }
     match address {
         Some(address) if source.kind() == io::ErrorKind::AddrNotAvailable => {
-            BindError::NotHere { place, address }
+            BindError::NotHere { at, address }
         }
-        Some(_) | None => BindError::Other { place, source },
+        Some(_) | None => BindError::Other { at, source },
     }
 }
 

@@ -118,7 +118,7 @@ impl Body for PiecewiseBody {
                 self.state = State::Pieces;
                 Some(Ok(self.head()))
             }
-            State::Pieces if 0 < self.left => Some(self.piece()),
+            State::Pieces if self.left > 0 => Some(self.piece()),
             State::Pieces => {
                 self.state = State::Ended;
                 let mut trailers = HeaderMap::new();

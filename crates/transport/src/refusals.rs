@@ -94,7 +94,7 @@ impl Refusals {
     /// Counts a refusal. Returns `None` if it must not be logged. Otherwise returns how many
     /// earlier refusals with this key were not logged.
     fn count(&self, key: Key, now: Instant) -> Option<u64> {
-        let is_over = |window: &Window| WINDOW <= now.duration_since(window.begun);
+        let is_over = |window: &Window| now.duration_since(window.begun) >= WINDOW;
         let mut windows = self.windows.lock();
         if let Some(window) = windows.get_mut(&key) {
             if !is_over(window) {
@@ -105,10 +105,10 @@ impl Refusals {
             *window = Window { begun: now, refused: 1 };
             return Some(unlogged);
         }
-        if WINDOWS_MAX <= windows.len() {
+        if windows.len() >= WINDOWS_MAX {
             windows.retain(|_, window| !is_over(window));
         }
-        if WINDOWS_MAX <= windows.len() {
+        if windows.len() >= WINDOWS_MAX {
             return None;
         }
         windows.insert(key, Window { begun: now, refused: 1 });

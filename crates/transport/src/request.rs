@@ -91,13 +91,13 @@ type Reserving = Pin<Box<dyn Future<Output = Option<Held>> + Send>>;
 
 /// The body of a request.
 pub struct RequestBody {
-    body: Source,
+    body: MessageSource,
     memory: RequestMemory,
     state: State,
 }
 
 /// Where the messages of a request come from.
-pub(crate) enum Source {
+pub(crate) enum MessageSource {
     /// The client.
     Client(Incoming),
     /// The JSON gateway, which has made them.
@@ -113,18 +113,18 @@ enum State {
 }
 
 impl RequestBody {
-    pub(crate) fn new(body: Source, memory: RequestMemory) -> RequestBody {
+    pub(crate) fn new(body: MessageSource, memory: RequestMemory) -> RequestBody {
         RequestBody { body, memory, state: State::Beginning }
     }
 }
 
-impl Source {
+impl MessageSource {
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         match self {
-            Source::Client(body) => {
+            MessageSource::Client(body) => {
                 Pin::new(body).poll_frame(cx).map_err(|error| Status::from_error(Box::new(error)))
             }
-            Source::Gateway(body) => Pin::new(body).poll_frame(cx),
+            MessageSource::Gateway(body) => Pin::new(body).poll_frame(cx),
         }
     }
 }
@@ -158,7 +158,7 @@ impl Body for RequestBody {
         me.state = State::Reading;
         let data = frame.as_ref().and_then(|frame| frame.as_ref().ok()).and_then(Frame::data_ref);
         if let Some(data) = data
-            && let Some(len) = message_len(data).filter(|len| SMALL_BYTES_MAX < *len)
+            && let Some(len) = message_len(data).filter(|len| *len > SMALL_BYTES_MAX)
         {
             me.state = State::Waiting(data.clone(), me.memory.reserve(len));
             return Pin::new(me).poll_frame(cx);
@@ -170,8 +170,8 @@ impl Body for RequestBody {
         match self.state {
             State::Waiting(..) => false,
             State::Beginning | State::Reading => match &self.body {
-                Source::Client(body) => body.is_end_stream(),
-                Source::Gateway(body) => body.is_end_stream(),
+                MessageSource::Client(body) => body.is_end_stream(),
+                MessageSource::Gateway(body) => body.is_end_stream(),
             },
         }
     }

@@ -13,7 +13,7 @@ use tracing::{debug, warn};
 
 use crate::connection::{self, Common, Phase};
 use crate::counters::ClientMetrics;
-use crate::listener::{Listener, Place, Security, Serves};
+use crate::listener::{Address, Listener, Security, Serves};
 use crate::options::Options;
 use crate::pages::Pages;
 use crate::peer::Remote;
@@ -70,7 +70,7 @@ pub struct Server {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bound {
     /// The address as configured.
-    pub place: Place,
+    pub at: Address,
     /// The actual address. `None` for a Unix socket.
     pub address: Option<SocketAddr>,
     /// Whether it uses TLS.
@@ -114,7 +114,7 @@ pub fn serve(plan: Plan<'_>) -> Server {
     let refusals = Arc::new(Refusals::of_clients());
     for listener in listeners {
         addresses.push(Bound {
-            place: listener.place.clone(),
+            at: listener.at.clone(),
             address: listener.address(),
             security: listener.security,
             serves: listener.serves,
@@ -131,7 +131,7 @@ pub fn serve(plan: Plan<'_>) -> Server {
                 memory: memory.clone(),
                 phase: phase_seen.clone(),
                 spans: spans.clone(),
-                place: listener.place.clone(),
+                at: listener.at.clone(),
                 refusals: Arc::clone(&refusals),
             })
         });
@@ -173,7 +173,7 @@ impl Acceptor {
                 Err(error) => Err(error),
             };
             if let Err(error) = result {
-                warn!(place = %self.listener.place, %error, "cannot accept connections");
+                warn!(place = %self.listener.at, %error, "cannot accept connections");
                 sleep(ACCEPT_PAUSE).await;
             }
         }
@@ -183,7 +183,7 @@ impl Acceptor {
         if let Some(max) = self.connections_max
             && max <= self.shards.connections_len()
         {
-            self.refusals.warn_full(&self.listener.place, max);
+            self.refusals.warn_full(&self.listener.at, max);
             return Ok(());
         }
         let (id, assignment) = self.shards.assign();
@@ -193,7 +193,7 @@ impl Acceptor {
         self.shards.run(id, async move {
             match connection::serve(socket, remote, &common).await {
                 Err(error) if error.is_refusal() => {
-                    common.refusals.warn(&common.place, remote, &error.to_string());
+                    common.refusals.warn(&common.at, remote, &error.to_string());
                 }
                 Err(error) => debug!(%remote, error = %Chain(&error), "connection ended"),
                 Ok(()) => {}

@@ -64,7 +64,7 @@ impl Shards {
     ///
     /// If the system cannot provide another thread or file descriptor.
     pub fn spawn(count: usize) -> io::Result<Shards> {
-        assert!(0 < count, "the number of shards must be at least 1");
+        assert!(count > 0, "the number of shards must be at least 1");
         let shards = (0..count).map(Shard::spawn).collect::<io::Result<_>>()?;
         Ok(Shards { shards })
     }

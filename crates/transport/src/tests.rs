@@ -77,7 +77,7 @@ async fn connections_and_what_goes_over_them_are_counted() {
     let metrics = &harness.metrics;
     assert_eq!(metrics.connections.value(), 1);
     let (received, sent) = (&metrics.received_bytes, &metrics.sent_bytes);
-    assert!(20 < received.value() && received.value() < 10_000, "{} bytes", received.value());
+    assert!(received.value() > 20 && received.value() < 10_000, "{} bytes", received.value());
     assert!(1 << 20 < sent.value() && sent.value() < 2 << 20, "{} bytes", sent.value());
 }
 

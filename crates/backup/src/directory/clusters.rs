@@ -4,21 +4,21 @@ use anyhow::{Context, Result};
 use object_store::path::Path;
 
 use super::Directory;
-use crate::place::Place;
 use crate::refusal::Refusal;
+use crate::repository::Repository;
 
-impl Place {
+impl Repository {
     /// Returns the backups of a cluster.
     #[must_use]
     pub fn directory(&self, cluster_id: u64) -> Directory {
-        Directory { place: self.clone(), cluster_id }
+        Directory { repository: self.clone(), cluster_id }
     }
 
     /// Lists the clusters that have backups.
     ///
     /// # Errors
     ///
-    /// If the place cannot be read.
+    /// If the repository cannot be read.
     pub async fn clusters(&self) -> Result<Vec<Directory>> {
         let found = self.store()?.list_with_delimiter(None).await.map_err(Refusal::from);
         let found = found.with_context(|| format!("{} cannot be listed", self.url()))?;
@@ -35,18 +35,18 @@ impl Place {
 ///
 /// # Errors
 ///
-/// If there is none, or the place cannot be read.
-pub async fn latest(place: &Place) -> Result<Directory> {
+/// If there is none, or the repository cannot be read.
+pub async fn latest(repository: &Repository) -> Result<Directory> {
     let mut latest = None;
-    for directory in place.clusters().await? {
+    for directory in repository.clusters().await? {
         let newest = directory.newest().await?;
         if latest.as_ref().is_none_or(|(found, _)| *found < newest) {
             latest = Some((newest, directory));
         }
     }
     let found = latest.filter(|(newest, _)| newest.is_some()).map(|(_, directory)| directory);
-    found.with_context(|| match place.prefix() {
-        "" => format!("there are no backups at {}", place.url()),
-        prefix => format!("there are no backups at {} below {prefix}", place.url()),
+    found.with_context(|| match repository.prefix() {
+        "" => format!("there are no backups at {}", repository.url()),
+        prefix => format!("there are no backups at {} below {prefix}", repository.url()),
     })
 }

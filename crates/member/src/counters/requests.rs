@@ -50,7 +50,7 @@ impl RequestMetrics {
 
     /// Records the result of waiting for a read index.
     pub fn on_read(&self, result: Result<(), Unavailable>, waited: Duration) {
-        if READ_SLOW < waited {
+        if waited > READ_SLOW {
             self.reads_slow.increment();
         }
         if result.is_err() {

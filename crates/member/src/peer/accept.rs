@@ -15,7 +15,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tracing::{debug, info, warn};
 
-use super::frame::{PeerFrame, THIRD_RELEASE, put_introduction, put_pong, read_frame};
+use super::frame::{PeerFrame, SUPPORTS_USERS, put_introduction, put_pong, read_frame};
 use super::hello::{self, Hello, ListedMember, MemberList, Purpose, Verdict};
 use super::net::{Frames, HELLO_TIMEOUT, HelloError, Silence, Stream, read_hello};
 use super::outbox::Outbox;
@@ -23,7 +23,7 @@ use super::wire::put_frame;
 use super::{Dismissal, Local, snapshot};
 use crate::counters::PeerMetrics;
 use crate::random::jitter;
-use crate::{Handle, Release};
+use crate::{Feature, Handle};
 
 /// Average time that a leader has to reconnect after its connections broke, before it is considered
 /// dead. The actual time is random, so that not all members campaign at once.
@@ -84,8 +84,9 @@ impl Host {
         let ended = match hello.purpose {
             Purpose::Messages => {
                 local.introduce(hello.from, &hello.urls);
-                let release = if hello.is_duplex() { Release::Second } else { Release::First };
-                local.shared.on_release(hello.from, release);
+                let feature =
+                    if hello.is_duplex() { Feature::DeepTransactions } else { Feature::Base };
+                local.shared.on_feature(hello.from, feature);
                 messages(local, stream, &hello).await
             }
             Purpose::Snapshot => snapshot::receive(local, stream, hello.from).await,
@@ -317,8 +318,8 @@ impl Caller<'_> {
             self.metrics.received_bytes.add(body.len() as u64);
             match read_frame(body)? {
                 PeerFrame::Ping(number) => {
-                    if number == THIRD_RELEASE {
-                        local.shared.on_release(self.from, Release::Third);
+                    if number == SUPPORTS_USERS {
+                        local.shared.on_feature(self.from, Feature::Users);
                     }
                     self.outbox.post_frame(|out| put_pong(out, number));
                     self.outbox.flush();

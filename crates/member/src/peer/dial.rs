@@ -24,7 +24,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::hello::{Hello, Verdict};
-use super::net::{CallError, ClientTls, HELLO_TIMEOUT, Place, Stream, connect, greet};
+use super::net::{CallError, ClientTls, HELLO_TIMEOUT, Stream, Target, connect, greet};
 
 /// How long an attempt may take before the next address is tried in parallel (RFC 8305 §5).
 const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
@@ -50,7 +50,7 @@ pub struct Answer {
 /// One address to try.
 struct Candidate {
     url: Url,
-    place: Place,
+    target: Target,
 }
 
 impl Dialer {
@@ -76,15 +76,15 @@ impl Dialer {
         self.answered.lock().get(url.as_str()).copied()
     }
 
-    fn remember(&self, url: &Url, place: Place) {
-        if let Place::Tcp(address) = place {
+    fn remember(&self, url: &Url, target: Target) {
+        if let Target::Tcp(address) = target {
             self.answered.lock().insert(url.as_str().to_owned(), address);
         }
     }
 
-    fn forget(&self, url: &Url, place: Place) {
+    fn forget(&self, url: &Url, target: Target) {
         let mut answered = self.answered.lock();
-        if let Place::Tcp(address) = place
+        if let Target::Tcp(address) = target
             && answered.get(url.as_str()) == Some(&address)
         {
             answered.remove(url.as_str());
@@ -104,7 +104,7 @@ struct Race<'a> {
     dialer: &'a Dialer,
     urls: &'a [Url],
     hello: &'a Hello,
-    resolving: JoinSet<(Url, io::Result<Vec<Place>>)>,
+    resolving: JoinSet<(Url, io::Result<Vec<Target>>)>,
     waiting: VecDeque<Candidate>,
     attempts: JoinSet<Ended>,
     /// An answer that may be better at another address.
@@ -126,11 +126,12 @@ impl<'a> Race<'a> {
         };
         for url in urls.iter().cloned() {
             if let Some(address) = dialer.answered(&url) {
-                race.waiting.push_back(Candidate { url: url.clone(), place: Place::Tcp(address) });
+                race.waiting
+                    .push_back(Candidate { url: url.clone(), target: Target::Tcp(address) });
             }
             race.resolving.spawn(async move {
-                let places = places(&url).await;
-                (url, places)
+                let targets = targets(&url).await;
+                (url, targets)
             });
         }
         race
@@ -143,8 +144,8 @@ impl<'a> Race<'a> {
             tokio::select! {
                 biased;
                 Some(resolved) = self.resolving.join_next() => {
-                    let (url, places) = resolved.expect("a lookup does not panic");
-                    self.on_resolved(&url, places);
+                    let (url, targets) = resolved.expect("a lookup does not panic");
+                    self.on_resolved(&url, targets);
                 }
                 Some(ended) = self.attempts.join_next() => {
                     let ended = ended.expect("an attempt does not panic");
@@ -170,12 +171,12 @@ impl<'a> Race<'a> {
         }
     }
 
-    fn on_resolved(&mut self, url: &Url, places: io::Result<Vec<Place>>) {
-        match places {
-            Ok(places) => {
-                let answered = self.dialer.answered(url).map(Place::Tcp);
-                let others = places.into_iter().filter(|place| Some(place) != answered.as_ref());
-                self.waiting.extend(others.map(|place| Candidate { url: url.clone(), place }));
+    fn on_resolved(&mut self, url: &Url, targets: io::Result<Vec<Target>>) {
+        match targets {
+            Ok(targets) => {
+                let answered = self.dialer.answered(url).map(Target::Tcp);
+                let others = targets.into_iter().filter(|target| Some(target) != answered.as_ref());
+                self.waiting.extend(others.map(|target| Candidate { url: url.clone(), target }));
             }
             Err(source) => {
                 self.on_error(CallError::Unresolved { url: url.as_str().to_owned(), source });
@@ -189,7 +190,7 @@ impl<'a> Race<'a> {
         let hello = self.hello.purpose.is_repeatable().then(|| self.hello.clone());
         self.attempts.spawn(async move {
             let attempt = async {
-                let mut stream = connect(&candidate.url, candidate.place, tls.as_ref()).await?;
+                let mut stream = connect(&candidate.url, candidate.target, tls.as_ref()).await?;
                 let Some(hello) = hello else { return Ok((stream, None)) };
                 let verdict = greet(&mut stream, &candidate.url, &hello).await?;
                 Ok((stream, Some(verdict)))
@@ -201,7 +202,7 @@ impl<'a> Race<'a> {
 
     /// Returns the answer if no other address can give a better one.
     async fn on_ended(&mut self, ended: Ended) -> Option<Answer> {
-        let Ended { candidate: Candidate { url, place }, outcome } = ended;
+        let Ended { candidate: Candidate { url, target }, outcome } = ended;
         let answered = match outcome {
             Ok((mut stream, None)) => {
                 greet(&mut stream, &url, self.hello).await.map(|verdict| (stream, verdict))
@@ -212,7 +213,7 @@ impl<'a> Race<'a> {
         let (stream, verdict) = match answered {
             Ok(answered) => answered,
             Err(error) => {
-                self.dialer.forget(&url, place);
+                self.dialer.forget(&url, target);
                 self.on_error(error);
                 return None;
             }
@@ -220,10 +221,10 @@ impl<'a> Race<'a> {
         let is_settled = verdict.settles();
         let answer = Answer { verdict, url, stream };
         if is_settled {
-            self.dialer.remember(&answer.url, place);
+            self.dialer.remember(&answer.url, target);
             return Some(answer);
         }
-        self.dialer.forget(&answer.url, place);
+        self.dialer.forget(&answer.url, target);
         self.second_best.get_or_insert(answer);
         None
     }
@@ -239,12 +240,12 @@ impl<'a> Race<'a> {
 }
 
 /// Resolves the name in a URL. This is repeated for each call, because pods change their addresses.
-async fn places(url: &Url) -> io::Result<Vec<Place>> {
+async fn targets(url: &Url) -> io::Result<Vec<Target>> {
     if url.scheme().is_unix() {
-        return Ok(vec![Place::Unix]);
+        return Ok(vec![Target::Unix]);
     }
     let found = lookup_host((url.host(), url.port())).await?;
-    Ok(alternating(found.collect()).into_iter().map(Place::Tcp).collect())
+    Ok(alternating(found.collect()).into_iter().map(Target::Tcp).collect())
 }
 
 /// Alternates between IPv6 and IPv4, beginning with the resolver's first choice. If one of the two

@@ -14,7 +14,7 @@
 //! The called member sends messages on this connection only while it has no connection of its own
 //! to the caller. A name that does not resolve or a firewall can prevent that for long. Before the
 //! caller accepts these messages, it checks the called member's incarnation. If the greeting does
-//! not offer "duplex", as in the first release, the called member only answers pings.
+//! not offer "duplex", the called member only answers pings.
 
 use bytes::Bytes;
 use replica::PeerMessage;
@@ -24,8 +24,8 @@ use super::hello::{self, Verdict};
 use super::wire::{message, put_frame};
 
 /// The number of a ping with which a caller says that it can execute commands about users, roles
-/// and following another cluster. Earlier releases only answer it.
-pub(crate) const THIRD_RELEASE: u64 = u64::from_le_bytes(*b"users\0\0\xff");
+/// and following another cluster. Members without these features only answer it.
+pub(crate) const SUPPORTS_USERS: u64 = u64::from_le_bytes(*b"users\0\0\xff");
 
 /// A frame on a connection for messages.
 #[derive(Clone, Debug, PartialEq, Eq)]

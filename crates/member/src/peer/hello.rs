@@ -11,7 +11,7 @@
 //! snapshot.
 //!
 //! A caller whose greeting has "duplex" in place of a name also accepts messages on its connection:
-//! see the module `frame`. In this place, members of the first release send an empty name, and
+//! see the module `frame`. In this place, members without duplex send an empty name, and
 //! ignore the name that they receive.
 
 use bytes::Bytes;

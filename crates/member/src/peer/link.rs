@@ -17,7 +17,7 @@ use tracing::{info, warn};
 
 use super::accept::{answer, check_message, check_peer, on_disconnected};
 use super::dial::Answer;
-use super::frame::{PeerFrame, THIRD_RELEASE, put_ping, put_verdict, read_frame};
+use super::frame::{PeerFrame, SUPPORTS_USERS, put_ping, put_verdict, read_frame};
 use super::hello::{Purpose, Verdict};
 use super::net::{Frames, Silence, Stream};
 use super::outbox::{Outbox, Posted};
@@ -212,7 +212,7 @@ impl Link {
         self.metrics.connected.set(1);
         let (listening, speaking) = tokio::io::split(stream);
         self.outbox.connect(Box::new(speaking));
-        self.outbox.post_frame(|out| put_ping(out, THIRD_RELEASE));
+        self.outbox.post_frame(|out| put_ping(out, SUPPORTS_USERS));
         self.outbox.flush();
         let mut is_introduced = false;
         tokio::select! {
@@ -248,7 +248,7 @@ impl Link {
         loop {
             tokio::select! {
                 _ = clock.tick() => {
-                    if SILENT_PINGS_MAX < silence.ticks(&frames) {
+                    if silence.ticks(&frames) > SILENT_PINGS_MAX {
                         return Ok(());
                     }
                     self.outbox.post_frame(|out| put_ping(out, self.now_micros()));
@@ -269,7 +269,7 @@ impl Link {
         for body in bodies {
             let len = body.len() as u64;
             match read_frame(body)? {
-                PeerFrame::Pong(THIRD_RELEASE) => {}
+                PeerFrame::Pong(SUPPORTS_USERS) => {}
                 PeerFrame::Pong(sent) => {
                     let micros = self.now_micros().saturating_sub(sent);
                     self.metrics.round_trip.observe(Duration::from_micros(micros));

@@ -48,7 +48,7 @@ pub type ClientTls =
 
 /// Where to connect for a URL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum Target {
     /// One of the addresses of its host name.
     Tcp(SocketAddr),
     /// A socket in the file system.
@@ -134,14 +134,14 @@ impl CallError {
 /// Connects to one address of a URL, through TLS if the URL says so.
 pub(crate) async fn connect(
     url: &Url,
-    place: Place,
+    target: Target,
     tls: Option<&ClientTls>,
 ) -> Result<Stream, CallError> {
     let failed = |source| CallError::connection(url, source);
     let unreachable = |source| CallError::Unreachable { url: url.as_str().to_owned(), source };
-    let stream: Stream = match place {
-        Place::Unix => Box::new(UnixStream::connect(url.host()).await.map_err(unreachable)?),
-        Place::Tcp(address) => {
+    let stream: Stream = match target {
+        Target::Unix => Box::new(UnixStream::connect(url.host()).await.map_err(unreachable)?),
+        Target::Tcp(address) => {
             let connected = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
             let stream = connected.unwrap_or_else(|late| Err(late.into())).map_err(unreachable)?;
             stream.set_nodelay(true).map_err(failed)?;
@@ -206,7 +206,7 @@ pub(crate) async fn read_hello(stream: &mut Stream) -> Result<Bytes, HelloError>
     let mut head = [0; FRAME_HEAD_BYTES];
     stream.read_exact(&mut head).await?;
     let (len, checksum) = frame_head(head)?;
-    if HELLO_BYTES_MAX < len {
+    if len > HELLO_BYTES_MAX {
         return Err(WireError::TooLong { found: len, max: HELLO_BYTES_MAX }.into());
     }
     let mut body = vec![0; len];

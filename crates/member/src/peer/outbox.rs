@@ -55,7 +55,7 @@ impl Outbox {
     /// Adds a message.
     pub(crate) fn post(&self, message: &PeerMessage) -> Posted {
         let mut state = self.state.lock();
-        if state.sink.is_none() || state.broken || WAITING_BYTES_MAX < state.waiting.len() {
+        if state.sink.is_none() || state.broken || state.waiting.len() > WAITING_BYTES_MAX {
             return Posted::Dropped;
         }
         put_message(&mut state.waiting, message);

@@ -46,7 +46,7 @@ pub(crate) fn put_frame(out: &mut Vec<u8>, body: impl FnOnce(&mut Vec<u8>)) {
 pub(crate) fn frame_head(head: [u8; FRAME_HEAD_BYTES]) -> Result<(usize, u32), WireError> {
     let word = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
     let found = word(0) as usize;
-    if BODY_BYTES_MAX < found {
+    if found > BODY_BYTES_MAX {
         return Err(WireError::TooLong { found, max: BODY_BYTES_MAX });
     }
     Ok((found, word(4)))

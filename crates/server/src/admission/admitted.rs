@@ -20,7 +20,7 @@ use tracing::warn;
 
 use crate::admission::first_members;
 use crate::bootstrap;
-use crate::recovery::{self, Decision, Fate};
+use crate::recovery::{self, Action, Decision};
 
 /// Maximum length of an approval in bytes.
 const APPROVAL_BYTES_MAX: usize = 64;
@@ -173,7 +173,7 @@ impl Admission for Admitted {
         let is_plain = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
         let approval = request.approval;
         if approval.is_empty()
-            || APPROVAL_BYTES_MAX < approval.len()
+            || approval.len() > APPROVAL_BYTES_MAX
             || !approval.bytes().all(is_plain)
         {
             return Err(Status::invalid_argument(
@@ -209,7 +209,7 @@ impl Admission for Admitted {
                 "the backup could not be restored: {failure}; restart this member to try again"
             )));
         }
-        let fate = Fate::Recover { approval, skip_revisions, backup };
+        let fate = Action::Recover { approval, skip_revisions, backup };
         let (lost, member_id) = (request.cluster_id, request.member_id);
         self.decisions.make(Decision { cluster_id: lost, member_id, fate }).await?;
         Ok(Response::new(RecoverResponse { cluster_id }))
@@ -229,7 +229,7 @@ impl Admission for Admitted {
                  it, and move its data directory away",
             ));
         }
-        let decision = Decision { cluster_id, member_id, fate: Fate::Retire };
+        let decision = Decision { cluster_id, member_id, fate: Action::Retire };
         self.decisions.make(decision).await?;
         Ok(Response::new(RetireResponse {}))
     }

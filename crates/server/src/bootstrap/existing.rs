@@ -30,7 +30,7 @@ pub(crate) struct RemoteMember {
 
 /// IDs of a member that joins an existing cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Admission {
+pub(crate) struct JoiningIds {
     /// ID of the cluster.
     pub(crate) cluster_id: u64,
     /// ID that the cluster has given this member.
@@ -47,7 +47,7 @@ pub(crate) fn admission(
     config: &Config,
     remote: &RemoteCluster,
     resolve: Resolve<'_>,
-) -> Result<Admission, BootstrapError> {
+) -> Result<JoiningIds, BootstrapError> {
     let initial = &config.cluster.initial;
     own_urls(initial, &config.name)?;
     check_duplicates(initial)?;
@@ -79,7 +79,7 @@ pub(crate) fn admission(
         return Err(BootstrapError::TooManyLearners { learners, learners_max });
     }
     let member_id = own.expect("all members of the initial cluster were matched");
-    Ok(Admission { cluster_id: remote.cluster_id, member_id })
+    Ok(JoiningIds { cluster_id: remote.cluster_id, member_id })
 }
 
 /// Finds the member with these peer URLs. A joining member uses this to learn whether it was added,

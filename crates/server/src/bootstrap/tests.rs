@@ -113,7 +113,7 @@ fn a_member_that_was_added_is_found_by_its_addresses_under_the_id_it_was_given()
     let config = one_of_three("b", "http://10.0.0.1:2");
     let members = [(3, "http://10.0.0.1:3"), (1, "http://10.0.0.1:1"), (9, "http://10.0.0.1:2")];
     let admitted = admission(&config, &remote(&members), &mut nobody);
-    assert_eq!(admitted, Ok(Admission { cluster_id: 7, member_id: 9 }));
+    assert_eq!(admitted, Ok(JoiningIds { cluster_id: 7, member_id: 9 }));
     let urls = Url::parse_list("http://10.0.0.1:2").unwrap();
     let cluster = remote(&members);
     assert_eq!(find_by_peer_urls(&cluster, &urls, &mut nobody).unwrap().id, 9);

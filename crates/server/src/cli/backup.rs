@@ -1,7 +1,7 @@
 //! `holdfast backup`: shows and verifies what backups hold, restores a member from them or reverts
 //! a living cluster, and orders snapshots that are kept for long.
 
-mod orders;
+mod pins;
 mod revert;
 mod verify;
 
@@ -12,33 +12,33 @@ use std::time::SystemTime;
 
 use anyhow::{Context, Result, bail, ensure};
 use backup::directory::Directory;
-use backup::place::Place;
+use backup::repository::Repository;
 use backup::restore::{Moment, Restored, restore};
 use mvcc::Revision;
 use serde_json::json;
 use settings::flag::{Flag, Kind, flag};
-use settings::{BACKUP_PLACE, Environment, Group, PlaceConfig};
+use settings::{Environment, Group, REPOSITORY_FLAGS, RepositoryConfig};
 
 use super::options::{OUTPUT, Options, Output};
-use super::restore::{MARK_COMPACTED, PLACE_FLAGS, print};
+use super::restore::{MARK_COMPACTED, NEW_CLUSTER_FLAGS, print};
 use super::{block_on, only_word, table};
 use crate::import::Snapshot;
 use crate::start::restoration::Restoration;
 
 const STATUS_USAGE: &str = "backup status URL [-w table|json|simple]\n    Show what the backups at \
-                            a place hold.";
+                            a repository hold.";
 const RESTORE_USAGE: &str = "backup restore URL [--time TIME] --data-dir DIR --name NAME \
                              --initial-cluster MEMBERS\n    Restore a member of a new cluster as \
                              of any moment.";
 
-const PLACE: Group = Group { title: "Place", flags: BACKUP_PLACE };
+const REPOSITORY: Group = Group { title: "Repository", flags: REPOSITORY_FLAGS };
 
-const DESCRIBING: &[Group] = &[PLACE, OUTPUT];
+const DESCRIBING: &[Group] = &[REPOSITORY, OUTPUT];
 
 const RESTORING: &[Group] = &[
-    PLACE,
+    REPOSITORY,
     Group { title: "Restore", flags: RESTORE_FLAGS },
-    Group { title: "New cluster", flags: PLACE_FLAGS },
+    Group { title: "New cluster", flags: NEW_CLUSTER_FLAGS },
 ];
 
 const CLUSTER_ID: Flag = flag(
@@ -91,8 +91,8 @@ pub(super) fn run(
         Some("restore") => restore_member(rest, environment, out),
         Some("revert") => revert::run(rest, environment, out),
         Some("verify") => verify::run(rest, environment, out),
-        Some("create") => orders::create(rest, environment, out),
-        Some("release") => orders::release(rest, environment, out),
+        Some("create") => pins::create(rest, environment, out),
+        Some("release") => pins::release(rest, environment, out),
         Some(other) if !other.starts_with('-') => {
             bail!("unknown command `backup {other}`; {COMMANDS}")
         }
@@ -100,10 +100,10 @@ pub(super) fn run(
     }
 }
 
-fn place(options: &Options) -> Result<Place> {
+fn repository(options: &Options) -> Result<Repository> {
     let url = only_word(options, "the URL of the backups")?;
     let url = url.to_str().context("the URL of the backups is not valid text")?;
-    Place::open(&PlaceConfig::of(options.settings(), url.to_owned())?)
+    Repository::open(&RepositoryConfig::of(options.settings(), url.to_owned())?)
 }
 
 /// Shows what the backups of each cluster hold.
@@ -116,10 +116,10 @@ fn status(
     else {
         return Ok(ExitCode::SUCCESS);
     };
-    let place = place(&options)?;
+    let repository = repository(&options)?;
     let rows = block_on(async {
         let mut rows = Vec::new();
-        for directory in place.clusters().await? {
+        for directory in repository.clusters().await? {
             rows.extend(Described::of(&directory).await?);
         }
         Ok(rows)
@@ -219,11 +219,11 @@ fn restore_member(
     };
     let settings = options.settings();
     let moment = moment(&options)?;
-    let place = place(&options)?;
+    let repository = repository(&options)?;
     let mut restoration = Restoration::of(&options)?;
     restoration.check()?;
     let restored = block_on(async {
-        let directory = directory(&place, &settings.text("cluster-id")).await?;
+        let directory = directory(&repository, &settings.text("cluster-id")).await?;
         restore(&directory, moment, restoration.history).await
     })?;
     restoration.passed_over = restored.passed_over(restoration.passed_over);
@@ -241,12 +241,12 @@ fn restore_member(
 }
 
 /// Returns the backups to restore from.
-async fn directory(place: &Place, id: &str) -> Result<Directory> {
+async fn directory(repository: &Repository, id: &str) -> Result<Directory> {
     if !id.is_empty() {
         let id = u64::from_str_radix(id, 16);
-        return Ok(place.directory(id.context("--cluster-id is no hexadecimal number")?));
+        return Ok(repository.directory(id.context("--cluster-id is no hexadecimal number")?));
     }
-    let mut found = place.clusters().await?;
+    let mut found = repository.clusters().await?;
     ensure!(
         found.len() < 2,
         "there are backups of {} clusters: choose one with --cluster-id; `holdfast backup status` \

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail};
 use http::Uri;
 use settings::flag::{Flag, Kind, flag, path, switch};
 use settings::{
-    CertificateFiles, Environment, Group, Scheme, Settings, Source, Url, parse_arguments,
+    CertificateFiles, Environment, Group, Origin, Scheme, Settings, Url, parse_arguments,
     print_flags,
 };
 use tls::{CallerTls, Tool};
@@ -86,11 +86,11 @@ impl Options {
         for flag in groups.iter().flat_map(|group| group.flags) {
             let variable = flag.variable(PREFIX);
             if let Some(value) = environment.get(&variable).filter(|value| !value.is_empty()) {
-                settings.set(flag, value, Source::Environment(variable))?;
+                settings.set(flag, value, Origin::Environment(variable))?;
             }
         }
         for (flag, value) in parsed.flags {
-            settings.set(flag, &value, Source::Arguments)?;
+            settings.set(flag, &value, Origin::Arguments)?;
         }
         Ok(Some(Options { settings, words: parsed.words }))
     }

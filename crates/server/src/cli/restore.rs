@@ -21,13 +21,13 @@ const USAGE: &str = "snapshot restore FILE --data-dir DIR --name NAME --initial-
 
 const GROUPS: &[Group] = &[
     Group { title: "Restore", flags: RESTORE_FLAGS },
-    Group { title: "New cluster", flags: PLACE_FLAGS },
+    Group { title: "New cluster", flags: NEW_CLUSTER_FLAGS },
 ];
 
 /// The flags of `holdfast import`. They have other defaults, because clients go on where they were.
 pub(super) const IMPORT_GROUPS: &[Group] = &[
     Group { title: "Import", flags: IMPORT_FLAGS },
-    Group { title: "New cluster", flags: PLACE_FLAGS },
+    Group { title: "New cluster", flags: NEW_CLUSTER_FLAGS },
 ];
 
 const IMPORT_FLAGS: &[Flag] = &[
@@ -62,7 +62,7 @@ const RESTORE_FLAGS: &[Flag] = &[
     switch("skip-hash-check", "Do not check the hash at the end of the snapshot."),
 ];
 
-pub(super) const PLACE_FLAGS: &[Flag] = &[
+pub(super) const NEW_CLUSTER_FLAGS: &[Flag] = &[
     flag("name", Kind::Text, "default", "Name of the member, for people."),
     flag("data-dir", Kind::Path, "", "Data directory to create."),
     path("wal-dir", "Directory for the log. Default: inside --data-dir."),
@@ -114,7 +114,7 @@ pub(super) fn print(
     restored: &Restored,
     out: &mut dyn Write,
 ) -> Result<()> {
-    if 0 < restored.detached {
+    if restored.detached > 0 {
         writeln!(
             out,
             "{} keys named a lease that does not exist, and no longer have one",

@@ -328,7 +328,7 @@ fn is_torn(file: &[u8], begin: usize, len: usize) -> bool {
         return false;
     }
     if file.len() < end {
-        return FILE_BYTES <= file.len();
+        return file.len() >= FILE_BYTES;
     }
     let first = written.len().min(SECTOR_BYTES - begin % SECTOR_BYTES);
     let (first, rest) = written.split_at(first);

@@ -1,7 +1,7 @@
 //! Reads and verifies snapshot files.
 //!
 //! A snapshot file holds what `Maintenance.Snapshot` sends: etcd's database file, and its SHA-256.
-//! Members of the first releases send the chunks of a snapshot in the format of `store` instead,
+//! Members that write format 1 send the chunks of a snapshot in the format of `store` instead,
 //! with zeros up to a multiple of 512 bytes.
 
 use std::fs::File;
@@ -54,7 +54,7 @@ pub(crate) fn read_snapshot(path: &Path, check: HashCheck) -> Result<Snapshot> {
         return etcd_file::read(path, &file, bytes, check);
     }
     ensure!(
-        bytes % BLOCK_BYTES == HASH_BYTES && BLOCK_BYTES < bytes,
+        bytes % BLOCK_BYTES == HASH_BYTES && bytes > BLOCK_BYTES,
         "{} is incomplete or not a snapshot: its size is {bytes} bytes, but must be a multiple of \
          {BLOCK_BYTES} plus {HASH_BYTES}",
         path.display()
@@ -104,7 +104,7 @@ impl<R: Read> Hashing<R> {
         let damaged = || format!("{} is damaged", path.display());
         let mut loader = ChunkLoader::default();
         let mut buffer = vec![0; 1 << 20];
-        while 0 < self.left && loader.end().is_none_or(|end| end.len() < CHUNK_HEADER_BYTES) {
+        while self.left > 0 && loader.end().is_none_or(|end| end.len() < CHUNK_HEADER_BYTES) {
             let len = self.left.min(buffer.len() as u64);
             let piece = &mut buffer[..usize::try_from(len)?];
             self.fill(piece).with_context(unreadable)?;

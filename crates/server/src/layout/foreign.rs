@@ -28,7 +28,7 @@ pub(crate) struct Foreign {
 
 /// Purpose of a directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum DirectoryKind {
     /// `--data-dir`.
     Data,
     /// The directory `member` in it.
@@ -44,15 +44,17 @@ pub(crate) fn find(
     is_named: &dyn Fn(&Path) -> bool,
 ) -> io::Result<Option<Foreign>> {
     let member = data_dir.join("member");
-    for (dir, place) in
-        [(data_dir, Place::Data), (&member, Place::Member), (&member.join("wal"), Place::Log)]
-    {
+    for (dir, kind) in [
+        (data_dir, DirectoryKind::Data),
+        (&member, DirectoryKind::Member),
+        (&member.join("wal"), DirectoryKind::Log),
+    ] {
         for name in names(dir)? {
             let path = dir.join(&name);
             if is_named(&path) {
                 continue;
             }
-            if let Some(foreign) = recognise(&path, name.to_str().unwrap_or_default(), place) {
+            if let Some(foreign) = recognise(&path, name.to_str().unwrap_or_default(), kind) {
                 return Ok(Some(foreign));
             }
         }
@@ -88,7 +90,7 @@ fn names(dir: &Path) -> io::Result<Vec<std::ffi::OsString>> {
     Ok(names)
 }
 
-fn recognise(path: &Path, name: &str, place: Place) -> Option<Foreign> {
+fn recognise(path: &Path, name: &str, kind: DirectoryKind) -> Option<Foreign> {
     let foreign = |kind, advice: String| Some(Foreign { path: path.to_owned(), kind, advice });
     if name == "lost+found" || name.starts_with('.') {
         return None;
@@ -96,22 +98,22 @@ fn recognise(path: &Path, name: &str, place: Place) -> Option<Foreign> {
     if let Some(etcd) = of_etcd(path) {
         return Some(etcd);
     }
-    match place {
-        Place::Data if name.starts_with("checkpoint-") => {
+    match kind {
+        DirectoryKind::Data if name.starts_with("checkpoint-") => {
             let advice = "set --data-dir to the parent of its `member` directory".to_owned();
             foreign("the data of a Holdfast member", advice)
         }
-        Place::Data if has_member(path) => foreign("the data of a Holdfast member", {
+        DirectoryKind::Data if has_member(path) => foreign("the data of a Holdfast member", {
             format!("set --data-dir to {}, or move it away", path.display())
         }),
-        Place::Data if matches!(name, "member" | "member.new" | "fixtures") => None,
+        DirectoryKind::Data if matches!(name, "member" | "member.new" | "fixtures") => None,
         // The data of a cluster that this member has left.
-        Place::Data if name.starts_with(OLD) => None,
-        Place::Member if name == "wal" => None,
+        DirectoryKind::Data if name.starts_with(OLD) => None,
+        DirectoryKind::Member if name == "wal" => None,
         // Files in a data directory may be logs or settings. Most programs keep data in
         // directories.
-        _ if !path.is_dir() && (place != Place::Data || !is_database(name)) => None,
-        Place::Data | Place::Member | Place::Log => {
+        _ if !path.is_dir() && (kind != DirectoryKind::Data || !is_database(name)) => None,
+        DirectoryKind::Data | DirectoryKind::Member | DirectoryKind::Log => {
             foreign("data of another program", MOVE.to_owned())
         }
     }

@@ -62,7 +62,7 @@ impl HealthMetrics {
         for ((probe, check), tally) in checks.iter() {
             let (check, probe) = (check.to_string(), probe.to_string());
             for (status, count) in [("error", tally.failed), ("success", tally.passed)] {
-                if 0 < count {
+                if count > 0 {
                     let labels = [("name", &*check), ("status", status), ("type", &*probe)];
                     page.series(name, &labels, count);
                 }

@@ -40,9 +40,9 @@ use tonic::Status;
 use tracing::{info, warn};
 
 use super::restored;
-use crate::admission::{Orders, first_members};
+use crate::admission::{FormRequests, first_members};
 use crate::bootstrap::{
-    Admission, RemoteCluster, RemoteMember, admission, find_by_peer_urls, founding, resolve,
+    JoiningIds, RemoteCluster, RemoteMember, admission, find_by_peer_urls, founding, resolve,
 };
 
 /// Pause between two rounds of asking peers.
@@ -83,7 +83,7 @@ pub(crate) async fn new_member(
     config: &Config,
     tls: Option<&ClientTls>,
     host: &Host,
-    orders: Option<Orders>,
+    orders: Option<FormRequests>,
 ) -> Result<NewMember> {
     let dialer = Dialer::new(tls.cloned());
     if config.cluster.start == ClusterStart::New {
@@ -228,7 +228,7 @@ async fn existing_round(
     let admission = match admission(config, &remote_cluster(&member_list), &mut resolve) {
         Ok(admission) => admission,
         // Any member can call, also one of another cluster whose settings are wrong.
-        Err(error) if matches!(source, Source::Caller) => return Ok(Err(error.to_string())),
+        Err(error) if matches!(source, ListOrigin::Caller) => return Ok(Err(error.to_string())),
         Err(error) => return Err(error.into()),
     };
     Ok(match cluster.claim(config, &source, admission).await? {
@@ -243,7 +243,11 @@ async fn existing_round(
     })
 }
 
-async fn join(config: &Config, mut cluster: Cluster<'_>, mut orders: Orders) -> Result<NewMember> {
+async fn join(
+    config: &Config,
+    mut cluster: Cluster<'_>,
+    mut orders: FormRequests,
+) -> Result<NewMember> {
     let faults = PeerFaults::default();
     loop {
         let why = match join_round(config, &mut cluster).await? {
@@ -289,7 +293,7 @@ async fn join_round(
         let (cluster, own) = (remote.cluster_id, joined(own));
         return Ok(Err(format!("cluster {cluster:x} has no member at {own}: add it")));
     };
-    let admission = Admission { cluster_id: remote.cluster_id, member_id: me.id };
+    let admission = JoiningIds { cluster_id: remote.cluster_id, member_id: me.id };
     Ok(match cluster.claim(config, &source, admission).await? {
         Claimed::Held => Ok(joining(admission)),
         Claimed::Refused => Err(format!(
@@ -302,7 +306,7 @@ async fn join_round(
     })
 }
 
-fn joining(admission: Admission) -> NewMember {
+fn joining(admission: JoiningIds) -> NewMember {
     let bootstrap = Bootstrap::Joining { cluster_id: admission.cluster_id };
     NewMember { member_id: admission.member_id, bootstrap, order: None }
 }
@@ -317,7 +321,7 @@ struct Cluster<'a> {
 }
 
 /// Where the list of members came from.
-enum Source {
+enum ListOrigin {
     /// The member that answered at this URL.
     At(Url),
     /// A member that called this one.
@@ -335,7 +339,7 @@ enum Claimed {
 
 impl Cluster<'_> {
     /// Asks for the members of the cluster. The error says why no peer returned them.
-    async fn members(&mut self) -> Result<(MemberList, Source), String> {
+    async fn members(&mut self) -> Result<(MemberList, ListOrigin), String> {
         let question = Hello::ask_members();
         let host = self.host;
         let caller =
@@ -347,11 +351,11 @@ impl Cluster<'_> {
                 let Verdict::Members(member_list) = verdict else {
                     return Err("the member that called this one knows no leader".to_owned());
                 };
-                Ok((member_list, Source::Caller))
+                Ok((member_list, ListOrigin::Caller))
             }
             called = self.dialer.call(self.peers, &question) => match called {
                 Ok(Answer { verdict: Verdict::Members(member_list), url, .. }) => {
-                    Ok((member_list, Source::At(url)))
+                    Ok((member_list, ListOrigin::At(url)))
                 }
                 Ok(Answer { url, .. }) => Err(format!("{url} knows no leader")),
                 Err(error) => Err(error.to_string()),
@@ -364,23 +368,23 @@ impl Cluster<'_> {
     async fn claim(
         &mut self,
         config: &Config,
-        source: &Source,
-        admission: Admission,
+        source: &ListOrigin,
+        admission: JoiningIds,
     ) -> Result<Claimed> {
-        let Admission { cluster_id, member_id } = admission;
+        let JoiningIds { cluster_id, member_id } = admission;
         let mut hello = Hello::to_member(Purpose::Claim, cluster_id, member_id, 0);
         hello.name = config.name.clone();
         hello.urls = config.urls.advertise_client.iter().map(Url::to_string).collect();
         self.caller = None;
         let verdict = match source {
-            Source::At(url) => {
+            ListOrigin::At(url) => {
                 let called = self.dialer.call(slice::from_ref(url), &hello).await;
                 called.map(|answer| answer.verdict).unwrap_or_else(|error| {
                     warn!(%error, "no answer to the claim of this member's ID");
                     Verdict::NotReady
                 })
             }
-            Source::Caller => {
+            ListOrigin::Caller => {
                 let answered = timeout(CALLER_PATIENCE, self.host.ask_caller(hello)).await;
                 answered.unwrap_or(Verdict::NotReady)
             }
@@ -400,11 +404,11 @@ impl Cluster<'_> {
     }
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for ListOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Source::At(url) => url.fmt(f),
-            Source::Caller => f.write_str("a member that called this one"),
+            ListOrigin::At(url) => url.fmt(f),
+            ListOrigin::Caller => f.write_str("a member that called this one"),
         }
     }
 }

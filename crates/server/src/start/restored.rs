@@ -8,7 +8,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use anyhow::{Context, Result, bail, ensure};
 use backup::directory::{Directory, latest};
 use backup::lost::LostBackups;
-use backup::place::Place;
+use backup::repository::Repository;
 use backup::restore::{Moment, Restored, restore};
 use etcd_api::holdfast::RestoredMoment;
 use mvcc::Revision;
@@ -64,10 +64,10 @@ pub(super) async fn fill(
 async fn directory(config: &Config, wanted: &RestoredMoment) -> Result<Directory> {
     let backup = config.backup.as_ref();
     let backup = backup.context("this member has no --backup-url, which says where backups are")?;
-    let place = Place::open(&backup.place.with_prefix(&wanted.prefix)?)?;
+    let repository = Repository::open(&backup.repository.with_prefix(&wanted.prefix)?)?;
     let directory = match wanted.cluster_id {
-        0 => latest(&place).await?,
-        cluster_id => place.directory(cluster_id),
+        0 => latest(&repository).await?,
+        cluster_id => repository.directory(cluster_id),
     };
     info!(cluster = format!("{:x}", directory.cluster_id), "restoring a backup");
     Ok(directory)

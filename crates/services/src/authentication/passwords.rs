@@ -73,7 +73,7 @@ impl Passwords {
 
     /// Hashes a new password.
     pub(super) async fn hash(&self, password: String) -> Result<String, Refusal> {
-        if PASSWORD_BYTES_MAX < password.len() {
+        if password.len() > PASSWORD_BYTES_MAX {
             return Err(Refusal::PasswordTooLong);
         }
         let cost = self.cost;
@@ -142,10 +142,10 @@ impl Known {
 
     fn add(&self, short: [u8; 32]) {
         let mut known = self.0.lock();
-        if KNOWN_MAX <= known.len() {
+        if known.len() >= KNOWN_MAX {
             known.retain(|_, used| used.elapsed() < KNOWN_FOR);
         }
-        if KNOWN_MAX <= known.len() {
+        if known.len() >= KNOWN_MAX {
             known.clear();
         }
         known.insert(short, Instant::now());
@@ -222,7 +222,7 @@ mod tests {
     #[tokio::test]
     async fn etcds_hashes_are_understood() {
         let passwords = Passwords::new(4).unwrap();
-        // Made with golang.org/x/crypto/bcrypt.
+        // Issued with golang.org/x/crypto/bcrypt.
         let hash = Arc::from("$2a$04$EArrTNuST8d6kUsHv/4EXeepO54Q9QPx0jR7tJP0dtkLU9uSgZNfy");
         assert_eq!(passwords.check("ä secret".to_owned(), Some(&hash)).await, Ok(true));
         assert_eq!(passwords.check("wrong".to_owned(), Some(&hash)).await, Ok(false));

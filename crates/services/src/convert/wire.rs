@@ -7,7 +7,7 @@ use bytes::BufMut;
 /// Returns the tag of a number field.
 #[must_use]
 pub const fn number_tag(field: u8) -> u8 {
-    assert!(0 < field && field < 16, "the tag must fit into one byte");
+    assert!(field > 0 && field < 16, "the tag must fit into one byte");
     field << 3
 }
 

@@ -103,7 +103,7 @@ impl RequestDurations {
         page.family(name, Type::Histogram, "Duration of requests in seconds, by kind.");
         for (kind, outcomes) in RequestKind::ALL.iter().zip(&self.requests) {
             for (outcome, histogram) in ["false", "true"].into_iter().zip(outcomes) {
-                if 0 < histogram.read().1 {
+                if histogram.read().1 > 0 {
                     let labels = [("success", outcome), ("type", &*format!("{kind:?}"))];
                     page.buckets(name, &labels, histogram);
                 }

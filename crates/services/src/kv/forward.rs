@@ -3,53 +3,53 @@
 
 use bytes::Bytes;
 use etcd_api::{Encoded, etcdserverpb as api};
-use follow::{Follower, Remote};
+use follow::{Mirror, Upstream};
 use prost::Message;
 use tonic::Status;
 
 use crate::answer::Answer;
 
 pub(super) async fn put(
-    follower: &Follower,
+    mirror: &Mirror,
     request: &api::PutRequest,
 ) -> Result<Option<Answer>, Status> {
-    let call = |source: Remote| {
+    let call = |source: Upstream| {
         let request = request.clone();
         async move { source.kv().put(request).await }
     };
-    Ok(follower.forward(call).await?.map(whole))
+    Ok(mirror.forward(call).await?.map(whole))
 }
 
 pub(super) async fn delete_range(
-    follower: &Follower,
+    mirror: &Mirror,
     request: &api::DeleteRangeRequest,
 ) -> Result<Option<Answer>, Status> {
-    let call = |source: Remote| {
+    let call = |source: Upstream| {
         let request = request.clone();
         async move { source.kv().delete_range(request).await }
     };
-    Ok(follower.forward(call).await?.map(whole))
+    Ok(mirror.forward(call).await?.map(whole))
 }
 
-pub(super) async fn txn(follower: &Follower, request: &Bytes) -> Result<Option<Answer>, Status> {
+pub(super) async fn txn(mirror: &Mirror, request: &Bytes) -> Result<Option<Answer>, Status> {
     let request = api::TxnRequest::decode(request.clone())
         .map_err(|error| Status::invalid_argument(format!("malformed transaction: {error}")))?;
-    let call = |source: Remote| {
+    let call = |source: Upstream| {
         let request = request.clone();
         async move { source.kv().txn(request).await }
     };
-    Ok(follower.forward(call).await?.map(whole))
+    Ok(mirror.forward(call).await?.map(whole))
 }
 
 pub(super) async fn compact(
-    follower: &Follower,
+    mirror: &Mirror,
     request: &api::CompactionRequest,
 ) -> Result<Option<Encoded>, Status> {
-    let call = |source: Remote| {
+    let call = |source: Upstream| {
         let request = *request;
         async move { source.kv().compact(request).await }
     };
-    Ok(follower.forward(call).await?.map(Encoded::of))
+    Ok(mirror.forward(call).await?.map(Encoded::of))
 }
 
 fn whole(answer: impl Message + 'static) -> Answer {

@@ -147,7 +147,7 @@ impl Pages {
             header: is_last.then_some(self.header),
             versions,
             form: self.form,
-            more: is_last && 0 < self.wanted && self.wanted < self.count,
+            more: is_last && self.wanted > 0 && self.wanted < self.count,
             count: if is_last { self.count } else { 0 },
         });
         if part.answer_len() < self.part_bytes / 2 {

@@ -59,7 +59,7 @@ impl KvService {
         let view = &published.view;
         let recent = self.recent(view, &range);
         let header = self.admission.header(&published);
-        let answer = if VERSIONS_AT_ONCE < range_effort(view, recent.as_ref(), &range) {
+        let answer = if range_effort(view, recent.as_ref(), &range) > VERSIONS_AT_ONCE {
             Box::pin(self.read_much(view.clone(), recent, range, header)).await?
         } else {
             let found = store::range(view, recent.as_ref(), &range).map_err(refused)?;

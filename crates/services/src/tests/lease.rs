@@ -20,7 +20,7 @@ async fn ttl(clients: &mut Clients, id: i64) -> api::LeaseTimeToLiveResponse {
 async fn lease_is_given_an_id_and_enough_time() {
     let (_member, mut clients) = Clients::alone().await;
     let drawn = grant(&mut clients, 0, 0).await.unwrap();
-    assert!(0 < drawn.id, "the ID {} is not positive", drawn.id);
+    assert!(drawn.id > 0, "the ID {} is not positive", drawn.id);
     assert_eq!((drawn.ttl, drawn.error.as_str()), (1, ""));
     assert_eq!(drawn.header.unwrap().revision, 1);
     assert_eq!(grant(&mut clients, -7, 100).await.unwrap().id, -7);
@@ -43,7 +43,7 @@ async fn lease_tells_how_long_it_lives_and_what_is_attached() {
     }
     let alive = ttl(&mut clients, 7).await;
     assert_eq!((alive.id, alive.granted_ttl), (7, 100));
-    assert!(90 < alive.ttl && alive.ttl <= 100, "{} s are left", alive.ttl);
+    assert!(alive.ttl > 90 && alive.ttl <= 100, "{} s are left", alive.ttl);
     assert_eq!(alive.keys, ["a", "b"]);
     assert_eq!(alive.header.unwrap().revision, 3);
     let gone = ttl(&mut clients, 8).await;

@@ -13,7 +13,7 @@ async fn status_tells_what_clients_choose_by() {
     assert_eq!((status.version.as_str(), status.leader), ("3.7.1", MEMBER));
     let header = status.header.unwrap();
     assert_eq!((header.revision, header.raft_term), (2, status.raft_term));
-    assert!(1 < status.raft_index, "{status:?}");
+    assert!(status.raft_index > 1, "{status:?}");
     assert!(status.raft_applied_index <= status.raft_index, "{status:?}");
     assert_eq!((status.errors.len(), status.is_learner), (0, false));
     assert_eq!(status.db_size_quota, 20_000_000);

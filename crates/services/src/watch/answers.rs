@@ -88,7 +88,7 @@ impl tokio_stream::Stream for Answers {
                 me.is_ended = true;
                 return Poll::Ready(Some(Err(status)));
             }
-            if SPARE_LEN_MAX < me.taken.capacity() {
+            if me.taken.capacity() > SPARE_LEN_MAX {
                 me.taken = VecDeque::new();
             }
             let taken = ready!(me.shard.poll_take(me.stream, &mut me.taken, context));

@@ -129,7 +129,7 @@ pub(super) struct Watcher {
     interest: Arc<Interest>,
     /// The start revision from the request. Zero means only future changes.
     start: Revision,
-    place: Place,
+    place: WatcherState,
     progress: Progress,
     /// The position of its last events in the stream's queue.
     last: Last,
@@ -137,7 +137,7 @@ pub(super) struct Watcher {
 
 /// The state of a watcher.
 #[derive(Clone, Copy, Debug)]
-enum Place {
+enum WatcherState {
     /// In a group.
     InGroup(GroupId, Slot),
     /// Waiting for a group to reach this revision.
@@ -283,7 +283,7 @@ impl Hub {
             id,
             interest: Arc::new(interest),
             start,
-            place: Place::Blocked(cursor),
+            place: WatcherState::Blocked(cursor),
             progress: Progress::of(request),
             last: Last::default(),
         });
@@ -372,7 +372,7 @@ impl Hub {
         self.events_sent += events_len as u64;
         self.blocked_len -= blocked.len();
         for watcher in blocked {
-            let Place::Blocked(cursor) = self.watchers[watcher].place else {
+            let WatcherState::Blocked(cursor) = self.watchers[watcher].place else {
                 panic!("a blocked watcher has the state {:?}", self.watchers[watcher].place);
             };
             self.start_at(watcher, cursor, now);
@@ -427,18 +427,18 @@ impl Hub {
     /// Removes a watcher from its group, from the waiting ones, or from the blocked ones.
     fn leave(&mut self, key: Key<Watcher>) {
         match self.watchers[key].place {
-            Place::InGroup(group, slot) => {
+            WatcherState::InGroup(group, slot) => {
                 let group = self.groups.iter_mut().find(|other| other.id == group);
                 let group = group.expect("the group of a watcher exists");
                 if let Some(moved) = group.index.remove(slot) {
-                    self.watchers[moved].place = Place::InGroup(group.id, slot);
+                    self.watchers[moved].place = WatcherState::InGroup(group.id, slot);
                 }
             }
-            Place::Waiting(revision) => {
+            WatcherState::Waiting(revision) => {
                 let was_there = self.waiting.remove(&(revision, key));
                 assert!(was_there, "watcher {key:?} is not waiting for revision {revision}");
             }
-            Place::Blocked(_) => {
+            WatcherState::Blocked(_) => {
                 self.streams[self.watchers[key].stream].unblock(key);
                 self.blocked_len -= 1;
             }

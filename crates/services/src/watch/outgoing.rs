@@ -129,7 +129,7 @@ impl Outgoing {
     /// Appends later events if the response then has at most `bytes_max` bytes. Returns whether it
     /// did.
     pub(super) fn add(&mut self, later: &Message, bytes_max: usize) -> bool {
-        let may_follow = 0 < self.header_len && 0 < later.header_len;
+        let may_follow = self.header_len > 0 && later.header_len > 0;
         if !may_follow || bytes_max < self.encoded_len() + later.bytes.len() {
             return false;
         }

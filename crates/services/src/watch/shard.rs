@@ -110,7 +110,7 @@ fn reason(refusal: Refusal) -> &'static str {
 fn pause(answers: u64) -> Option<Duration> {
     let answers = u32::try_from(answers).unwrap_or(u32::MAX);
     let pause = PACE_PER_ANSWER.saturating_mul(answers);
-    (PACE_MIN <= pause).then(|| pause.min(PACE_MAX))
+    (pause >= PACE_MIN).then(|| pause.min(PACE_MAX))
 }
 
 impl Shard {

@@ -100,19 +100,20 @@ pub(super) const BACKUPS: &[Flag] = &[
         "backup-prefix",
         Kind::Text,
         "",
-        "Path below --backup-url, such as the cluster's name, if several clusters share the place. \
+        "Path below --backup-url, such as the cluster's name, if several clusters share the repository. \
          It is created.",
     ),
-    BACKUP_PLACE[0],
-    BACKUP_PLACE[1],
-    BACKUP_PLACE[2],
-    BACKUP_PLACE[3],
-    BACKUP_PLACE[4],
+    REPOSITORY_FLAGS[0],
+    REPOSITORY_FLAGS[1],
+    REPOSITORY_FLAGS[2],
+    REPOSITORY_FLAGS[3],
+    REPOSITORY_FLAGS[4],
     flag(
         "backup-max-loss",
         Kind::Duration,
         "10s",
-        "How much may be lost if all members are lost. Changes are stored twice as often.",
+        "Recovery point objective: the longest span of writes that a restore may lack. Changes are \
+         uploaded at half this interval.",
     ),
     flag(
         "backup-snapshot-interval",
@@ -146,8 +147,8 @@ pub(super) const BACKUPS: &[Flag] = &[
     ),
 ];
 
-/// Flags with which a place for backups is reached.
-pub const BACKUP_PLACE: &[Flag] = &[
+/// Flags with which a backup repository is reached.
+pub const REPOSITORY_FLAGS: &[Flag] = &[
     flag(
         "backup-region",
         Kind::Text,

@@ -49,7 +49,7 @@ async fn call_that_does_not_end_is_dropped_at_the_deadline() {
     harness.stub.entered().await;
     let begun = tokio::time::Instant::now();
     assert_eq!(harness.server.shutdown(PATIENCE).await, Shutdown::Dropped);
-    assert!(PATIENCE <= begun.elapsed(), "the call was dropped before the deadline");
+    assert!(begun.elapsed() >= PATIENCE, "the call was dropped before the deadline");
     waiting.await.unwrap().unwrap_err();
 }
 

@@ -34,7 +34,7 @@ use crate::pages::Pages;
 use crate::pages::tests::Fake;
 use crate::spans::Spans;
 use crate::{
-    Listen, Options, Peer, Piecewise, Place, Plan, Routes, Security, Server, Serves, ShardId,
+    Address, Listen, Options, Peer, Piecewise, Plan, Routes, Security, Server, Serves, ShardId,
     Shards, Sharing, bind, serve,
 };
 
@@ -203,7 +203,7 @@ pub(super) struct Setup {
     pub(super) tls: Option<Arc<ServerTls>>,
     pub(super) options: Options,
     pub(super) shards: Option<Shards>,
-    pub(super) place: Place,
+    pub(super) at: Address,
     pub(super) spans: Option<Arc<Spans>>,
     pub(super) opened: watch::Receiver<bool>,
 }
@@ -216,7 +216,7 @@ impl Default for Setup {
             tls: None,
             options: Options::default(),
             shards: None,
-            place: loopback(0),
+            at: loopback(0),
             spans: None,
             opened: watch::channel(true).1,
         }
@@ -224,15 +224,15 @@ impl Default for Setup {
 }
 
 /// Returns a port on the loopback interface.
-pub(super) fn loopback(port: u16) -> Place {
-    Place::Tcp { host: "127.0.0.1".to_owned(), port }
+pub(super) fn loopback(port: u16) -> Address {
+    Address::Tcp { host: "127.0.0.1".to_owned(), port }
 }
 
 impl Harness {
     /// Starts a server with one address.
     pub(super) async fn start(setup: Setup) -> Harness {
-        let Setup { security, serves, tls, options, shards, place, spans, opened } = setup;
-        let wish = Listen { place, security, serves, sharing: Sharing::Alone };
+        let Setup { security, serves, tls, options, shards, at, spans, opened } = setup;
+        let wish = Listen { at, security, serves, sharing: Sharing::Alone };
         let listeners = bind(&[wish]).await.unwrap();
         let stub = Arc::new(Stub::new());
         let shards = Arc::new(shards.unwrap_or_else(Shards::here));

@@ -44,7 +44,7 @@ async fn answer_is_made_only_as_far_as_its_client_reads() {
             other.range("key").await.unwrap();
         }
         let before = std::mem::replace(&mut made, harness.stub.pieces_made());
-        if 0 < made && before == made {
+        if made > 0 && before == made {
             break;
         }
     }

@@ -6,20 +6,20 @@ use tokio::net::{TcpStream, UnixStream};
 use super::harness::{Client, Harness, Setup, loopback, page};
 use super::*;
 
-fn listen(place: Place) -> Listen {
-    Listen { place, security: Security::Plain, serves: Serves::All, sharing: Sharing::Alone }
+fn listen(at: Address) -> Listen {
+    Listen { at, security: Security::Plain, serves: Serves::All, sharing: Sharing::Alone }
 }
 
-fn named(host: &str, port: u16) -> Place {
-    Place::Tcp { host: host.to_owned(), port }
+fn named(host: &str, port: u16) -> Address {
+    Address::Tcp { host: host.to_owned(), port }
 }
 
 #[tokio::test]
 async fn socket_in_the_file_system_is_made_and_removed() {
     let directory = TempDir::new().unwrap();
     let path = directory.path().join("client.sock");
-    let place = Place::Unix { path: path.clone() };
-    let harness = Harness::start(Setup { place, ..Setup::default() }).await;
+    let at = Address::Unix { path: path.clone() };
+    let harness = Harness::start(Setup { at, ..Setup::default() }).await;
     let mut client = Client::connect(UnixStream::connect(&path).await.unwrap()).await;
     assert_eq!(client.range("who").await.unwrap().kvs[0].value, "unix");
     let (status, _) = page(UnixStream::connect(&path).await.unwrap(), "/version").await;
@@ -35,7 +35,7 @@ async fn socket_that_a_dead_process_has_left_is_replaced_and_a_live_one_is_not()
     let path = directory.path().join("client.sock");
     drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
     assert!(path.exists(), "the file was removed with its socket");
-    let wish = listen(Place::Unix { path: path.clone() });
+    let wish = listen(Address::Unix { path: path.clone() });
     let first = bind(std::slice::from_ref(&wish)).await.unwrap();
     let error = bind(&[wish]).await.unwrap_err().to_string();
     assert!(error.contains(": the address is in use; stop the process that uses it"), "{error}");
@@ -43,7 +43,7 @@ async fn socket_that_a_dead_process_has_left_is_replaced_and_a_live_one_is_not()
 
     let file = directory.path().join("data");
     std::fs::write(&file, "not ours").unwrap();
-    bind(&[listen(Place::Unix { path: file.clone() })]).await.unwrap_err();
+    bind(&[listen(Address::Unix { path: file.clone() })]).await.unwrap_err();
     assert_eq!(std::fs::read(&file).unwrap(), b"not ours", "only sockets are replaced");
 }
 
@@ -51,7 +51,7 @@ async fn socket_that_a_dead_process_has_left_is_replaced_and_a_live_one_is_not()
 async fn address_that_cannot_be_had_is_refused_with_what_to_do() {
     let held = bind(&[listen(loopback(0))]).await.unwrap();
     let port = held[0].address().unwrap().port();
-    let refusal = async |place| bind(&[listen(place)]).await.unwrap_err().to_string();
+    let refusal = async |at| bind(&[listen(at)]).await.unwrap_err().to_string();
     assert_eq!(
         refusal(loopback(port)).await,
         format!(
@@ -76,8 +76,8 @@ async fn names_and_both_families_of_addresses_are_listened_on() {
 #[tokio::test]
 async fn unspecified_address_takes_both_families_and_shows_clients_as_they_know_themselves() {
     for host in ["0.0.0.0", "::", ""] {
-        let place = named(host, 0);
-        let harness = Harness::start(Setup { place, ..Setup::default() }).await;
+        let at = named(host, 0);
+        let harness = Harness::start(Setup { at, ..Setup::default() }).await;
         let port = harness.server.addresses()[0].address.unwrap().port();
         for local in ["127.0.0.1", "::1"] {
             let stream = TcpStream::connect((local, port)).await.unwrap();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use settings::TlsConfig;
-use tls::testing::{Authority, Logged, Made, server, shown};
+use tls::testing::{Authority, Issued, Logged, server, shown};
 use tls::{CallerTls, ServerTls, TlsError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -34,7 +34,7 @@ async fn start(security: Security, tls: Result<ServerTls, TlsError>) -> Harness 
 }
 
 /// Returns an authority, a member's certificate, and a client's certificate.
-fn authority() -> (Authority, Made, Made) {
+fn authority() -> (Authority, Issued, Issued) {
     let mut authority = Authority::new();
     let member = authority.issue("member", &["localhost"]);
     let caller = authority.issue("alice", &[]);

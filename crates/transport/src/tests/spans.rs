@@ -63,13 +63,9 @@ impl Scene {
     async fn new(sampled_per_million: u32) -> Scene {
         let (collector, collected) = mpsc::unbounded_channel();
         let collector = Collector(collector);
-        let place = loopback(0);
-        let wish = Listen {
-            place,
-            security: Security::Plain,
-            serves: Serves::All,
-            sharing: Sharing::Alone,
-        };
+        let at = loopback(0);
+        let wish =
+            Listen { at, security: Security::Plain, serves: Serves::All, sharing: Sharing::Alone };
         let collector = serve(Plan {
             listeners: bind(&[wish]).await.unwrap(),
             shards: Arc::new(Shards::here()),
@@ -235,7 +231,7 @@ async fn call_that_its_client_left_ends_as_cancelled() {
     let calling = tokio::spawn(async move { client.range("wait").await });
     scene.harness.stub.entered().await;
     calling.abort();
-    while 0 < scene.harness.stub.waiting() {
+    while scene.harness.stub.waiting() > 0 {
         tokio::task::yield_now().await;
     }
     let span = scene.only_span().await;
@@ -265,7 +261,7 @@ async fn rate_decides_where_no_caller_has() {
             client.range("key").await.unwrap();
         }
         call_under(&mut client, "00-nonsense").await;
-        assert_eq!(scene.spans().await.len(), expected + usize::from(0 < expected));
+        assert_eq!(scene.spans().await.len(), expected + usize::from(expected > 0));
     }
 }
 

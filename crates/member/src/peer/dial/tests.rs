@@ -77,7 +77,7 @@ async fn address_that_answered_last_is_used_while_its_name_is_missing() {
     let hello = greeting(Purpose::Messages);
     let unresolved = dialer.call(std::slice::from_ref(&named), &hello).await.err().unwrap();
     assert!(matches!(unresolved, CallError::Unresolved { .. }), "{unresolved}");
-    dialer.remember(&named, Place::Tcp(address));
+    dialer.remember(&named, Target::Tcp(address));
     let answer = dialer.call(std::slice::from_ref(&named), &hello).await.unwrap();
     assert_eq!(answer.verdict, Verdict::Welcome);
 }

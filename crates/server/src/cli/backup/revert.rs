@@ -26,13 +26,13 @@ use transport::channel::{Channel, Endpoint};
 
 use super::super::block_on;
 use super::super::options::{CALLING, Options, Output};
-use super::{CLUSTER_ID, MOMENT, PLACE, directory, moment, place};
+use super::{CLUSTER_ID, MOMENT, REPOSITORY, directory, moment, repository};
 
 const USAGE: &str = "backup revert URL --endpoints URLS --time TIME [--prefix KEY] [--dry-run]\n\
                      \x20   Put the keys of a living cluster back to a moment, by ordinary writes.";
 
 const FLAGS: &[Group] = &[
-    PLACE,
+    REPOSITORY,
     Group {
         title: "Revert",
         flags: &[
@@ -94,9 +94,9 @@ pub(super) fn run(
     let unwritable = |path: &PathBuf| format!("{} cannot be written", escaped_path(path));
     let create = |path| File::create(&path).with_context(|| unwritable(&path));
     let mut file = options.path("output-file").map(create).transpose()?;
-    let place = place(&options)?;
+    let repository = repository(&options)?;
     let (at, summary) = block_on(async {
-        let directory = directory(&place, &settings.text("cluster-id")).await?;
+        let directory = directory(&repository, &settings.text("cluster-id")).await?;
         let restored = restore(&directory, wanted, History::Forgotten).await?;
         let mut client = connect(&options).await?;
         let earlier = restored.state_machine.view();
@@ -124,7 +124,7 @@ pub(super) fn run(
                 "As of {at}: {put} keys {verb} put back and {deleted} deleted. {leased} keys with \
                  a lease stay as they are."
             )?;
-            if 0 < changed {
+            if changed > 0 {
                 writeln!(out, "{changed} keys changed meanwhile and stay: run the command again")?;
             }
         }

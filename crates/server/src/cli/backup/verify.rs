@@ -12,12 +12,12 @@ use settings::{Environment, Group};
 
 use super::super::options::{OUTPUT, Options, Output};
 use super::super::{block_on, table};
-use super::{CLUSTER_ID, PLACE, directory, place};
+use super::{CLUSTER_ID, REPOSITORY, directory, repository};
 
 const USAGE: &str = "backup verify URL [-o json]\n    Restore the latest moment in memory, and \
                      compare every digest on the way.";
 
-const FLAGS: &[Group] = &[PLACE, Group { title: "Cluster", flags: &[CLUSTER_ID] }, OUTPUT];
+const FLAGS: &[Group] = &[REPOSITORY, Group { title: "Cluster", flags: &[CLUSTER_ID] }, OUTPUT];
 
 /// Verifies the backups of a cluster. With JSON as output, the error is part of it.
 pub(super) fn run(
@@ -29,9 +29,9 @@ pub(super) fn run(
         return Ok(ExitCode::SUCCESS);
     };
     let began = Instant::now();
-    let verified = place(&options).and_then(|place| {
+    let verified = repository(&options).and_then(|repository| {
         block_on(async {
-            let directory = directory(&place, &options.settings().text("cluster-id")).await?;
+            let directory = directory(&repository, &options.settings().text("cluster-id")).await?;
             Ok((directory.cluster_id, verify(&directory).await?))
         })
     });

@@ -168,7 +168,7 @@ impl Iterator for Pieces {
             }
             let len = list.form.encoded_len(&version);
             wire::put_field(&mut piece, list.tag, len);
-            if SHARED_BYTES_MIN <= len && list.form.stored(&version).is_some() {
+            if len >= SHARED_BYTES_MIN && list.form.stored(&version).is_some() {
                 self.shared = Some(Bytes::from_owner(Stored { form: list.form, version }));
                 break;
             }

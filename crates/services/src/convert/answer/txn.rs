@@ -30,7 +30,7 @@ impl Moment {
         let writes = match operation {
             OperationResponse::Range(_) => false,
             OperationResponse::Put(_) => true,
-            OperationResponse::DeleteRange(answer) => 0 < answer.deleted,
+            OperationResponse::DeleteRange(answer) => answer.deleted > 0,
             // The inner operations are passed one by one, and the header of the inner response is
             // empty.
             OperationResponse::Txn(_) => return Header::default(),
@@ -47,7 +47,7 @@ fn has_written(response: &TxnResponse) -> bool {
     response.responses.iter().any(|operation| match operation {
         OperationResponse::Range(_) => false,
         OperationResponse::Put(_) => true,
-        OperationResponse::DeleteRange(answer) => 0 < answer.deleted,
+        OperationResponse::DeleteRange(answer) => answer.deleted > 0,
         OperationResponse::Txn(inner) => has_written(inner),
     })
 }

@@ -6,7 +6,7 @@ use super::super::arena::Key;
 use super::super::index::{Index, Subscription};
 use super::super::outgoing::{Notice, Outgoing};
 use super::slice::Slice;
-use super::{Hub, Moment, Place, Watcher, Work};
+use super::{Hub, Moment, Watcher, WatcherState, Work};
 use crate::convert::Header;
 
 /// Selects all changes. An [`Index`] finds the watchers of each.
@@ -156,7 +156,7 @@ impl Hub {
 
     fn block(&mut self, key: Key<Watcher>, cursor: Revision) {
         let watcher = &mut self.watchers[key];
-        watcher.place = Place::Blocked(cursor);
+        watcher.place = WatcherState::Blocked(cursor);
         self.streams[watcher.stream].block(key);
         self.blocked_len += 1;
     }
@@ -181,7 +181,7 @@ impl Hub {
                 }
             }
         }
-        self.watchers[key].place = Place::Waiting(cursor);
+        self.watchers[key].place = WatcherState::Waiting(cursor);
         self.waiting.insert((cursor, key));
     }
 
@@ -199,7 +199,7 @@ impl Hub {
         let watcher = &mut self.watchers[key];
         let (slot, interest) = group.index.add(key, &watcher.interest);
         watcher.interest = interest;
-        watcher.place = Place::InGroup(group.id, slot);
+        watcher.place = WatcherState::InGroup(group.id, slot);
     }
 
     /// Adds the watchers that wait at a group's revision, and merges the group with the next one if

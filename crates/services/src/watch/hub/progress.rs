@@ -6,7 +6,7 @@ use etcd_api::etcdserverpb::WatchCreateRequest;
 
 use super::super::arena::Key;
 use super::super::outgoing::Notice;
-use super::{Hub, Moment, NO_WATCH, Place, Stream, Watcher};
+use super::{Hub, Moment, NO_WATCH, Stream, Watcher, WatcherState};
 
 /// Whether a watcher gets a progress notification at the next tick of its stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,11 +85,11 @@ impl Hub {
     /// Returns whether a watcher has received everything.
     fn is_synced(&self, watcher: &Watcher, now: &Moment<'_>) -> bool {
         match watcher.place {
-            Place::InGroup(group, _) => {
+            WatcherState::InGroup(group, _) => {
                 let group = self.groups.iter().find(|other| other.id == group);
                 group.expect("the group of a watcher exists").position == now.next()
             }
-            Place::Waiting(_) | Place::Blocked(_) => false,
+            WatcherState::Waiting(_) | WatcherState::Blocked(_) => false,
         }
     }
 

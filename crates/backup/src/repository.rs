@@ -1,4 +1,4 @@
-//! Places where backups of clusters are stored.
+//! Repositories where backups of clusters are stored.
 
 use std::fmt;
 use std::fs::DirBuilder;
@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 use object_store::ObjectStore;
 use object_store::local::LocalFileSystem;
 use parking_lot::Mutex;
-use settings::{CredentialSource, Location, PlaceConfig};
+use settings::{CredentialSource, Location, RepositoryConfig};
 use tls::CallerTls;
 use tracing::info;
 
@@ -20,12 +20,12 @@ use crate::object_store::{aws, azure, google};
 use crate::refusal::Refusal;
 use crate::sealed::Keys;
 
-/// A place for the backups of clusters.
+/// A repository for the backups of clusters.
 #[derive(Clone)]
-pub struct Place(Arc<Shared>);
+pub struct Repository(Arc<Shared>);
 
 struct Shared {
-    config: PlaceConfig,
+    config: RepositoryConfig,
     connector: Connector,
     keys: Option<Keys>,
     opened: Mutex<Opened>,
@@ -37,20 +37,20 @@ struct Opened {
     store: Arc<dyn ObjectStore>,
 }
 
-impl Place {
-    /// Opens a place. Nothing is sent to an object store yet.
+impl Repository {
+    /// Opens a repository. Nothing is sent to an object store yet.
     ///
     /// # Errors
     ///
     /// If there are no credentials, a file cannot be used, or the directory does not exist.
-    pub fn open(config: &PlaceConfig) -> Result<Place> {
+    pub fn open(config: &RepositoryConfig) -> Result<Repository> {
         let connector =
             Connector::new(CallerTls::of_object_store(config.trusted_ca.clone())?.into());
         let keys = config.encryption_keys.as_deref().map(Keys::read).transpose()?;
         let credentials = Credentials::read(config)?;
         let store = open(config, &credentials, connector.clone())?;
         let opened = Mutex::new(Opened { credentials, store });
-        Ok(Place(Arc::new(Shared { config: config.clone(), connector, keys, opened })))
+        Ok(Repository(Arc::new(Shared { config: config.clone(), connector, keys, opened })))
     }
 
     /// Returns the keys with which files are encrypted, if they are.
@@ -69,7 +69,7 @@ impl Place {
         &self.0.config.prefix
     }
 
-    /// Returns the directory in which everything is stored, if the place is one.
+    /// Returns the directory in which everything is stored, if the repository is one.
     pub(crate) fn local(&self) -> Option<PathBuf> {
         match &self.0.config.location {
             Location::Directory(path) => Some(path.join(&self.0.config.prefix)),
@@ -96,14 +96,14 @@ impl Place {
     }
 }
 
-impl fmt::Debug for Place {
+impl fmt::Debug for Repository {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Place").field("url", &self.url()).finish_non_exhaustive()
+        f.debug_struct("Repository").field("url", &self.url()).finish_non_exhaustive()
     }
 }
 
 fn open(
-    config: &PlaceConfig,
+    config: &RepositoryConfig,
     credentials: &Credentials,
     connector: Connector,
 ) -> Result<Arc<dyn ObjectStore>> {
@@ -149,8 +149,8 @@ mod tests {
     fn missing_directory_is_not_created() {
         let directory = tempfile::tempdir().unwrap();
         let missing = directory.path().join("volume");
-        let config = PlaceConfig::new(format!("file://{}", missing.display())).unwrap();
-        let error = Place::open(&config).unwrap_err();
+        let config = RepositoryConfig::new(format!("file://{}", missing.display())).unwrap();
+        let error = Repository::open(&config).unwrap_err();
         assert!(error.to_string().contains("volume"), "{error}");
         assert!(!missing.exists());
     }

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use store::FollowChange;
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::source::Source;
-use crate::{Follower, Stop};
+use crate::source::SourceClient;
+use crate::{Mirror, Stop};
 
 /// How often leases and users are compared.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -21,12 +21,12 @@ const COMPACTION_INTERVALS: u32 = 6;
 /// a watch from ten minutes ago.
 const HISTORY_KEPT: Duration = Duration::from_secs(15 * 60);
 
-impl Follower {
+impl Mirror {
     /// Keeps leases, users and the compacted revision up to date. `users` is the revision of the
     /// source's users when following began.
-    pub(crate) async fn keep_side_state(
+    pub(crate) async fn poll_source(
         &self,
-        source: &Source,
+        source: &SourceClient,
         users: Option<u64>,
     ) -> Result<Infallible, Stop> {
         let mut clock = interval(INTERVAL);
@@ -48,7 +48,7 @@ impl Follower {
     }
 
     /// Takes over leases that have no keys.
-    pub(crate) async fn take_leases(&self, source: &Source) -> Result<(), Stop> {
+    pub(crate) async fn take_leases(&self, source: &SourceClient) -> Result<(), Stop> {
         let known = self.handle.lease_table().await?;
         let theirs: BTreeSet<i64> = source.leases().await?.into_iter().collect();
         let (mut granted, mut gone) = (Vec::new(), Vec::new());
@@ -70,17 +70,19 @@ impl Follower {
     /// Compacts up to where the source was compacted some time ago.
     async fn compact(
         &self,
-        source: &Source,
-        seen: &mut VecDeque<(Instant, u64)>,
+        source: &SourceClient,
+        observed: &mut VecDeque<(Instant, u64)>,
     ) -> Result<(), Stop> {
         let view = self.handle.published().view.clone();
-        let last = seen.back().map(|(_, revision)| *revision);
+        let last = observed.back().map(|(_, revision)| *revision);
         let from = last.or(view.compacted().map(|revision| revision.0)).unwrap_or(1);
         if let Some(revision) = compacted_revision(source, from, view.revision().0).await? {
-            seen.push_back((Instant::now(), revision));
+            observed.push_back((Instant::now(), revision));
         }
         let mut due = None;
-        while let Some((_, revision)) = seen.pop_front_if(|(at, _)| HISTORY_KEPT <= at.elapsed()) {
+        while let Some((_, revision)) =
+            observed.pop_front_if(|(at, _)| at.elapsed() >= HISTORY_KEPT)
+        {
             due = Some(revision);
         }
         let is_new = |due: &u64| view.compacted().is_none_or(|ours| ours.0 < *due);
@@ -92,7 +94,11 @@ impl Follower {
 
 /// Returns the first revision in `from..=to` that the source can still read; `None` if it can read
 /// all of them.
-async fn compacted_revision(source: &Source, from: u64, to: u64) -> Result<Option<u64>, Stop> {
+async fn compacted_revision(
+    source: &SourceClient,
+    from: u64,
+    to: u64,
+) -> Result<Option<u64>, Stop> {
     if source.can_read_at(from).await? {
         return Ok(None);
     }

@@ -1,4 +1,4 @@
-//! What others ask of the thread that stores backups.
+//! Requests to the backup thread.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -9,34 +9,34 @@ use tokio::sync::{Notify, oneshot};
 use crate::pins::Pin;
 
 /// Number of snapshots that can wait to be taken.
-const WANTED_MAX: usize = 100;
+const SNAPSHOTS_WAITING_MAX: usize = 100;
 
-/// Orders that are not carried out yet. If backups fail, they are dropped, and so are their
+/// Requests that are not carried out yet. If backups fail, they are dropped, and so are their
 /// answers.
 #[derive(Debug, Default)]
-pub(crate) struct Orders {
-    wanted: Mutex<VecDeque<Wanted>>,
-    shipping: Mutex<Option<oneshot::Sender<()>>>,
+pub(crate) struct Requests {
+    wanted: Mutex<VecDeque<SnapshotRequest>>,
+    flushing: Mutex<Option<oneshot::Sender<()>>>,
     changed: Notify,
 }
 
-/// A snapshot that somebody wants.
+/// A request for a snapshot.
 #[derive(Debug)]
-struct Wanted {
+struct SnapshotRequest {
     name: String,
     keep: Duration,
     answer: oneshot::Sender<Pin>,
 }
 
-impl Orders {
-    /// Orders a snapshot. `None` if too many are waiting.
-    pub(crate) fn want(&self, name: String, keep: Duration) -> Option<oneshot::Receiver<Pin>> {
+impl Requests {
+    /// Requests a snapshot. `None` if too many are waiting.
+    pub(crate) fn snapshot(&self, name: String, keep: Duration) -> Option<oneshot::Receiver<Pin>> {
         let (answer, taken) = oneshot::channel();
         let mut wanted = self.wanted.lock();
-        if WANTED_MAX <= wanted.len() {
+        if wanted.len() >= SNAPSHOTS_WAITING_MAX {
             return None;
         }
-        wanted.push_back(Wanted { name, keep, answer });
+        wanted.push_back(SnapshotRequest { name, keep, answer });
         drop(wanted);
         self.changed.notify_one();
         Some(taken)
@@ -47,7 +47,7 @@ impl Orders {
         self.wanted.lock().front().map(|wanted| (wanted.name.clone(), wanted.keep))
     }
 
-    /// Answers the next order.
+    /// Answers the next request.
     pub(crate) fn answer_next(&self, pin: Pin) {
         if let Some(wanted) = self.wanted.lock().pop_front() {
             // The caller may have stopped waiting.
@@ -55,33 +55,33 @@ impl Orders {
         }
     }
 
-    /// Orders that all changes are stored at once.
-    pub(crate) fn ship(&self) -> oneshot::Receiver<()> {
-        let (answer, shipped) = oneshot::channel();
-        *self.shipping.lock() = Some(answer);
+    /// Requests that all changes be stored at once.
+    pub(crate) fn flush(&self) -> oneshot::Receiver<()> {
+        let (answer, flushed) = oneshot::channel();
+        *self.flushing.lock() = Some(answer);
         self.changed.notify_one();
-        shipped
+        flushed
     }
 
-    pub(crate) fn is_shipping(&self) -> bool {
-        self.shipping.lock().is_some()
+    pub(crate) fn is_flushing(&self) -> bool {
+        self.flushing.lock().is_some()
     }
 
-    pub(crate) fn on_shipped(&self) {
-        if let Some(answer) = self.shipping.lock().take() {
+    pub(crate) fn on_flushed(&self) {
+        if let Some(answer) = self.flushing.lock().take() {
             // The caller may have stopped waiting.
             let _ = answer.send(());
         }
     }
 
-    /// Waits for another order.
+    /// Waits for another request.
     pub(crate) async fn changed(&self) {
         self.changed.notified().await;
     }
 
-    /// Drops all orders.
+    /// Drops all requests.
     pub(crate) fn clear(&self) {
         self.wanted.lock().clear();
-        *self.shipping.lock() = None;
+        *self.flushing.lock() = None;
     }
 }
