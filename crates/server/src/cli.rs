@@ -1,21 +1,6 @@
 //! Subcommands, which run without starting a member.
 //!
-//! | arguments | action |
-//! | --- | --- |
-//! | none, or only flags | start a member (not in this module) |
-//! | `snapshot save FILE` | save a snapshot of a running cluster |
-//! | `snapshot restore FILE` | create the data directory of a member of a new cluster |
-//! | `snapshot status FILE` | verify and describe a snapshot |
-//! | `backup status URL` | show what backups hold |
-//! | `backup restore URL` | create the data directory of a member as of any moment |
-//! | `backup verify URL` | restore in memory, and compare all digests |
-//! | `backup create NAME`, `backup release NAME` | store a snapshot and keep it, or no longer |
-//! | `import DIR` | create the data directory of a member from that of an etcd member |
-//! | `verify DIR` | verify all checksums of a stopped member |
-//! | `status` | show the status of members |
-//! | `follow status` | show how far a cluster is behind the one that it follows |
-//! | `follow promote` | make it a cluster of its own |
-//! | `follow cancel`, `follow restart` | give up a promotion, copy the other cluster anew |
+//! [`COMMANDS`] drives the dispatch, the help and the reference in the manual.
 //!
 //! Flags are parsed like those of a member, but an unknown flag is always an error.
 
@@ -31,52 +16,159 @@ mod table;
 mod tests;
 mod verify;
 
+use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, bail};
 use options::Options;
-use settings::{Environment, print_help, print_version};
+use settings::{Environment, Group, print_version};
+
+/// A command of the program.
+#[derive(Clone, Copy)]
+pub(crate) struct Command {
+    /// One word, or the name of a group and a second word.
+    pub(crate) name: &'static str,
+    /// The arguments and the main flags, as the help shows them.
+    pub(crate) arguments: &'static str,
+    /// What the command does, in one sentence.
+    pub(crate) summary: &'static str,
+    pub(crate) flags: &'static [Group],
+    run: fn(&Options, &mut dyn Write) -> Result<ExitCode>,
+}
+
+/// All commands, in the order of the help.
+pub(crate) const COMMANDS: &[Command] = &[
+    status::COMMAND,
+    backup::pins::CREATE,
+    backup::pins::RELEASE,
+    backup::RESTORE,
+    backup::revert::COMMAND,
+    backup::STATUS,
+    backup::verify::COMMAND,
+    snapshot::SAVE,
+    restore::COMMAND,
+    snapshot::STATUS,
+    import::COMMAND,
+    follow::STATUS,
+    follow::PROMOTE,
+    follow::CANCEL,
+    follow::RESTART,
+    verify::COMMAND,
+];
+
+/// The end of the list of commands in the help.
+const HELP_END: &str = "\
+\x20 holdfast help [COMMAND]
+    Show this help, or the flags of a command.
+
+  holdfast --version
+    Show the version.
+
+Every flag of a member can also be set by an environment variable: --data-dir by HOLDFAST_DATA_DIR
+or ETCD_DATA_DIR.
+";
+
+impl Command {
+    /// Returns the command line and the summary, as the help shows them.
+    fn usage(&self) -> String {
+        format!("{} {}\n    {}", self.name, self.arguments, self.summary)
+    }
+
+    /// Returns the second word of the name, if the first one is `group`.
+    fn name_in(&self, group: &str) -> Option<&'static str> {
+        self.name.strip_prefix(group)?.strip_prefix(' ')
+    }
+}
 
 /// Runs a subcommand. Returns `None` if the arguments start a member instead.
 pub(crate) fn run(arguments: &[OsString], environment: &Environment) -> Option<Result<ExitCode>> {
-    let words: Vec<_> = arguments.iter().map(|word| word.to_string_lossy()).collect();
-    let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
-    let mut out = io::stdout();
-    let done = match words.as_slice() {
-        [] => return None,
-        [first, ..] if first.starts_with('-') => return None,
-        ["help"] => print_help(&mut out).context("cannot print the help"),
-        ["version"] => print_version(&mut out).context("cannot print the version"),
-        ["snapshot", command, ..] if !command.starts_with('-') => {
-            return Some(snapshot(command, &arguments[2..], environment, &mut out));
-        }
-        ["backup", ..] => return Some(backup::run(&arguments[1..], environment, &mut out)),
-        ["follow", ..] => return Some(follow::run(&arguments[1..], environment, &mut out)),
-        ["import", ..] => return Some(import::run(&arguments[1..], environment, &mut out)),
-        ["verify", ..] => return Some(verify::run(&arguments[1..], environment, &mut out)),
-        ["status", ..] => return Some(status::run(&arguments[1..], environment, &mut out)),
-        ["snapshot", ..] => Err(anyhow!("`snapshot` needs a subcommand: save, restore or status")),
-        [other, ..] => Err(anyhow!(
-            "unknown command `{other}`; commands are backup, follow, help, import, snapshot, \
-             status, verify and version"
-        )),
-    };
-    Some(done.map(|()| ExitCode::SUCCESS))
+    let is_command = !arguments.first()?.as_encoded_bytes().starts_with(b"-");
+    is_command.then(|| dispatch(arguments, environment, &mut io::stdout()))
 }
 
-fn snapshot(
-    command: &str,
+fn dispatch(
     arguments: &[OsString],
     environment: &Environment,
     out: &mut dyn Write,
 ) -> Result<ExitCode> {
-    match command {
-        "save" => snapshot::save(arguments, environment, out),
-        "status" => snapshot::status(arguments, environment, out),
-        "restore" => restore::run(arguments, environment, out),
-        other => bail!("unknown command `snapshot {other}`; commands are save, restore and status"),
+    let words: Vec<_> = arguments.iter().map(|word| word.to_string_lossy()).collect();
+    let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
+    for command in COMMANDS {
+        let name: Vec<&str> = command.name.split(' ').collect();
+        if words.starts_with(&name) {
+            let rest = &arguments[name.len()..];
+            return match Options::read(&command.usage(), command.flags, rest, environment, out)? {
+                Some(options) => (command.run)(&options, out),
+                None => Ok(ExitCode::SUCCESS),
+            };
+        }
+    }
+    let is_help = |word: &str| matches!(word, "--help" | "-help" | "-h");
+    match words.as_slice() {
+        [] | ["help"] | ["help", "help" | "version"] => print_help(out)?,
+        ["help" | "version", word] if is_help(word) => print_help(out)?,
+        ["version"] => print_version(out)?,
+        ["version", word, ..] => bail!("unexpected argument `{word}`: `version` takes none"),
+        ["help", ..] => {
+            return dispatch(&[&arguments[1..], &["--help".into()]].concat(), environment, out);
+        }
+        [group, rest @ ..] => {
+            let names: Vec<&str> = COMMANDS.iter().filter_map(|one| one.name_in(group)).collect();
+            match rest.first() {
+                _ if names.is_empty() => {
+                    bail!(
+                        "unknown command `{group}`; commands are {}",
+                        listed(&first_words(), "and")
+                    )
+                }
+                Some(word) if is_help(word) => print_group(group, out)?,
+                Some(word) if !word.starts_with('-') => {
+                    bail!(
+                        "unknown command `{group} {word}`; commands are {}",
+                        listed(&names, "and")
+                    )
+                }
+                Some(_) | None => bail!("`{group}` needs a subcommand: {}", listed(&names, "or")),
+            }
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Prints all commands, and the flags of a member.
+pub(crate) fn print_help(out: &mut dyn Write) -> io::Result<()> {
+    writeln!(out, "Usage:\n\n  holdfast [flags]\n    Start a member.\n")?;
+    for command in COMMANDS {
+        writeln!(out, "  holdfast {}\n", command.usage())?;
+    }
+    writeln!(out, "{HELP_END}")?;
+    settings::print_help(out)
+}
+
+/// Prints the commands of a group.
+fn print_group(group: &str, out: &mut dyn Write) -> io::Result<()> {
+    writeln!(out, "Usage:\n")?;
+    for command in COMMANDS.iter().filter(|command| command.name_in(group).is_some()) {
+        writeln!(out, "  holdfast {}\n", command.usage())?;
+    }
+    writeln!(out, "`holdfast {group} COMMAND --help` shows the flags of a command.")
+}
+
+/// Returns the words with which a command can begin, sorted.
+fn first_words() -> Vec<&'static str> {
+    let firsts = COMMANDS.iter().filter_map(|command| command.name.split(' ').next());
+    firsts.chain(["help", "version"]).collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+/// Joins names as in a sentence: `a, b and c`.
+fn listed(names: &[&str], conjunction: &str) -> String {
+    match names {
+        [others @ .., last] if !others.is_empty() => {
+            format!("{} {conjunction} {last}", others.join(", "))
+        }
+        _ => names.concat(),
     }
 }
 

@@ -68,7 +68,7 @@ fn execute() -> Result<ExitCode> {
     }
     let (config, notices) = match settings::load(&arguments, &environment)? {
         Loaded::Help => {
-            settings::print_help(&mut io::stdout().lock())?;
+            cli::print_help(&mut io::stdout().lock())?;
             return Ok(ExitCode::SUCCESS);
         }
         Loaded::Version => {

@@ -211,7 +211,11 @@ impl Observer {
                 Some(version) => return Ok(Observation::Leader(answer(header, version))),
                 None if found.next < next_revision => {}
                 None => {
-                    return Ok(Observation::Nothing(queue::watch(key.clone(), Bytes::new(), *from)));
+                    return Ok(Observation::Nothing(queue::watch(
+                        key.clone(),
+                        Bytes::new(),
+                        *from,
+                    )));
                 }
             }
         }

@@ -9,48 +9,12 @@ use crate::table::{GROUPS, Group};
 /// Version of etcd whose API Holdfast implements. Clients see it as the server's version.
 pub const ETCD_VERSION: &str = "3.7.1";
 
-/// Beginning of the help.
-const USAGE: &str = "\
-Usage:
-
-  holdfast [flags]
-    Start a member.
-
-  holdfast snapshot save|restore|status
-    Save a snapshot of a cluster, restore a member from it, or describe it.
-
-  holdfast verify DIR
-    Verify all checksums in the data directory of a stopped member.
-
-  holdfast status --endpoints URLS
-    Show the status of members.
-
-  holdfast import DIR...
-    Create a member from the data directory of a stopped etcd member.
-
-  holdfast follow status|promote|cancel|restart --endpoints URLS
-    Show how far this cluster is behind the one that it follows, or make it one of its own.
-
-  holdfast backup status|verify|restore URL
-    Show or verify what the backups at a origin hold, or restore a member as of any moment.
-
-  holdfast backup create|release NAME --endpoints URLS
-    Store a snapshot beside the other backups and keep it, or keep it no longer.
-
-  holdfast --version
-    Show the version.
-
-Every flag can also be set by an environment variable: --data-dir by HOLDFAST_DATA_DIR or
-ETCD_DATA_DIR.
-";
-
-/// Prints the help.
+/// Prints the flags and feature gates of a member.
 ///
 /// # Errors
 ///
 /// If writing to `out` fails.
 pub fn print_help(out: &mut dyn Write) -> io::Result<()> {
-    writeln!(out, "{USAGE}")?;
     print_flags(out, GROUPS)?;
     writeln!(out, "Feature gates:")?;
     for gate in FeatureGates::known() {

@@ -1,11 +1,10 @@
 //! `holdfast backup`: shows and verifies what backups hold, restores a member from them or reverts
 //! a living cluster, and orders snapshots that are kept for long.
 
-mod pins;
-mod revert;
-mod verify;
+pub(super) mod pins;
+pub(super) mod revert;
+pub(super) mod verify;
 
-use std::ffi::OsString;
 use std::io::Write;
 use std::process::ExitCode;
 use std::time::SystemTime;
@@ -17,19 +16,29 @@ use backup::restore::{Moment, Restored, restore};
 use mvcc::Revision;
 use serde_json::json;
 use settings::flag::{Flag, Kind, flag};
-use settings::{Environment, Group, REPOSITORY_FLAGS, RepositoryConfig};
+use settings::{Group, REPOSITORY_FLAGS, RepositoryConfig};
 
 use super::options::{OUTPUT, Options, Output};
 use super::restore::{MARK_COMPACTED, NEW_CLUSTER_FLAGS, print};
-use super::{block_on, only_word, table};
+use super::{Command, block_on, only_word, table};
 use crate::import::Snapshot;
 use crate::start::restoration::Restoration;
 
-const STATUS_USAGE: &str = "backup status URL [-w table|json|simple]\n    Show what the backups at \
-                            a repository hold.";
-const RESTORE_USAGE: &str = "backup restore URL [--time TIME] --data-dir DIR --name NAME \
-                             --initial-cluster MEMBERS\n    Restore a member of a new cluster as \
-                             of any moment.";
+pub(super) const STATUS: Command = Command {
+    name: "backup status",
+    arguments: "URL [-w table|json|simple]",
+    summary: "Show what the backups in a repository hold.",
+    flags: DESCRIBING,
+    run: status,
+};
+
+pub(super) const RESTORE: Command = Command {
+    name: "backup restore",
+    arguments: "URL [--time TIME] --data-dir DIR --name NAME --initial-cluster MEMBERS",
+    summary: "Restore a member of a new cluster as of any moment.",
+    flags: RESTORING,
+    run: restore_member,
+};
 
 const REPOSITORY: Group = Group { title: "Repository", flags: REPOSITORY_FLAGS };
 
@@ -76,30 +85,6 @@ const RESTORE_FLAGS: &[Flag] = &[
 const HEADINGS: [&str; 6] =
     ["CLUSTER", "FROM", "UNTIL", "LAST REVISION", "SNAPSHOTS", "TOTAL SIZE"];
 
-const COMMANDS: &str = "commands are create, release, restore, revert, status and verify";
-
-/// Runs a subcommand.
-pub(super) fn run(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let command = arguments.first().map(|word| word.to_string_lossy().into_owned());
-    let rest = arguments.get(1..).unwrap_or_default();
-    match command.as_deref() {
-        Some("status") => status(rest, environment, out),
-        Some("restore") => restore_member(rest, environment, out),
-        Some("revert") => revert::run(rest, environment, out),
-        Some("verify") => verify::run(rest, environment, out),
-        Some("create") => pins::create(rest, environment, out),
-        Some("release") => pins::release(rest, environment, out),
-        Some(other) if !other.starts_with('-') => {
-            bail!("unknown command `backup {other}`; {COMMANDS}")
-        }
-        Some(_) | None => bail!("`backup` needs a subcommand; {COMMANDS}"),
-    }
-}
-
 fn repository(options: &Options) -> Result<Repository> {
     let url = only_word(options, "the URL of the backups")?;
     let url = url.to_str().context("the URL of the backups is not valid text")?;
@@ -107,16 +92,8 @@ fn repository(options: &Options) -> Result<Repository> {
 }
 
 /// Shows what the backups of each cluster hold.
-fn status(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let Some(options) = Options::read(STATUS_USAGE, DESCRIBING, arguments, environment, out)?
-    else {
-        return Ok(ExitCode::SUCCESS);
-    };
-    let repository = repository(&options)?;
+fn status(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
+    let repository = repository(options)?;
     let rows = block_on(async {
         let mut rows = Vec::new();
         for directory in repository.clusters().await? {
@@ -208,19 +185,11 @@ fn moment(options: &Options) -> Result<Moment> {
 }
 
 /// Restores a member.
-fn restore_member(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let Some(options) = Options::read(RESTORE_USAGE, RESTORING, arguments, environment, out)?
-    else {
-        return Ok(ExitCode::SUCCESS);
-    };
+fn restore_member(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
     let settings = options.settings();
-    let moment = moment(&options)?;
-    let repository = repository(&options)?;
-    let mut restoration = Restoration::of(&options)?;
+    let moment = moment(options)?;
+    let repository = repository(options)?;
+    let mut restoration = Restoration::of(options)?;
     restoration.check()?;
     let restored = block_on(async {
         let directory = directory(&repository, &settings.text("cluster-id")).await?;

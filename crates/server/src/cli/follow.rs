@@ -1,11 +1,10 @@
 //! `holdfast follow`: shows how far a cluster is behind the one that it follows, and promotes it.
 
-use std::ffi::OsString;
 use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow};
 use etcd_api::holdfast::following_client::FollowingClient;
 use etcd_api::holdfast::{
     CancelPromotionRequest, FollowState, FollowStatusRequest, FollowStatusResponse, PromoteRequest,
@@ -13,22 +12,45 @@ use etcd_api::holdfast::{
 };
 use serde_json::{Value, json};
 use settings::flag::switch;
-use settings::{Environment, Group, escaped};
+use settings::{Group, escaped};
 use tokio::time::timeout;
 use transport::channel::{Channel, Endpoint};
 
 use super::options::{CALLING, Options, Output};
-use super::{block_on, table};
+use super::{Command, block_on, table};
 
-const STATUS_USAGE: &str = "follow status --endpoints URLS [-w table|json|simple]\n    Show how \
-                            far each member is behind the followed cluster.";
-const PROMOTE_USAGE: &str = "follow promote --endpoints URLS [--dry-run]\n    End writes to the \
-                             followed cluster, wait for its last revision, and make this cluster \
-                             one of its own.";
-const CANCEL_USAGE: &str = "follow cancel --endpoints URLS\n    Let the followed cluster take \
-                            writes again, after a promotion that did not end.";
-const RESTART_USAGE: &str = "follow restart --endpoints URLS\n    Copy the followed cluster anew, \
-                             and replace everything here.";
+pub(super) const STATUS: Command = Command {
+    name: "follow status",
+    arguments: "--endpoints URLS [-w table|json|simple]",
+    summary: "Show how far each member is behind the followed cluster.",
+    flags: CALLING,
+    run: status,
+};
+
+pub(super) const PROMOTE: Command = Command {
+    name: "follow promote",
+    arguments: "--endpoints URLS [--dry-run]",
+    summary: "End writes to the followed cluster, wait for its last revision, and make this \
+              cluster independent.",
+    flags: PROMOTING,
+    run: |options, out| act(Action::Promote, options, out),
+};
+
+pub(super) const CANCEL: Command = Command {
+    name: "follow cancel",
+    arguments: "--endpoints URLS",
+    summary: "Let the followed cluster take writes again, after a promotion that did not end.",
+    flags: CALLING,
+    run: |options, out| act(Action::Cancel, options, out),
+};
+
+pub(super) const RESTART: Command = Command {
+    name: "follow restart",
+    arguments: "--endpoints URLS",
+    summary: "Copy the followed cluster again, and replace everything here.",
+    flags: CALLING,
+    run: |options, out| act(Action::Restart, options, out),
+};
 
 const PROMOTING: &[Group] = &[
     Group {
@@ -60,29 +82,9 @@ enum Action {
     Restart,
 }
 
-/// Runs a subcommand.
-pub(super) fn run(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    const COMMANDS: &str = "commands are status, promote, cancel and restart";
-    let command = arguments.first().map(|word| word.to_string_lossy().into_owned());
-    let rest = arguments.get(1..).unwrap_or_default();
-    let (action, usage, groups) = match command.as_deref() {
-        Some("status") => return status(rest, environment, out),
-        Some("promote") => (Action::Promote, PROMOTE_USAGE, PROMOTING),
-        Some("cancel") => (Action::Cancel, CANCEL_USAGE, CALLING),
-        Some("restart") => (Action::Restart, RESTART_USAGE, CALLING),
-        Some(other) if !other.starts_with('-') => {
-            bail!("unknown command `follow {other}`; {COMMANDS}")
-        }
-        Some(_) | None => bail!("`follow` needs a subcommand; {COMMANDS}"),
-    };
-    let Some(options) = Options::read(usage, groups, rest, environment, out)? else {
-        return Ok(ExitCode::SUCCESS);
-    };
-    super::no_words(&options)?;
+/// Promotes this cluster, or cancels that, or copies the source again.
+fn act(action: Action, options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
+    super::no_words(options)?;
     let promotion = match action {
         Action::Promote => PromoteRequest {
             dry_run: options.settings().switch("dry-run"),
@@ -90,7 +92,7 @@ pub(super) fn run(
         },
         Action::Cancel | Action::Restart => PromoteRequest::default(),
     };
-    let text = block_on(call_first(&options, action, promotion))?;
+    let text = block_on(call_first(options, action, promotion))?;
     writeln!(out, "{text}")?;
     Ok(ExitCode::SUCCESS)
 }
@@ -160,20 +162,13 @@ async fn client(options: &Options, endpoint: &Endpoint) -> Result<FollowingClien
 
 /// Prints how far each member is behind. Fails if a member does not answer, or has parted from its
 /// source.
-fn status(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let Some(options) = Options::read(STATUS_USAGE, CALLING, arguments, environment, out)? else {
-        return Ok(ExitCode::SUCCESS);
-    };
-    super::no_words(&options)?;
+fn status(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
+    super::no_words(options)?;
     let endpoints = options.endpoints()?;
     let answers = block_on(async {
         let mut answers = Vec::new();
         for endpoint in &endpoints {
-            answers.push((endpoint.text.as_str(), ask(&options, endpoint).await));
+            answers.push((endpoint.text.as_str(), ask(options, endpoint).await));
         }
         Ok(answers)
     })?;

@@ -1,37 +1,34 @@
 //! `holdfast import`: creates the data directory of a member from that of a stopped etcd member.
 
-use std::ffi::OsString;
 use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Result, ensure};
-use settings::Environment;
 
+use super::Command;
 use super::options::Options;
 use super::restore::{IMPORT_GROUPS, print};
 use crate::import::{EtcdMember, Read, count_members, newest};
 use crate::start::restoration::Restoration;
 
-const USAGE: &str = "import DIR [DIR…] --data-dir DIR --name NAME --initial-cluster MEMBERS\n    \
-                     Create a member from the data directories of stopped etcd members.";
+pub(super) const COMMAND: Command = Command {
+    name: "import",
+    arguments: "DIR [DIR…] --data-dir DIR --name NAME --initial-cluster MEMBERS",
+    summary: "Create a member from the data directories of stopped etcd members.",
+    flags: IMPORT_GROUPS,
+    run,
+};
 
 /// Imports the data of etcd.
-pub(super) fn run(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let Some(options) = Options::read(USAGE, IMPORT_GROUPS, arguments, environment, out)? else {
-        return Ok(ExitCode::SUCCESS);
-    };
+fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
     ensure!(!options.words().is_empty(), "name the data directory of a stopped etcd member");
     let log_dir = options.path("from-wal-dir");
     ensure!(
         log_dir.is_none() || options.words().len() == 1,
         "--from-wal-dir belongs to one member: name only one directory"
     );
-    let restoration = Restoration::of(&options)?;
+    let restoration = Restoration::of(options)?;
     let given =
         options.words().iter().map(|dir| EtcdMember::open(Path::new(dir), log_dir.as_deref()));
     let given = given.collect::<Result<Vec<_>>>()?;

@@ -1,23 +1,27 @@
 //! `holdfast snapshot restore`: creates the data directory of a member of a new cluster.
 
-use std::ffi::OsString;
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 use settings::flag::{Flag, Kind, flag, path, switch};
-use settings::{Environment, Group, InitialCluster, escaped_path};
+use settings::{Group, InitialCluster, escaped_path};
 use store::History;
 
-use super::only_word;
 use super::options::Options;
+use super::{Command, only_word};
 use crate::bootstrap::Founders;
 use crate::import::{HashCheck, read_snapshot};
 use crate::start::restoration::{Restoration, Restored};
 
-const USAGE: &str = "snapshot restore FILE --data-dir DIR --name NAME --initial-cluster MEMBERS\n\
-                     \x20   Restore a member of a new cluster from a snapshot.";
+pub(super) const COMMAND: Command = Command {
+    name: "snapshot restore",
+    arguments: "FILE --data-dir DIR --name NAME --initial-cluster MEMBERS",
+    summary: "Restore a member of a new cluster from a snapshot.",
+    flags: GROUPS,
+    run,
+};
 
 const GROUPS: &[Group] = &[
     Group { title: "Restore", flags: RESTORE_FLAGS },
@@ -88,16 +92,9 @@ pub(super) const NEW_CLUSTER_FLAGS: &[Flag] = &[
 ];
 
 /// Restores a member.
-pub(super) fn run(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let Some(options) = Options::read(USAGE, GROUPS, arguments, environment, out)? else {
-        return Ok(ExitCode::SUCCESS);
-    };
-    let restoration = Restoration::of(&options)?;
-    let path = PathBuf::from(only_word(&options, "a snapshot file")?);
+fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
+    let restoration = Restoration::of(options)?;
+    let path = PathBuf::from(only_word(options, "a snapshot file")?);
     let check = match options.settings().switch("skip-hash-check") {
         true => HashCheck::Skipped,
         false => HashCheck::Done,

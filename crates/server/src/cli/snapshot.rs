@@ -1,6 +1,5 @@
 //! `holdfast snapshot save` and `status`.
 
-use std::ffi::OsString;
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
@@ -11,33 +10,37 @@ use anyhow::{Context, Result, bail, ensure};
 use etcd_api::etcdserverpb::SnapshotRequest;
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use serde_json::json;
-use settings::{Environment, escaped_path};
+use settings::escaped_path;
 use tokio::time::timeout;
 
 use super::options::{CALLING, Options, Output, PRINTING};
-use super::{block_on, only_word, table};
+use super::{Command, block_on, only_word, table};
 use crate::import::{HashCheck, Snapshot, read_snapshot};
 
-const SAVE_USAGE: &str = "snapshot save FILE --endpoints URL\n    Save a snapshot of a cluster, \
-                          taken from one of its members.";
-const STATUS_USAGE: &str = "snapshot status FILE [-w table|json|simple]\n    Verify and describe a \
-                            snapshot.";
+pub(super) const SAVE: Command = Command {
+    name: "snapshot save",
+    arguments: "FILE --endpoints URL",
+    summary: "Save a snapshot of a cluster, taken from one of its members.",
+    flags: CALLING,
+    run: save,
+};
+
+pub(super) const STATUS: Command = Command {
+    name: "snapshot status",
+    arguments: "FILE [-w table|json|simple]",
+    summary: "Verify and describe a snapshot.",
+    flags: PRINTING,
+    run: status,
+};
 
 /// Saves a snapshot. The file gets its name only when it is complete and on disk.
-pub(super) fn save(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let Some(options) = Options::read(SAVE_USAGE, CALLING, arguments, environment, out)? else {
-        return Ok(ExitCode::SUCCESS);
-    };
-    let path = PathBuf::from(only_word(&options, "the file to write")?);
+fn save(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
+    let path = PathBuf::from(only_word(options, "the file to write")?);
     ensure!(!path.is_dir(), "{} is a directory: name a file to write", path.display());
     let mut part = path.clone().into_os_string();
     part.push(".part");
     let part = PathBuf::from(part);
-    let saved = block_on(receive(&options, &part)).and_then(|version| {
+    let saved = block_on(receive(options, &part)).and_then(|version| {
         // Verify the file by reading it back.
         let snapshot = read_snapshot(&part, HashCheck::Done)?;
         fs::rename(&part, &path)
@@ -98,15 +101,8 @@ async fn receive(options: &Options, path: &Path) -> Result<String> {
 // === Describing ===
 
 /// Describes a snapshot.
-pub(super) fn status(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let Some(options) = Options::read(STATUS_USAGE, PRINTING, arguments, environment, out)? else {
-        return Ok(ExitCode::SUCCESS);
-    };
-    let path = Path::new(only_word(&options, "a snapshot file")?);
+fn status(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
+    let path = Path::new(only_word(options, "a snapshot file")?);
     let Snapshot { state_machine, bytes, .. } = read_snapshot(path, HashCheck::Done)?;
     let revision = state_machine.view().revision().0;
     let keys = state_machine.view().sizes().keys;

@@ -1,6 +1,5 @@
 //! `holdfast status`: shows the status of members.
 
-use std::ffi::OsString;
 use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -9,16 +8,21 @@ use anyhow::{Context, Result};
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::{StatusRequest, StatusResponse};
 use serde_json::{Value, json};
-use settings::{Environment, escaped};
+use settings::escaped;
 use tls::CallerTls;
 use tokio::time::timeout;
 use transport::channel::{Channel, Credentials, Endpoint};
 
 use super::options::{CALLING, Options, Output};
-use super::{block_on, table};
+use super::{Command, block_on, table};
 
-const USAGE: &str = "status --endpoints URLS [-w table|json|simple]\n    Show the status of the \
-                     members at these URLs.";
+pub(super) const COMMAND: Command = Command {
+    name: "status",
+    arguments: "--endpoints URLS [-w table|json|simple]",
+    summary: "Show the status of the members at these URLs.",
+    flags: CALLING,
+    run,
+};
 
 const HEADINGS: [&str; 12] = [
     "ENDPOINT", "ID", "VERSION", "DB SIZE", "IN USE", "LEADER", "LEARNER", "TERM", "INDEX",
@@ -26,15 +30,8 @@ const HEADINGS: [&str; 12] = [
 ];
 
 /// Asks each member for its status and prints the answers. Fails if a member does not answer.
-pub(super) fn run(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let Some(options) = Options::read(USAGE, CALLING, arguments, environment, out)? else {
-        return Ok(ExitCode::SUCCESS);
-    };
-    super::no_words(&options)?;
+fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
+    super::no_words(options)?;
     let endpoints = options.endpoints()?;
     let tls = options.tls(&endpoints)?;
     let credentials = options.credentials()?;

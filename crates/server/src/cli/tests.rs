@@ -30,12 +30,7 @@ fn run_words(words: &[&str]) -> Result<String, String> {
     let arguments = strings(words);
     let environment = BTreeMap::new();
     let mut out = Vec::new();
-    let result = match words {
-        ["snapshot", command, ..] => snapshot(command, &arguments[2..], &environment, &mut out),
-        ["verify", ..] => verify::run(&arguments[1..], &environment, &mut out),
-        ["status", ..] => status::run(&arguments[1..], &environment, &mut out),
-        _ => panic!("{words:?} is no subcommand"),
-    };
+    let result = dispatch(&arguments, &environment, &mut out);
     let text = String::from_utf8(out).unwrap();
     match result {
         Ok(code) if code == ExitCode::SUCCESS => Ok(text),
@@ -327,4 +322,26 @@ fn users_log_in_with_the_flags_of_etcdctl() {
     assert_eq!(credentials(&["--user=root"]).err().unwrap(), "--user root needs --password");
     let missing = credentials(&["--operator-token-file=/no/file"]).err().unwrap();
     assert!(missing.contains("/no/file cannot be read"), "{missing}");
+}
+
+fn help_of(words: &[&str]) -> String {
+    let mut out = Vec::new();
+    let code = dispatch(&strings(words), &BTreeMap::new(), &mut out);
+    assert_eq!(code.unwrap_or_else(|error| panic!("{words:?}: {error}")), ExitCode::SUCCESS);
+    String::from_utf8(out).unwrap()
+}
+
+#[test]
+fn every_command_is_in_the_help_of_every_level() {
+    for command in COMMANDS {
+        let name: Vec<&str> = command.name.split(' ').collect();
+        let line = format!("  holdfast {} {}\n", command.name, command.arguments);
+        for level in [&name[..1], &name] {
+            let help = help_of(&[level, &["--help"]].concat());
+            assert!(help.contains(&line), "{level:?}: {help}");
+            assert_eq!(help_of(&[level, &["-h"]].concat()), help);
+            assert_eq!(help_of(&[&["help"], level].concat()), help);
+        }
+        assert!(help_of(&["help"]).contains(&line), "{}", command.name);
+    }
 }

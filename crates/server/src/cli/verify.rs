@@ -1,6 +1,5 @@
 //! `holdfast verify DIR`: verifies all checksums of a stopped member.
 
-use std::ffi::OsString;
 use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
@@ -9,25 +8,23 @@ use anyhow::{Context, Result};
 use disk::RealDisk;
 use member::peer;
 use replica::Replica;
-use settings::{Environment, escaped_path};
+use settings::escaped_path;
 
-use super::only_word;
 use super::options::Options;
+use super::{Command, only_word};
 use crate::layout::foreign;
 
-const USAGE: &str = "verify DIR\n    Verify all checksums in a member's data directory. The member \
-                     must be stopped.";
+pub(super) const COMMAND: Command = Command {
+    name: "verify",
+    arguments: "DIR",
+    summary: "Verify all checksums in a member's data directory. The member must be stopped.",
+    flags: &[],
+    run,
+};
 
 /// Verifies a data directory, or the `member` directory in one.
-pub(super) fn run(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let Some(options) = Options::read(USAGE, &[], arguments, environment, out)? else {
-        return Ok(ExitCode::SUCCESS);
-    };
-    let dir = Path::new(only_word(&options, "a data directory")?);
+fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
+    let dir = Path::new(only_word(options, "a data directory")?);
     let member = dir.join("member");
     let dir = if member.is_dir() { member.as_path() } else { dir };
     if dir.is_dir() && !Replica::exists(&RealDisk::new(), dir)? {

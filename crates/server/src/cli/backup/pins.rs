@@ -1,6 +1,5 @@
 //! `holdfast backup create` and `release`: snapshots that are kept for long.
 
-use std::ffi::OsString;
 use std::io::Write;
 use std::process::ExitCode;
 use std::time::{Duration, UNIX_EPOCH};
@@ -8,19 +7,31 @@ use std::time::{Duration, UNIX_EPOCH};
 use anyhow::{Context, Result, anyhow};
 use etcd_api::holdfast::backups_client::BackupsClient;
 use etcd_api::holdfast::{CreateBackupRequest, ReleaseBackupRequest};
+use settings::Group;
 use settings::flag::{Kind, flag};
-use settings::{Environment, Group};
 use tokio::time::timeout;
 use tonic::{Code, Status};
 use transport::channel::{Channel, Endpoint};
 
 use super::super::options::{CALLING, Options};
 use super::super::{block_on, only_word, table};
+use crate::cli::Command;
 
-const CREATE_USAGE: &str = "backup create NAME --keep 365d --endpoints URLS\n    Store a snapshot \
-                            beside the other backups, and keep it.";
-const RELEASE_USAGE: &str = "backup release NAME --endpoints URLS\n    Keep a snapshot no longer \
-                             than the retention says.";
+pub(crate) const CREATE: Command = Command {
+    name: "backup create",
+    arguments: "NAME --keep 365d --endpoints URLS",
+    summary: "Store a snapshot beside the other backups, and keep it.",
+    flags: CREATING,
+    run: create,
+};
+
+pub(crate) const RELEASE: Command = Command {
+    name: "backup release",
+    arguments: "NAME --endpoints URLS",
+    summary: "Keep a snapshot no longer than the retention says.",
+    flags: CALLING,
+    run: release,
+};
 
 const CREATING: &[Group] = &[
     Group {
@@ -35,19 +46,12 @@ const CREATING: &[Group] = &[
 const CREATE_MAX: Duration = Duration::from_secs(3600);
 
 /// Stores a snapshot and keeps it.
-pub(super) fn create(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let Some(options) = Options::read(CREATE_USAGE, CREATING, arguments, environment, out)? else {
-        return Ok(ExitCode::SUCCESS);
-    };
+fn create(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
     let text = options.settings().text("keep");
     let keep = humantime::parse_duration(&text)
         .with_context(|| format!("--keep {text} is no duration: write it like 12h or 365d"))?;
-    let request = CreateBackupRequest { name: name(&options)?, keep_seconds: keep.as_secs() };
-    let stored = block_on(call_leader(&options, async |mut client| {
+    let request = CreateBackupRequest { name: name(options)?, keep_seconds: keep.as_secs() };
+    let stored = block_on(call_leader(options, async |mut client| {
         Ok(client.create(request.clone()).await?.into_inner())
     }))?;
     let taken = UNIX_EPOCH + Duration::from_millis(stored.taken_milliseconds);
@@ -63,16 +67,9 @@ pub(super) fn create(
 }
 
 /// Keeps a snapshot no longer.
-pub(super) fn release(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let Some(options) = Options::read(RELEASE_USAGE, CALLING, arguments, environment, out)? else {
-        return Ok(ExitCode::SUCCESS);
-    };
-    let request = ReleaseBackupRequest { name: name(&options)? };
-    block_on(call_leader(&options, async |mut client| {
+fn release(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
+    let request = ReleaseBackupRequest { name: name(options)? };
+    block_on(call_leader(options, async |mut client| {
         Ok(client.release(request.clone()).await?.into_inner())
     }))?;
     writeln!(out, "Released {}", request.name)?;

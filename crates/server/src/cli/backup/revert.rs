@@ -3,7 +3,6 @@
 //! The difference is written as ordinary puts and deletions, so watchers see events, no member
 //! restarts, and reverting can itself be reverted. A key that changes meanwhile is left alone.
 
-use std::ffi::OsString;
 use std::fs::File;
 use std::io::Write;
 use std::path::PathBuf;
@@ -20,16 +19,22 @@ use etcd_api::etcdserverpb::{
 use mvcc::{KeyRange, RangeRequest as Keys, Version, View};
 use serde_json::json;
 use settings::flag::{Kind, flag, path, switch};
-use settings::{Environment, Group, escaped_path};
+use settings::{Group, escaped_path};
 use store::History;
 use transport::channel::{Channel, Endpoint};
 
 use super::super::block_on;
 use super::super::options::{CALLING, Options, Output};
 use super::{CLUSTER_ID, MOMENT, REPOSITORY, directory, moment, repository};
+use crate::cli::Command;
 
-const USAGE: &str = "backup revert URL --endpoints URLS --time TIME [--prefix KEY] [--dry-run]\n\
-                     \x20   Put the keys of a living cluster back to a moment, by ordinary writes.";
+pub(crate) const COMMAND: Command = Command {
+    name: "backup revert",
+    arguments: "URL --endpoints URLS --time TIME [--prefix KEY] [--dry-run]",
+    summary: "Put the keys of a living cluster back to a moment, by ordinary writes.",
+    flags: FLAGS,
+    run,
+};
 
 const FLAGS: &[Group] = &[
     REPOSITORY,
@@ -78,27 +83,20 @@ struct Summary {
 }
 
 /// Reverts a cluster.
-pub(super) fn run(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let Some(options) = Options::read(USAGE, FLAGS, arguments, environment, out)? else {
-        return Ok(ExitCode::SUCCESS);
-    };
+fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
     let settings = options.settings();
-    let (wanted, is_trial) = (moment(&options)?, settings.switch("dry-run"));
+    let (wanted, is_trial) = (moment(options)?, settings.switch("dry-run"));
     ensure!(wanted != Moment::Latest, "give --time or --revision: the moment to return to");
     let prefix = settings.text("prefix").into_bytes();
     // Before anything is written: the result must not get lost.
     let unwritable = |path: &PathBuf| format!("{} cannot be written", escaped_path(path));
     let create = |path| File::create(&path).with_context(|| unwritable(&path));
     let mut file = options.path("output-file").map(create).transpose()?;
-    let repository = repository(&options)?;
+    let repository = repository(options)?;
     let (at, summary) = block_on(async {
         let directory = directory(&repository, &settings.text("cluster-id")).await?;
         let restored = restore(&directory, wanted, History::Forgotten).await?;
-        let mut client = connect(&options).await?;
+        let mut client = connect(options).await?;
         let earlier = restored.state_machine.view();
         let summary = revert(&mut client, &earlier, &prefix, is_trial).await?;
         Ok((restored.at, summary))

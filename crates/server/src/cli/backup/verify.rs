@@ -1,6 +1,5 @@
 //! `holdfast backup verify`: checks that a cluster could be restored.
 
-use std::ffi::OsString;
 use std::io::Write;
 use std::process::ExitCode;
 use std::time::Instant;
@@ -8,28 +7,27 @@ use std::time::Instant;
 use anyhow::Result;
 use backup::verify::{Verified, verify};
 use serde_json::json;
-use settings::{Environment, Group};
+use settings::Group;
 
 use super::super::options::{OUTPUT, Options, Output};
 use super::super::{block_on, table};
 use super::{CLUSTER_ID, REPOSITORY, directory, repository};
+use crate::cli::Command;
 
-const USAGE: &str = "backup verify URL [-o json]\n    Restore the latest moment in memory, and \
-                     compare every digest on the way.";
+pub(crate) const COMMAND: Command = Command {
+    name: "backup verify",
+    arguments: "URL [-o json]",
+    summary: "Restore the latest moment in memory, and compare every digest on the way.",
+    flags: FLAGS,
+    run,
+};
 
 const FLAGS: &[Group] = &[REPOSITORY, Group { title: "Cluster", flags: &[CLUSTER_ID] }, OUTPUT];
 
 /// Verifies the backups of a cluster. With JSON as output, the error is part of it.
-pub(super) fn run(
-    arguments: &[OsString],
-    environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let Some(options) = Options::read(USAGE, FLAGS, arguments, environment, out)? else {
-        return Ok(ExitCode::SUCCESS);
-    };
+fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
     let began = Instant::now();
-    let verified = repository(&options).and_then(|repository| {
+    let verified = repository(options).and_then(|repository| {
         block_on(async {
             let directory = directory(&repository, &options.settings().text("cluster-id")).await?;
             Ok((directory.cluster_id, verify(&directory).await?))
