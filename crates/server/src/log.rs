@@ -398,6 +398,23 @@ mod tests {
     }
 
     #[test]
+    fn lines_of_every_crate_of_the_server_are_shown() {
+        let mut found = std::collections::BTreeSet::from(["holdfast".to_owned()]);
+        let mut pending = vec!["server".to_owned()];
+        while let Some(name) = pending.pop() {
+            let manifest = Path::new("..").join(&name).join("Cargo.toml");
+            let Ok(manifest) = std::fs::read_to_string(manifest) else { continue };
+            if found.insert(name.replace('-', "_")) {
+                let names = manifest.lines().filter_map(|line| line.split_once(" = { workspace"));
+                pending.extend(names.map(|(name, _)| name.to_owned()));
+            }
+            // Their tests use the simulator, which is not part of the server.
+            pending.retain(|name| name != "sim");
+        }
+        assert_eq!(Vec::from_iter(found), OUR_CRATES);
+    }
+
+    #[test]
     fn callers_are_a_file_in_its_directory() {
         assert_eq!(caller("crates/server/src/member/driver.rs", Some(7)), "member/driver.rs:7");
         assert_eq!(caller("src/log.rs", None), "src/log.rs");

@@ -6,7 +6,6 @@
 //!                                      name and URLs published: "ready to serve client requests"
 //! ```
 
-use std::io;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::thread::available_parallelism;
@@ -107,7 +106,7 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     let (open, opened) = watch::channel(is_known || is_admitted_here);
     // A member that cannot serve clients must fail before it stores backups or follows.
     let listeners = transport::bind(&client_listeners(&config.urls)).await?;
-    let shards = Arc::new(shards()?);
+    let shards = Arc::new(shards(&config)?);
     let authenticator = Arc::new(Authenticator::new(&config.auth, handle.identity().cluster_id)?);
     let parts = Parts::start(&config, handle.clone())?;
     health.set(parts.clone());
@@ -178,11 +177,14 @@ fn start(
 }
 
 /// Starts the threads that serve clients.
-fn shards() -> io::Result<Shards> {
-    let cores = available_parallelism().map_or(1, usize::from);
-    // On two processors, one thread is fastest: a second one would only wait for the first, or for
-    // the clients.
-    if cores <= 2 { Ok(Shards::here()) } else { Shards::spawn(cores - 1) }
+fn shards(config: &Config) -> Result<Shards> {
+    let threads = config.client_threads.count(available_parallelism().map_or(1, usize::from));
+    info!(threads, "starting threads for clients");
+    if threads == 0 {
+        return Ok(Shards::here());
+    }
+    Shards::spawn(threads)
+        .with_context(|| format!("cannot start {threads} threads; lower --client-threads"))
 }
 
 /// Creates the services of one shard.

@@ -9,10 +9,10 @@ use crate::flag::Effect;
 use crate::notice::Notice;
 use crate::values::{Origin, Settings, default};
 use crate::{
-    AllowList, AuthConfig, AutoCompaction, BackupConfig, CertificateFiles, ClusterConfig,
-    ClusterStart, Config, Durability, FeatureGates, FollowConfig, HttpSecurity, InitialCluster,
-    Limits, LogConfig, LogFormat, LogLevel, LogOutput, MemberUrls, MetricsDetail, SocketOptions,
-    SpansConfig, StorageConfig, Timing, TlsConfig, TlsPolicy, TlsVersion, TokenKind,
+    AllowList, AuthConfig, AutoCompaction, BackupConfig, CertificateFiles, ClientThreads,
+    ClusterConfig, ClusterStart, Config, Durability, FeatureGates, FollowConfig, HttpSecurity,
+    InitialCluster, Limits, LogConfig, LogFormat, LogLevel, LogOutput, MemberUrls, MetricsDetail,
+    SocketOptions, SpansConfig, StorageConfig, Timing, TlsConfig, TlsPolicy, TlsVersion, TokenKind,
     WarningThresholds,
 };
 
@@ -74,6 +74,7 @@ pub(crate) fn config(
             leader_lease_reads: settings.switch("leader-lease-reads"),
         },
         limits: limits(settings),
+        client_threads: ClientThreads::of(settings)?,
         storage: storage(settings),
         client_tls: without_unverifiable_client_auth("", client_tls(settings)?, notices),
         peer_tls: without_unverifiable_client_auth("peer-", peer_tls(settings)?, notices),

@@ -33,6 +33,7 @@ mod location;
 mod nearest;
 mod notice;
 mod table;
+mod threads;
 mod url;
 mod values;
 
@@ -51,6 +52,7 @@ pub use follow::FollowConfig;
 pub use help::{ETCD_VERSION, print_help, print_version};
 pub use location::Location;
 pub use notice::{Notice, Weight};
+pub use threads::ClientThreads;
 pub use url::{Scheme, Url, UrlError, joined};
 
 pub use arguments::parse as parse_arguments;
@@ -82,6 +84,8 @@ pub struct Config {
     pub timing: Timing,
     /// Limits on clients and data.
     pub limits: Limits,
+    /// Threads that serve clients.
+    pub client_threads: ClientThreads,
     /// Settings of log and snapshot files.
     pub storage: StorageConfig,
     /// TLS for clients.

@@ -15,8 +15,7 @@ pub struct ShardId(pub usize);
 /// Single-threaded runtimes. A connection is served by one of them from beginning to end, so that
 /// its data does not move between processors.
 ///
-/// On machines with one or two processors, the runtime that calls [`Shards::here`] does all the
-/// work.
+/// Without threads for clients, the runtime that calls [`Shards::here`] does all the work.
 pub struct Shards {
     shards: Vec<Shard>,
 }

@@ -126,6 +126,13 @@ pub(super) const MEMBER: &[Flag] = &[
         "Maximum number of concurrent streams per client connection; 0 means no limit.",
     ),
     flag(
+        "client-threads",
+        Kind::Text,
+        "auto",
+        "Number of threads that serve clients. With 0, the thread that runs Raft serves them. auto \
+         is 0 on up to two processors, and otherwise one less than the number of processors.",
+    ),
+    flag(
         "grpc-keepalive-min-time",
         Kind::Duration,
         "5s",

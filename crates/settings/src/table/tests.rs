@@ -154,6 +154,7 @@ const OTHERS: &[&str] = &[
     "backup-snapshot-interval",
     "backup-url",
     "client-cert-allowed-cn",
+    "client-threads",
     "discovery",
     "discovery-proxy",
     "follow",
