@@ -36,7 +36,7 @@ pub(crate) struct Observation {
 }
 
 /// How far a member is behind the source.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Lag {
     /// What the cluster does.
     pub state: FollowState,

@@ -32,6 +32,8 @@ mod log;
 mod metrics_page;
 mod parts;
 mod recovery;
+#[cfg(test)]
+mod reference;
 mod run;
 mod start;
 mod systemd;

@@ -57,7 +57,7 @@ pub use url::{Scheme, Url, UrlError, joined};
 
 pub use arguments::parse as parse_arguments;
 pub use help::print_flags;
-pub use table::{Group, REPOSITORY_FLAGS};
+pub use table::{GROUPS, Group, REPOSITORY_FLAGS};
 
 pub use escape::{escaped, escaped_path};
 pub use initial_cluster::{InitialCluster, InitialClusterError};

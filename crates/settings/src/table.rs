@@ -19,7 +19,7 @@ pub struct Group {
 }
 
 /// All groups.
-pub(crate) const GROUPS: &[Group] = &[
+pub const GROUPS: &[Group] = &[
     Group { title: "Member", flags: member::MEMBER },
     Group { title: "Clustering", flags: cluster::CLUSTER },
     Group { title: "Following", flags: cluster::FOLLOWING },

@@ -2,5 +2,5 @@
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| {
-    server::read_as_peer(data);
+    member::peer::read_as_peer(data);
 });

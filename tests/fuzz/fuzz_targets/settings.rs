@@ -2,10 +2,10 @@
 #![no_main]
 #![allow(unused, reason = "the tests of the crate use the rest")]
 
-#[path = "../../../crates/server/src/config/hostile.rs"]
+#[path = "../../../crates/settings/src/hostile.rs"]
 mod hostile;
 
-use server::config;
+use settings::{Url, load};
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| {
     hostile::check(data);

@@ -113,7 +113,8 @@ const BOUNDS: &[(&str, &str, &str, usize)] = &[
     ("etcd_snap_db_save_total_duration_seconds", "0.1", "51.2", 10),
 ];
 
-fn page() -> String {
+/// Returns a page with every metric that a member without backups and following has.
+pub(crate) fn page() -> String {
     let arguments = ["--metrics".into(), "extensive".into()];
     let Ok(Loaded::Member(config, _)) = load(&arguments, &BTreeMap::new()) else {
         panic!("these settings start a member");
