@@ -26,8 +26,8 @@ pub(crate) fn now() -> Duration {
 
 /// Compares ticks with a clock.
 ///
-/// Between two times at which ticks were not late, at most [`Timing::LATE_TICKS`] more tick lengths have
-/// passed than there were ticks.
+/// Between two times at which ticks were not late, at most [`Timing::LATE_TICKS`] more tick
+/// lengths have passed than there were ticks.
 #[derive(Debug)]
 pub(crate) struct TickClock {
     tick: Duration,
