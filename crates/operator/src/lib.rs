@@ -59,6 +59,7 @@ mod controller;
 mod fake_api;
 #[cfg(test)]
 mod fake_member;
+mod flags;
 mod http;
 mod lease;
 mod members;
@@ -67,9 +68,12 @@ mod names;
 mod observe;
 mod platform;
 mod recorder;
+#[cfg(test)]
+mod reference;
 mod trial;
 
 pub use controller::{Settings, run};
+pub use flags::{Command, Flags, LogFormat, TrialFlags};
 pub use http::{Pages, serve};
 pub use lease::LeaderElector;
 pub use metrics::Metrics;

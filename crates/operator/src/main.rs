@@ -1,105 +1,17 @@
-//! The operator's process: flags, logs, health and metrics endpoints, lease and controller.
+//! The operator's process: logs, health and metrics endpoints, lease and controller.
 
-use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::Parser as _;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::{Api, Client};
-use operator::{LeaderElector, Metrics, Settings, Trial};
-use planner::crd::RaftClusterSpec;
+use operator::{Command, Flags, LeaderElector, LogFormat, Metrics, Settings, Trial, TrialFlags};
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::{error, info};
-
-/// Namespace of the Lease if the operator does not run in a pod.
-const DEFAULT_NAMESPACE: &str = "default";
-
-/// Creates and maintains etcd-compatible clusters from RaftCluster objects.
-#[derive(Parser, Debug)]
-#[command(name = "holdfast-operator", version)]
-struct Flags {
-    /// Manage clusters in this namespace only. By default, the operator manages all namespaces.
-    #[arg(long, visible_alias = "watch-namespace", env = "HOLDFAST_NAMESPACE")]
-    namespace: Option<String>,
-    /// Address that serves /metrics.
-    #[arg(long, env = "HOLDFAST_METRICS_ADDRESS", default_value = "0.0.0.0:8080")]
-    metrics_address: SocketAddr,
-    /// Address that serves /healthz and /readyz.
-    #[arg(long, env = "HOLDFAST_HEALTH_ADDRESS", default_value = "0.0.0.0:8081")]
-    health_address: SocketAddr,
-    /// Whether replicas of the operator elect a leader through a Lease, so that only one is active.
-    #[arg(long, env = "HOLDFAST_LEADER_ELECT", default_value_t = true,
-          action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
-    leader_elect: bool,
-    /// Name of the Lease.
-    #[arg(long, env = "HOLDFAST_LEASE_NAME", default_value = "holdfast-operator")]
-    lease_name: String,
-    /// DNS domain of the Kubernetes cluster. By default it is read from /etc/resolv.conf.
-    #[arg(long, env = "HOLDFAST_CLUSTER_DOMAIN")]
-    cluster_domain: Option<String>,
-    /// Install or upgrade the CustomResourceDefinition of RaftCluster at start. For installations
-    /// without Helm: deleting their manifest then keeps the definition and all clusters.
-    #[arg(long, env = "HOLDFAST_INSTALL_KIND")]
-    install_kind: bool,
-    /// Number of clusters that are reconciled concurrently.
-    #[arg(long, env = "HOLDFAST_WORKERS", default_value_t = 4,
-          value_parser = clap::value_parser!(u16).range(1..=256))]
-    workers: u16,
-    /// Log level, or a filter such as `operator=debug,info`.
-    #[arg(long, env = "HOLDFAST_LOG_LEVEL", default_value = "info")]
-    log_level: String,
-    /// Log format.
-    #[arg(long, env = "HOLDFAST_LOG_FORMAT", value_enum, default_value_t = LogFormat::Json)]
-    log_format: LogFormat,
-    /// Namespace of this pod, which also holds the Lease.
-    #[arg(long, env = "POD_NAMESPACE", default_value = DEFAULT_NAMESPACE)]
-    pod_namespace: String,
-    /// Name of this pod. It identifies the operator in the Lease and in events.
-    #[arg(long, env = "POD_NAME")]
-    pod_name: Option<String>,
-    #[command(subcommand)]
-    command: Option<Command>,
-}
-
-/// Commands other than running the operator.
-#[derive(Subcommand, Debug)]
-enum Command {
-    /// Create a cluster, wait until it is ready, and delete it again.
-    Trial(TrialFlags),
-}
-
-#[derive(Args, Debug)]
-struct TrialFlags {
-    /// Namespace of the cluster.
-    #[arg(long)]
-    namespace: String,
-    /// Name of the cluster. It must not exist yet.
-    #[arg(long)]
-    name: String,
-    /// Seconds that the cluster may take to become ready, and again to disappear.
-    #[arg(long, default_value_t = 180)]
-    timeout_seconds: u64,
-    /// Specification of the cluster, as JSON.
-    #[arg(long, default_value = "{}", value_parser = parse_spec)]
-    spec: Box<RaftClusterSpec>,
-}
-
-fn parse_spec(text: &str) -> Result<Box<RaftClusterSpec>, serde_json::Error> {
-    serde_json::from_str(text)
-}
-
-/// Log format.
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum LogFormat {
-    /// One JSON object a line.
-    Json,
-    /// Plain text.
-    Text,
-}
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {

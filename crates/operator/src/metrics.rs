@@ -1,11 +1,11 @@
 //! Metrics of the operator in Prometheus' text format.
 
 use std::collections::BTreeMap;
-use std::fmt::{self, Write as _};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use metrics::{Counter, Histogram, Page, Type, Unit};
 use parking_lot::Mutex;
 use planner::crd::{ConditionStatus, ConditionType, MemberStatus, RaftClusterStatus, Reason};
 
@@ -16,11 +16,11 @@ const BOUNDS: [f64; 8] = [0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0, 30.0];
 #[derive(Debug, Default)]
 pub struct Metrics {
     is_leader: AtomicBool,
-    reconciles: AtomicU64,
-    steps: AtomicU64,
+    reconciles: Counter,
+    steps: Counter,
     errors: Mutex<BTreeMap<&'static str, u64>>,
     refusals: Mutex<BTreeMap<Refusal, u64>>,
-    durations: Mutex<Durations>,
+    durations: Durations,
     clusters: Mutex<BTreeMap<(String, String), ClusterMetrics>>,
     /// Whether the last reconciliation of each cluster failed.
     failed: Mutex<BTreeMap<(String, String), bool>>,
@@ -50,11 +50,13 @@ impl Refusal {
     }
 }
 
-#[derive(Debug, Default)]
-struct Durations {
-    counts: [u64; BOUNDS.len()],
-    count: u64,
-    sum: f64,
+#[derive(Debug)]
+struct Durations(Histogram);
+
+impl Default for Durations {
+    fn default() -> Durations {
+        Durations(Histogram::with_bounds(Unit::Seconds, &BOUNDS))
+    }
 }
 
 impl Metrics {
@@ -65,21 +67,13 @@ impl Metrics {
 
     /// Records the duration of a reconciliation.
     pub(crate) fn reconciled(&self, took: Duration) {
-        self.reconciles.fetch_add(1, Ordering::Relaxed);
-        let seconds = took.as_secs_f64();
-        let mut durations = self.durations.lock();
-        durations.count += 1;
-        durations.sum += seconds;
-        for (count, bound) in durations.counts.iter_mut().zip(BOUNDS) {
-            if seconds <= bound {
-                *count += 1;
-            }
-        }
+        self.reconciles.increment();
+        self.durations.0.observe(took);
     }
 
     /// Counts an executed step.
     pub(crate) fn stepped(&self) {
-        self.steps.fetch_add(1, Ordering::Relaxed);
+        self.steps.increment();
     }
 
     /// Records that a reconciliation succeeded.
@@ -121,43 +115,126 @@ impl Metrics {
     #[must_use]
     pub fn text(&self) -> String {
         let mut page = Page::default();
-        let number = |count: &AtomicU64| count.load(Ordering::Relaxed) as f64;
-        let leads = f64::from(u8::from(self.is_leader.load(Ordering::Relaxed)));
-        page.add("gauge", "holdfast_operator_is_leader", "", leads);
-        page.add("counter", "holdfast_operator_reconciles_total", "", number(&self.reconciles));
-        page.add("counter", "holdfast_operator_steps_total", "", number(&self.steps));
-        for (kind, count) in &*self.errors.lock() {
-            let labels = format!("kind=\"{kind}\"");
-            let name = "holdfast_operator_reconcile_errors_total";
-            page.add("counter", name, &labels, *count as f64);
+        self.describe_operator(&mut page);
+        let clusters = self.clusters.lock();
+        for (name, help, samples) in CLUSTER_GAUGES {
+            let series = clusters.iter().flat_map(|(key, cluster)| {
+                let samples = samples(cluster).into_iter();
+                samples.map(|(labels, value)| ([cluster_labels(key), labels].concat(), value))
+            });
+            family(&mut page, name, Type::Gauge, help, series);
         }
-        for (refusal, count) in &*self.refusals.lock() {
-            let labels = format!("kind=\"{}\"", refusal.name());
-            page.add("counter", "holdfast_operator_retries_total", &labels, *count as f64);
-        }
-        self.durations.lock().write(&mut page);
-        for ((namespace, name), cluster) in &*self.clusters.lock() {
-            let labels = format!("namespace=\"{namespace}\",name=\"{name}\"");
-            cluster.write(&mut page, &labels);
-        }
-        for ((namespace, name), has_failed) in &*self.failed.lock() {
-            let labels = format!("namespace=\"{namespace}\",name=\"{name}\"");
-            let value = f64::from(u8::from(*has_failed));
-            page.add("gauge", "holdfast_cluster_reconcile_failed", &labels, value);
-        }
-        page.text()
+        let failed = self.failed.lock();
+        let series = failed.iter().map(|(key, failed)| (cluster_labels(key), u64::from(*failed)));
+        let help = "1 if the last reconciliation of the cluster failed, else 0.";
+        family(&mut page, "holdfast_cluster_reconcile_failed", Type::Gauge, help, series);
+        page.into_text()
+    }
+
+    /// Writes the metrics that are not about a single cluster.
+    fn describe_operator(&self, page: &mut Page) {
+        let is_leader = u64::from(self.is_leader.load(Ordering::Relaxed));
+        let help = "1 if this replica is the active one, else 0.";
+        page.value("holdfast_operator_is_leader", help, is_leader);
+        let help = "Reconciliations of clusters.";
+        page.counter("holdfast_operator_reconciles_total", help, &self.reconciles);
+        let help = "Duration of reconciliations.";
+        page.histogram("holdfast_operator_reconcile_duration_seconds", help, &self.durations.0);
+        page.counter("holdfast_operator_steps_total", "Executed steps.", &self.steps);
+
+        let by_kind = |kind: &str, count: &u64| (vec![("kind", kind.to_owned())], *count);
+        let errors = self.errors.lock();
+        let series = errors.iter().map(|(kind, count)| by_kind(kind, count));
+        let help = "Failed reconciliations, by what failed: observe, status or step.";
+        family(page, "holdfast_operator_reconcile_errors_total", Type::Counter, help, series);
+        let refusals = self.refusals.lock();
+        let series = refusals.iter().map(|(refusal, count)| by_kind(refusal.name(), count));
+        let help = "Writes that were refused temporarily, and retried: status_conflict, \
+                    step_conflict, too_early or namespace_terminating.";
+        family(page, "holdfast_operator_retries_total", Type::Counter, help, series);
     }
 }
 
-impl Durations {
-    fn write(&self, page: &mut Page) {
-        let name = "holdfast_operator_reconcile_duration_seconds";
-        for (count, bound) in self.counts.iter().zip(BOUNDS) {
-            page.line("histogram", name, format_args!("_bucket{{le=\"{bound}\"}} {count}"));
+/// Labels and value of a series.
+type Series = (Vec<(&'static str, String)>, u64);
+
+/// Name and help text of a gauge, and its series for a cluster, without the cluster's own labels.
+type ClusterGauge = (&'static str, &'static str, fn(&ClusterMetrics) -> Vec<Series>);
+
+const CLUSTER_GAUGES: &[ClusterGauge] = &[
+    ("holdfast_cluster_ready", "1 if the condition Ready is true, else 0.", |cluster| {
+        single(Some(cluster.is_ready))
+    }),
+    ("holdfast_cluster_available", "1 if the condition Available is true, else 0.", |cluster| {
+        single(Some(cluster.is_available))
+    }),
+    ("holdfast_cluster_condition", "1 if the condition is true, else 0.", |cluster| {
+        let series = cluster.conditions.iter().map(|(kind, status, reason)| {
+            let labels = vec![("type", format!("{kind:?}")), ("reason", format!("{reason:?}"))];
+            (labels, u64::from(*status == ConditionStatus::True))
+        });
+        series.collect()
+    }),
+    ("holdfast_cluster_members_wanted", "Number of members in spec.replicas.", |cluster| {
+        single(Some(cluster.wanted))
+    }),
+    ("holdfast_cluster_voters", "Number of voters.", |cluster| {
+        single(cluster.quorum.as_ref().map(|quorum| quorum.voters))
+    }),
+    ("holdfast_cluster_voters_healthy", "Number of voters that serve.", |cluster| {
+        single(cluster.quorum.as_ref().map(|quorum| quorum.healthy))
+    }),
+    ("holdfast_cluster_quorum", "Number of voters that form a quorum.", |cluster| {
+        single(cluster.quorum.as_ref().map(|quorum| quorum.required))
+    }),
+    ("holdfast_cluster_leader", "1 for the last known leader.", |cluster| {
+        cluster.leader.iter().map(|(name, _)| (vec![("member", name.to_string())], 1)).collect()
+    }),
+    ("holdfast_cluster_term", "Term of the last known leader.", |cluster| {
+        single(cluster.leader.as_ref().map(|(_, term)| *term))
+    }),
+    (
+        "holdfast_cluster_lag_entries",
+        "Log entries that a member is behind, rounded as in status.members.",
+        |cluster| {
+            let lags = cluster.lags.iter();
+            lags.map(|(name, lag)| (vec![("member", name.to_string())], u64::from(*lag))).collect()
+        },
+    ),
+    (
+        "holdfast_cluster_rehearsal_timestamp_seconds",
+        "End of the last successful rehearsal of a restore, in seconds since 1970.",
+        |cluster| single(cluster.rehearsed_at),
+    ),
+    (
+        "holdfast_cluster_certificate_not_after_seconds",
+        "Expiry of the client, peer or ca certificate, in seconds since 1970.",
+        |cluster| {
+            let series = |(audience, time): (&str, Option<u64>)| {
+                Some((vec![("audience", audience.to_owned())], time?))
+            };
+            cluster.expiries.into_iter().filter_map(series).collect()
+        },
+    ),
+];
+
+/// Returns one series without further labels, if there is a value.
+fn single(value: Option<impl Into<u64>>) -> Vec<Series> {
+    value.into_iter().map(|value| (Vec::new(), value.into())).collect()
+}
+
+fn cluster_labels((namespace, name): &(String, String)) -> Vec<(&'static str, String)> {
+    vec![("namespace", namespace.clone()), ("name", name.clone())]
+}
+
+/// Writes a metric with its series. A metric without any is left out.
+fn family(page: &mut Page, name: &str, kind: Type, help: &str, all: impl Iterator<Item = Series>) {
+    for (at, (labels, value)) in all.enumerate() {
+        if at == 0 {
+            page.family(name, kind, help);
         }
-        page.line("histogram", name, format_args!("_bucket{{le=\"+Inf\"}} {}", self.count));
-        page.line("histogram", name, format_args!("_sum {}", self.sum));
-        page.line("histogram", name, format_args!("_count {}", self.count));
+        let labels: Vec<_> = labels.iter().map(|(label, text)| (*label, text.as_str())).collect();
+        page.series(name, &labels, value);
     }
 }
 
@@ -169,14 +246,14 @@ struct ClusterMetrics {
     wanted: u32,
     quorum: Option<QuorumMetrics>,
     /// Name of the leader, and its term.
-    leader: Option<(Box<str>, f64)>,
+    leader: Option<(Box<str>, u64)>,
     /// Number of log entries that each member is behind.
     lags: Box<[(Box<str>, u32)]>,
     /// Expiry of the certificates of each audience, in seconds since 1970.
-    expiries: [(&'static str, Option<i64>); 3],
+    expiries: [(&'static str, Option<u64>); 3],
     conditions: Box<[(ConditionType, ConditionStatus, Reason)]>,
     /// End of the last successful rehearsal, in seconds since 1970.
-    rehearsed_at: Option<i64>,
+    rehearsed_at: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -193,7 +270,9 @@ impl ClusterMetrics {
             found.is_some_and(|found| found.status == ConditionStatus::True)
         };
         let times = &status.certificates;
-        let seconds = |time: &Option<Time>| time.as_ref().map(|time| time.0.as_second());
+        let seconds = |time: &Option<Time>| {
+            time.as_ref().map(|time| u64::try_from(time.0.as_second()).unwrap_or(0))
+        };
         let lag = |member: &MemberStatus| Some((member.name.as_str().into(), member.lag?));
         ClusterMetrics {
             is_ready: holds(ConditionType::Ready),
@@ -221,75 +300,50 @@ impl ClusterMetrics {
             ],
         }
     }
-
-    fn write(&self, page: &mut Page, labels: &str) {
-        let mut gauge = |name: &'static str, labels: &str, value: f64| {
-            page.add("gauge", name, labels, value);
-        };
-        gauge("holdfast_cluster_ready", labels, f64::from(u8::from(self.is_ready)));
-        gauge("holdfast_cluster_available", labels, f64::from(u8::from(self.is_available)));
-        gauge("holdfast_cluster_members_wanted", labels, f64::from(self.wanted));
-        if let Some(quorum) = &self.quorum {
-            gauge("holdfast_cluster_voters", labels, f64::from(quorum.voters));
-            gauge("holdfast_cluster_voters_healthy", labels, f64::from(quorum.healthy));
-            gauge("holdfast_cluster_quorum", labels, f64::from(quorum.required));
-        }
-        if let Some((leader, term)) = &self.leader {
-            gauge("holdfast_cluster_term", labels, *term);
-            gauge("holdfast_cluster_leader", &format!("{labels},member=\"{leader}\""), 1.0);
-        }
-        for (member, lag) in &self.lags {
-            let labels = format!("{labels},member=\"{member}\"");
-            gauge("holdfast_cluster_lag_entries", &labels, f64::from(*lag));
-        }
-        for (kind, status, reason) in &self.conditions {
-            let labels = format!("{labels},type=\"{kind:?}\",reason=\"{reason:?}\"");
-            let holds = *status == ConditionStatus::True;
-            gauge("holdfast_cluster_condition", &labels, f64::from(u8::from(holds)));
-        }
-        if let Some(time) = self.rehearsed_at {
-            gauge("holdfast_cluster_rehearsal_timestamp_seconds", labels, time as f64);
-        }
-        for (audience, time) in self.expiries {
-            if let Some(time) = time {
-                let labels = format!("{labels},audience=\"{audience}\"");
-                let name = "holdfast_cluster_certificate_not_after_seconds";
-                gauge(name, &labels, time as f64);
-            }
-        }
-    }
-}
-
-/// Output lines, grouped by metric under its type.
-#[derive(Debug, Default)]
-struct Page {
-    metrics: BTreeMap<&'static str, String>,
-}
-
-impl Page {
-    fn line(&mut self, kind: &'static str, name: &'static str, rest: fmt::Arguments<'_>) {
-        let begin = || format!("# TYPE {name} {kind}\n");
-        let lines = self.metrics.entry(name).or_insert_with(begin);
-        // Writing to a string does not fail.
-        let _written = writeln!(lines, "{name}{rest}");
-    }
-
-    fn add(&mut self, kind: &'static str, name: &'static str, labels: &str, value: f64) {
-        if labels.is_empty() {
-            self.line(kind, name, format_args!(" {value}"));
-        } else {
-            self.line(kind, name, format_args!("{{{labels}}} {value}"));
-        }
-    }
-
-    fn text(self) -> String {
-        self.metrics.into_values().collect()
-    }
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
+    use serde_json::json;
+
     use super::*;
+
+    /// Returns metrics in which each one has a value.
+    pub(crate) fn with_every_metric() -> Metrics {
+        let time = "2026-01-01T00:00:00Z";
+        let status = json!({
+            "leader": {"name": "x-0", "memberID": "a", "term": "7", "since": time},
+            "quorum": {"required": 2, "healthyVoters": 3, "voters": 3, "learners": 0,
+                "summary": ""},
+            "members": [{"name": "x-0", "ordinal": 0, "role": "Leader", "phase": "Ready",
+                "ready": true, "lag": 1024}],
+            "backup": {"url": "", "snapshotRevision": "1", "snapshotBytes": "1",
+                "rehearsedAt": time},
+            "certificates": {"peerNotAfter": time},
+        });
+        let status = serde_json::from_value(status).unwrap();
+        let metrics = Metrics::default();
+        metrics.show("a", "x", 3, &planner::unknown(&status, 1, Default::default(), "why"));
+        metrics.failed("a", "x", "step");
+        metrics.refused(Refusal::TooEarly);
+        metrics
+    }
+
+    #[test]
+    fn status_with_every_field_sets_every_gauge() {
+        let text = with_every_metric().text();
+        for (name, ..) in CLUSTER_GAUGES {
+            assert!(text.contains(&format!("# TYPE {name} gauge\n")), "{name} is not in\n{text}");
+        }
+        for line in [
+            r#"holdfast_cluster_term{namespace="a",name="x"} 7"#,
+            r#"holdfast_cluster_leader{namespace="a",name="x",member="x-0"} 1"#,
+            r#"holdfast_cluster_lag_entries{namespace="a",name="x",member="x-0"} 1024"#,
+            r#"holdfast_cluster_rehearsal_timestamp_seconds{namespace="a",name="x"} 1767225600"#,
+        ] {
+            assert!(text.lines().any(|it| it == line), "{line} is not in\n{text}");
+        }
+    }
 
     #[test]
     fn the_page_has_each_type_once() {

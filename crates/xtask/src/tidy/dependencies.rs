@@ -125,7 +125,11 @@ const ALLOWED: &[Allowed] = &[
         outside: Outside::Any,
     },
     Allowed { name: "planner", workspace: &[], outside: Outside::Blocking },
-    Allowed { name: "operator", workspace: &["planner", "etcd-api"], outside: Outside::Any },
+    Allowed {
+        name: "operator",
+        workspace: &["planner", "etcd-api", "metrics"],
+        outside: Outside::Any,
+    },
     Allowed {
         name: "sim",
         workspace: &["replica", "store", "mvcc", "raft", "wal", "disk"],
