@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use certificates::Request;
 use serde_json::{Value, json};
 use tests::address::Loopback;
 use tests::go::Compiler;
@@ -27,26 +28,26 @@ const OBJECTS: &str = "/api/v1/namespaces/default/configmaps";
 /// Starts the API server and waits until it is ready. `root` may use it.
 fn start(program: &Path, secure: &SecureCluster, address: &str) -> Result<(Process, Endpoint)> {
     let (user, prefix) = TENANT;
-    let files = &secure.authority;
-    files.sign_server("apiserver", address)?;
-    files.sign_client("accounts")?;
-    let user = |kind| files.file(&format!("{user}.{kind}"));
+    let directory = secure.sign("accounts")?;
+    secure.authority.sign(&Request::server([address]))?.write(&directory, "apiserver")?;
+    let file = |name: &str| directory.join(name).display().to_string();
+    let user = |kind| file(&format!("{user}.{kind}"));
     let flags = [
         ("etcd-servers", secure.urls().join(",")),
         ("etcd-prefix", prefix.to_owned()),
-        ("etcd-cafile", files.file("ca.crt")),
+        ("etcd-cafile", file("ca.crt")),
         ("etcd-certfile", user("crt")),
         ("etcd-keyfile", user("key")),
         ("bind-address", address.to_owned()),
         ("secure-port", PORT.to_string()),
-        ("tls-cert-file", files.file("apiserver.crt")),
-        ("tls-private-key-file", files.file("apiserver.key")),
-        ("client-ca-file", files.file("ca.crt")),
+        ("tls-cert-file", file("apiserver.crt")),
+        ("tls-private-key-file", file("apiserver.key")),
+        ("client-ca-file", file("ca.crt")),
         ("authorization-mode", "AlwaysAllow".to_owned()),
         ("service-cluster-ip-range", "10.0.0.0/24".to_owned()),
         ("service-account-issuer", "https://kubernetes.default.svc".to_owned()),
-        ("service-account-key-file", files.file("accounts.crt")),
-        ("service-account-signing-key-file", files.file("accounts.key")),
+        ("service-account-key-file", file("accounts.crt")),
+        ("service-account-signing-key-file", file("accounts.key")),
         // There are no controllers for service accounts and endpoints.
         ("disable-admission-plugins", "ServiceAccount".to_owned()),
         ("endpoint-reconciler-type", "none".to_owned()),
@@ -55,7 +56,7 @@ fn start(program: &Path, secure: &SecureCluster, address: &str) -> Result<(Proce
     let log = secure.cluster.directory().join("apiserver.log");
     let mut server = Process::start(program, &words, &[], &log)?;
     let url = format!("https://{address}:{PORT}");
-    let api = Endpoint::secure(&url, files.directory(), "root")?;
+    let api = Endpoint::secure(&url, &directory, "root")?;
     let ready = wait::until("the API server", READY_MAX, || {
         let answer = api.send("GET", "/readyz", None, None);
         let is_ready = answer.is_ok_and(|answer| answer.status == 200);
