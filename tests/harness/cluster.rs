@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use launcher::member::{Flags, new_cluster};
 use tempfile::TempDir;
 
 use crate::address::{CLIENT_PORT, Loopback, METRICS_PORT, PEER_PORT};
@@ -78,10 +79,7 @@ impl Cluster {
         }
         let all: Vec<String> = (0..cluster.options.members).map(|at| cluster.named(at)).collect();
         for _ in 0..cluster.options.members {
-            cluster.add(vec![
-                format!("--initial-cluster={}", all.join(",")),
-                "--initial-cluster-state=new".to_owned(),
-            ])?;
+            cluster.add(new_cluster(&all))?;
         }
         Ok(cluster)
     }
@@ -237,18 +235,16 @@ impl Cluster {
 
     fn words(&self, at: usize) -> Vec<String> {
         let member = &self.members[at];
-        let (client, peer) =
-            (self.client_url(at), format!("http://{}:{PEER_PORT}", member.address));
-        let mut words = vec![
-            format!("--name=m{at}"),
-            format!("--data-dir={}", self.data(at).display()),
-            format!("--listen-client-urls={client}"),
-            format!("--advertise-client-urls={client}"),
-            format!("--listen-peer-urls={peer}"),
-            format!("--initial-advertise-peer-urls={}", self.peer_url(at)),
-            format!("--listen-metrics-urls=http://{}:{METRICS_PORT}", member.address),
-            "--initial-cluster-token=tests".to_owned(),
-        ];
+        let flags = Flags {
+            name: &format!("m{at}"),
+            data: &self.data(at),
+            client_url: &self.client_url(at),
+            peer_url: &format!("http://{}:{PEER_PORT}", member.address),
+            advertised_peer_url: &self.peer_url(at),
+            metrics_url: &format!("http://{}:{METRICS_PORT}", member.address),
+            token: "tests",
+        };
+        let mut words = flags.words();
         words.extend(member.bootstrap.iter().cloned());
         words.extend(self.options.flags.iter().cloned());
         words

@@ -27,13 +27,13 @@ pub mod cluster;
 pub mod go;
 pub mod network;
 pub mod options;
-pub mod process;
 pub mod programs;
 pub mod random;
 pub mod wait;
 
 pub use client::Client;
 pub use cluster::Cluster;
+pub use launcher::process;
 pub use network::Network;
 pub use options::Options;
 pub use programs::Server;

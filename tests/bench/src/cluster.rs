@@ -1,13 +1,17 @@
 //! A cluster of local processes, of etcd or Holdfast. Both accept the same flags.
 
-use std::fs::{self, File};
+use std::ffi::OsString;
+use std::fs;
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use launcher::member::{Flags, new_cluster};
+use launcher::process::Process;
+use launcher::wait;
 
 use crate::side::Side;
 use crate::tls::Certificates;
@@ -19,10 +23,7 @@ pub(super) const FLAGS: &[&str] = &["--quota-backend-bytes=8589934592", "--log-l
 
 const START_TIME_MAX: Duration = Duration::from_secs(180);
 const STOP_TIME_MAX: Duration = Duration::from_secs(30);
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const HTTP_TIMEOUT: Duration = Duration::from_secs(1);
-/// Number of log lines in an error.
-const LINES_OF_LOG: usize = 5;
 
 /// CPU cores on which the processes may run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,22 +35,21 @@ pub(super) enum Pin {
 }
 
 impl Pin {
-    /// Returns a command that runs a server.
-    fn server(self, program: &Path) -> Command {
-        self.command(program, "0")
+    /// Returns the words that come before the program of a server.
+    fn server(self) -> &'static [&'static str] {
+        match self {
+            Pin::None => &[],
+            Pin::Apart => &["taskset", "--cpu-list", "0"],
+        }
     }
 
     /// Returns a command that runs a client.
     pub(super) fn client(self, program: &Path) -> Command {
-        self.command(program, "1")
-    }
-
-    fn command(self, program: &Path, core: &str) -> Command {
         match self {
             Pin::None => Command::new(program),
             Pin::Apart => {
                 let mut command = Command::new("taskset");
-                command.args(["--cpu-list", core]).arg(program);
+                command.args(["--cpu-list", "1"]).arg(program);
                 command
             }
         }
@@ -88,7 +88,7 @@ struct Member {
     metrics: SocketAddr,
     /// Address for HTTP requests of clients, if the side is tuned.
     http: SocketAddr,
-    process: Option<Child>,
+    process: Option<Process>,
 }
 
 impl<'a> Cluster<'a> {
@@ -130,52 +130,47 @@ impl<'a> Cluster<'a> {
 
     /// Starts the process of a member without waiting for it.
     fn spawn(&mut self, at: usize) -> Result<()> {
-        let scheme = if self.setup.tls.is_some() { "https" } else { "http" };
-        let initial: Vec<String> = self
-            .members
-            .iter()
-            .map(|member| format!("{}={scheme}://{}", member.name, member.peer))
-            .collect();
-        let member = &self.members[at];
-        let log = self.directory.join(format!("{}.log", member.name));
-        let file = File::options()
-            .create(true)
-            .append(true)
-            .open(&log)
-            .with_context(|| format!("cannot write {}", log.display()))?;
-        let stdout = file.try_clone().context("cannot open the log twice")?;
-        let data = self.directory.join(&member.name);
-        let mut command = self.pin.server(&self.side.program);
+        let mut line: Vec<OsString> = self.pin.server().iter().map(OsString::from).collect();
         if let Some(delay) = self.setup.sync_delay {
             // The member stays our child, and only its syncs pass through strace.
-            command = self.pin.server(Path::new("strace"));
-            command.args(["-D", "--seccomp-bpf"]).args(strace_words(delay)).arg(&self.side.program);
+            line.extend(["strace", "-D", "--seccomp-bpf"].map(OsString::from));
+            line.extend(strace_words(delay).into_iter().map(OsString::from));
         }
-        if self.side.is_tuned {
-            command.arg(format!("{}={scheme}://{}", tuning::HTTP_URLS, member.http));
-            command.args(tuning::FLAGS).envs(tuning::VARIABLES);
-        }
-        let process = command
-            .arg(format!("--name={}", member.name))
-            .arg(format!("--data-dir={}", data.display()))
-            .arg(format!("--listen-client-urls={scheme}://{}", member.client))
-            .arg(format!("--advertise-client-urls={scheme}://{}", member.client))
-            .arg(format!("--listen-peer-urls={scheme}://{}", member.peer))
-            .arg(format!("--initial-advertise-peer-urls={scheme}://{}", member.peer))
-            .arg(format!("--initial-cluster={}", initial.join(",")))
-            .arg("--initial-cluster-state=new")
-            .arg("--initial-cluster-token=bench")
-            .arg(format!("--listen-metrics-urls=http://{}", member.metrics))
-            .args(FLAGS)
-            .args(&self.setup.flags)
-            .args(self.setup.tls.iter().flat_map(Certificates::server_flags))
-            .stdin(Stdio::null())
-            .stdout(stdout)
-            .stderr(file)
-            .spawn()
-            .with_context(|| format!("cannot run {}", self.side.program.display()))?;
-        self.members[at].process = Some(process);
+        line.push(self.side.program.clone().into());
+        line.extend(self.words(at).into_iter().map(OsString::from));
+        let tuned = tuning::VARIABLES.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let variables: &[_] = if self.side.is_tuned { &tuned } else { &[] };
+        let member = &mut self.members[at];
+        let log = self.directory.join(format!("{}.log", member.name));
+        member.process = Some(Process::start(line[0].as_ref(), &line[1..], variables, &log)?);
         Ok(())
+    }
+
+    /// Returns the arguments of a member.
+    fn words(&self, at: usize) -> Vec<String> {
+        let scheme = if self.setup.tls.is_some() { "https" } else { "http" };
+        let url = |address| format!("{scheme}://{address}");
+        let member = &self.members[at];
+        let flags = Flags {
+            name: &member.name,
+            data: &self.directory.join(&member.name),
+            client_url: &url(member.client),
+            peer_url: &url(member.peer),
+            advertised_peer_url: &url(member.peer),
+            metrics_url: &format!("http://{}", member.metrics),
+            token: "bench",
+        };
+        let named = |member: &Member| format!("{}={}", member.name, url(member.peer));
+        let mut words = flags.words();
+        words.extend(new_cluster(&self.members.iter().map(named).collect::<Vec<_>>()));
+        words.extend(FLAGS.iter().map(|flag| (*flag).to_owned()));
+        if self.side.is_tuned {
+            words.push(format!("{}={}", tuning::HTTP_URLS, url(member.http)));
+            words.extend(tuning::FLAGS.iter().map(|flag| (*flag).to_owned()));
+        }
+        words.extend(self.setup.flags.iter().cloned());
+        words.extend(self.setup.tls.iter().flat_map(Certificates::server_flags));
+        words
     }
 
     /// Starts a stopped or killed member and waits until it is healthy. Returns how long that took.
@@ -189,24 +184,16 @@ impl<'a> Cluster<'a> {
 
     /// Waits until all members report that they are healthy.
     fn wait_healthy(&mut self) -> Result<()> {
-        let began = Instant::now();
         for at in 0..self.members.len() {
-            while !is_healthy(self.members[at].metrics) {
-                let member = &mut self.members[at];
-                let process = member.process.as_mut().context("the member is not running")?;
-                let ended = process.try_wait().context("cannot wait for a member")?;
-                if let Some(status) = ended {
-                    member.process = None;
-                    bail!("{} ended with {status}: {}", self.name(at), self.end_of_log(at));
-                }
-                ensure!(
-                    began.elapsed() < START_TIME_MAX,
-                    "{} was not healthy after {} s: {}",
-                    self.name(at),
-                    START_TIME_MAX.as_secs(),
-                    self.end_of_log(at)
-                );
-                std::thread::sleep(POLL_INTERVAL);
+            let (name, address) = (self.name(at), self.members[at].metrics);
+            let process = self.members[at].process.as_mut().context("the member is not running")?;
+            let ended = wait::until(format!("{name} to be healthy"), START_TIME_MAX, || {
+                if is_healthy(address) { Some(None) } else { process.ended().map(Some) }
+            });
+            match ended {
+                Ok(None) => {}
+                Ok(Some(status)) => bail!("{name} ended with {status}: {}", process.last_words()),
+                Err(error) => bail!("{error}: {}", process.last_words()),
             }
         }
         Ok(())
@@ -214,33 +201,16 @@ impl<'a> Cluster<'a> {
 
     /// Sends SIGTERM to a member and waits until it has ended.
     pub(super) fn stop(&mut self, at: usize) -> Result<()> {
-        let name = self.name(at);
-        let process = self.members[at].process.as_mut().context("the member is not running")?;
-        let status = Command::new("kill")
-            .args(["-TERM", &process.id().to_string()])
-            .status()
-            .context("cannot run `kill`")?;
-        ensure!(status.success(), "`kill` failed with {status}");
-        let began = Instant::now();
-        while process.try_wait().context("cannot wait for a member")?.is_none() {
-            ensure!(
-                began.elapsed() < STOP_TIME_MAX,
-                "{name} did not stop within {} s",
-                STOP_TIME_MAX.as_secs()
-            );
-            std::thread::sleep(POLL_INTERVAL);
-        }
-        self.members[at].process = None;
+        let mut process = self.members[at].process.take().context("the member is not running")?;
+        process
+            .terminate(STOP_TIME_MAX)
+            .with_context(|| format!("cannot stop {}", self.name(at)))?;
         Ok(())
     }
 
-    /// Sends SIGKILL to a member, if it is still running.
-    pub(super) fn kill(&mut self, at: usize) -> Result<()> {
-        if let Some(mut process) = self.members[at].process.take() {
-            process.kill().context("cannot kill a member")?;
-            process.wait().context("cannot wait for a member")?;
-        }
-        Ok(())
+    /// Sends SIGKILL to a member, if it is still running, and waits until it has ended.
+    pub(super) fn kill(&mut self, at: usize) {
+        self.members[at].process = None;
     }
 
     /// Returns the client address of each member, in order.
@@ -271,24 +241,11 @@ impl<'a> Cluster<'a> {
     fn name(&self, at: usize) -> String {
         format!("member {} of {}", self.members[at].name, self.side.label)
     }
-
-    fn end_of_log(&self, at: usize) -> String {
-        let log = self.directory.join(format!("{}.log", self.members[at].name));
-        let text = fs::read_to_string(&log).unwrap_or_default();
-        let lines: Vec<&str> = text.lines().collect();
-        lines[lines.len().saturating_sub(LINES_OF_LOG)..].join("\n")
-    }
 }
 
 impl Drop for Cluster<'_> {
     fn drop(&mut self) {
-        for member in &mut self.members {
-            if let Some(process) = &mut member.process {
-                // The process may have ended already.
-                let _ = process.kill();
-                let _ = process.wait();
-            }
-        }
+        self.members.clear();
         // If this fails, the next cluster empties the directory.
         let _ = fs::remove_dir_all(&self.directory);
     }

@@ -256,7 +256,7 @@ impl Bench {
             put(&mut values, &format!("outage{number:02}_ms"), outage);
             outages.push(outage);
             // The process may be dead already; this also waits for it.
-            cluster.kill(leader)?;
+            cluster.kill(leader);
             cluster.restart(leader)?;
         }
         let spread = Spread::of(outages).context("there were no outages")?;

@@ -137,14 +137,19 @@ const ALLOWED: &[Allowed] = &[
     },
     Allowed { name: "xtask", workspace: &[], outside: Outside::Blocking },
     Allowed { name: "certificates", workspace: &[], outside: Outside::Blocking },
+    Allowed { name: "launcher", workspace: &[], outside: Outside::Blocking },
     Allowed { name: "load", workspace: &[], outside: Outside::Blocking },
-    Allowed { name: "tests", workspace: &["etcd-api", "xtask"], outside: Outside::Any },
+    Allowed { name: "tests", workspace: &["etcd-api", "launcher", "xtask"], outside: Outside::Any },
     Allowed {
         name: "kubernetes-tests",
         workspace: &["certificates", "xtask"],
         outside: Outside::Blocking,
     },
-    Allowed { name: "bench", workspace: &["certificates", "xtask"], outside: Outside::Blocking },
+    Allowed {
+        name: "bench",
+        workspace: &["certificates", "launcher", "xtask"],
+        outside: Outside::Blocking,
+    },
 ];
 
 /// Checks that crates of the workspace depend on each other only as the table allows.

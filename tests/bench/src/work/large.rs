@@ -53,7 +53,7 @@ impl Bench {
         put(&mut values, "restart_s", cluster.restart(0)?.as_secs_f64());
         put(&mut values, "restart_rss_mb", memory_of(cluster)?.rss);
         self.check_count(cluster, keys)?;
-        cluster.kill(0)?;
+        cluster.kill(0);
         put(&mut values, "crash_restart_s", cluster.restart(0)?.as_secs_f64());
         self.check_count(cluster, keys)?;
         put(&mut values, metric::DISK, measure::directory_megabytes(cluster.directory())?);
