@@ -53,7 +53,7 @@ pub struct Settings {
     pub namespace: Option<String>,
     /// DNS domain of the Kubernetes cluster.
     pub domain: String,
-    /// Whether the platform assigns user IDs to pods: see [`Site::assigns_users`].
+    /// Whether the platform assigns each namespace its own range of user IDs, and refuses others.
     pub assigns_users: bool,
     /// Number of clusters that are reconciled concurrently.
     pub workers: u16,

@@ -3,5 +3,6 @@
 
 mod definition;
 mod model;
+mod purity;
 mod reference;
 mod scripts;
