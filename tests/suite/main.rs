@@ -11,5 +11,6 @@ mod differential;
 
 mod draw;
 mod kubernetes;
+mod manual;
 mod process;
 mod watchers;
