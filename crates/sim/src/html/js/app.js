@@ -73,7 +73,7 @@ const App = (() => {
     byId("plot").classList.toggle("over", Boolean(app.hovered) && app.hovered.lane === undefined);
     paintOverlay();
     const { message } = app.hovered || {};
-    Report.set({ hover: message === undefined ? "" : `message ${message}` });
+    PageReport.set({ hover: message === undefined ? "" : `message ${message}` });
   }
 
   /** Pins a target, or unpins. Positions without an item cannot be pinned. */
@@ -86,7 +86,7 @@ const App = (() => {
       app.setView(View.reveal(app.model, app.view, at));
     }
     List.follow(list);
-    Report.set({ pinned: kept ? pinnedEvent() : "" });
+    PageReport.set({ pinned: kept ? pinnedEvent() : "" });
     redraw();
   }
 
@@ -175,7 +175,7 @@ const App = (() => {
     paintOverview();
     if (app.followed !== app.view) List.follow(list);
     app.followed = app.view;
-    Report.set({
+    PageReport.set({
       ...painted,
       from: Math.round(app.view.from),
       to: Math.round(app.view.to),
@@ -244,8 +244,8 @@ const App = (() => {
     clearTimeout(keeping);
     keeping = setTimeout(() => {
       const wanted = new URLSearchParams(location.hash.slice(1));
-      wanted.set("from", Math.round(app.view.from));
-      wanted.set("to", Math.round(app.view.to));
+      wanted.set("from", String(Math.round(app.view.from)));
+      wanted.set("to", String(Math.round(app.view.to)));
       if (pinnedEvent() >= 0) wanted.set("event", pinnedEvent());
       else wanted.delete("event");
       history.replaceState(null, "", `#${wanted}`);
@@ -322,8 +322,8 @@ const App = (() => {
     new ResizeObserver(() => app.printing || resize()).observe(byId("plot"));
     window.addEventListener("beforeprint", () => print(true));
     window.addEventListener("afterprint", () => print(false));
-    Report.set({ members: members.length, messages: messages.count, events: events.length });
-    Report.set({ ready: 1 });
+    PageReport.set({ members: members.length, messages: messages.count, events: events.length });
+    PageReport.set({ ready: 1 });
   }
 
   return { start };

@@ -25,7 +25,10 @@ const Arrows = (() => {
   const isShown = ({ model: { messages }, shown }, number) =>
     shown.kinds[messages.kind[number]] && (shown.lost || messages.fate[number] !== Model.LOST);
 
-  /** Returns the ends of a message's line: `[x1, y1, x2, y2]`. */
+  /**
+   * Returns the ends of a message's line.
+   * @returns {[x1: number, y1: number, x2: number, y2: number]}
+   */
   function line(scene, number) {
     const { model: { messages }, layout: { lanes } } = scene;
     const [from, to] = [messages.from[number], messages.to[number]];
@@ -65,7 +68,8 @@ const Arrows = (() => {
   function byKind({ model: { messages } }, visible) {
     const groups = Kinds.ALL.map(() => []);
     for (const number of visible) groups[messages.kind[number]].push(number);
-    return Kinds.DRAWN.map((kind) => [kind, groups[kind]]).filter(([, group]) => group.length > 0);
+    const drawn = Kinds.DRAWN.filter((kind) => groups[kind].length > 0);
+    return drawn.map((kind) => /** @type {const} */ ([kind, groups[kind]]));
   }
 
   /** Sets the stroke style for a kind. */

@@ -8,6 +8,7 @@ const Controls = (() => {
   const { element } = Probe;
 
   const byId = (id) => document.getElementById(id);
+  const help = () => /** @type {HTMLDialogElement} */ (byId("help"));
 
   /** Registers all event handlers. */
   function bind(app) {
@@ -19,7 +20,7 @@ const Controls = (() => {
     byId("zoom-fit").addEventListener("click", () => app.setView(View.whole(app.model)));
     byId("theme").addEventListener("click", () => app.flipTheme());
     byId("events-toggle").addEventListener("click", () => app.flipPanel());
-    byId("help-open").addEventListener("click", () => byId("help").showModal());
+    byId("help-open").addEventListener("click", () => help().showModal());
   }
 
   /** Returns the time under a pointer. */
@@ -51,7 +52,7 @@ const Controls = (() => {
         return;
       }
       Object.assign(held, place(event));
-      if (pointers.size > 1) pinch(app, [...pointers.values()]);
+      if (pointers.size > 1) pinch(app, ...pointers.values());
       else drag(app, plot, held);
     });
     const release = (event) => {
@@ -84,7 +85,7 @@ const Controls = (() => {
   }
 
   /** Zooms with two fingers. The times under them stay there. */
-  function pinch(app, [one, other]) {
+  function pinch(app, one, other) {
     const { width } = app.layout;
     const { from, to } = one.view;
     const time = (x) => from + (x / width) * (to - from);
@@ -120,9 +121,10 @@ const Controls = (() => {
     };
     box.addEventListener("pointerdown", (event) => {
       const at = time(event);
-      const { edge } = event.target.dataset;
+      const target = /** @type {HTMLElement} */ (event.target);
+      const { edge } = target.dataset;
       const { from, to } = app.view;
-      const inside = event.target !== box && (edge !== undefined || event.target.id === "brush");
+      const inside = target !== box && (edge !== undefined || target.id === "brush");
       const half = (to - from) / 2;
       if (!inside) app.setView(View.clamp(app.model, { from: at - half, to: at + half }));
       held = { edge, at, view: app.view };
@@ -162,11 +164,11 @@ const Controls = (() => {
       p: () => app.walk(-1),
       t: () => app.flipTheme(),
       l: () => app.flipPanel(),
-      "?": () => byId("help").showModal(),
+      "?": () => help().showModal(),
       Escape: () => app.pin(undefined),
     };
     document.addEventListener("keydown", (event) => {
-      const typing = event.target instanceof HTMLInputElement || byId("help").open;
+      const typing = event.target instanceof HTMLInputElement || help().open;
       const known = Object.prototype.hasOwnProperty.call(keys, event.key);
       if (typing || !known || event.ctrlKey || event.metaKey || event.altKey) return;
       event.preventDefault();
@@ -189,7 +191,7 @@ const Controls = (() => {
     if (model.lost > 0) {
       const cross = element("i", "sign", "✕");
       const about = "Messages that did not arrive";
-      const lost = { name: "Lost", about };
+      const lost = { key: undefined, name: "Lost", about };
       chips.push(chip(lost, cross, model.lost, shown.lost, (on) => app.showLost(on)));
     }
     byId("kinds").replaceChildren(...chips);

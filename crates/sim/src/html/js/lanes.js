@@ -213,8 +213,7 @@ const Lanes = (() => {
         continue;
       }
       if (!run) {
-        run = [];
-        run.end = Infinity;
+        run = Object.assign([], { end: Infinity });
         runs.push(run);
       }
       const last = run[run.length - 1];

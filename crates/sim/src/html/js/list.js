@@ -20,8 +20,8 @@ const List = (() => {
     box.addEventListener("scroll", () => paint(list), { passive: true });
     list.filter.addEventListener("input", () => refilter(list));
     box.addEventListener("click", (click) => {
-      const row = click.target.closest("[data-event]");
-      if (row) pick(Number(row.dataset.event));
+      const row = /** @type {HTMLElement} */ (click.target).closest("[data-event]");
+      if (row instanceof HTMLElement) pick(Number(row.dataset.event));
     });
     box.addEventListener("keydown", (press) => {
       // These keys scroll the list and must not move the view.

@@ -1,7 +1,7 @@
 "use strict";
 
 /** Describes the state of the page in the attributes of a hidden element, for tests. */
-const Report = (() => {
+const PageReport = (() => {
   const { dataset } = document.getElementById("report");
 
   /** Sets attributes. */
