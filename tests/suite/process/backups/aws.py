@@ -10,6 +10,7 @@ import ssl
 import sys
 import time
 import urllib.parse
+from collections.abc import Callable
 
 
 def s3(endpoint, method, path, query="", body=b"", more=()):
@@ -58,13 +59,16 @@ class Tokens(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         form = self.rfile.read(int(self.headers.get("content-length", 0))).decode()
         fields = urllib.parse.parse_qs(form or urllib.parse.urlsplit(self.path).query)
-        status, body = 403, b"<ErrorResponse><Error><Code>AccessDenied</Code></Error></ErrorResponse>"
+        status = 403
+        body = b"<ErrorResponse><Error><Code>AccessDenied</Code></Error></ErrorResponse>"
         if fields["WebIdentityToken"] == ["valid-token"]:
-            status, body = 200, (
+            status = 200
+            body = (
                 b"<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials>"
                 b"<AccessKeyId>tests</AccessKeyId><SecretAccessKey>secret</SecretAccessKey>"
                 b"<SessionToken></SessionToken><Expiration>2099-01-01T00:00:00Z</Expiration>"
-                b"</Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>"
+                b"</Credentials></AssumeRoleWithWebIdentityResult>"
+                b"</AssumeRoleWithWebIdentityResponse>"
             )
         self.send_response(status)
         self.send_header("content-length", str(len(body)))
@@ -82,5 +86,9 @@ def serve_tokens(address, certificate, key):
     server.serve_forever()
 
 
-ACTIONS = {"create-locked": create_locked, "fail-to-delete": fail_to_delete, "serve-tokens": serve_tokens}
+ACTIONS: dict[str, Callable[..., None]] = {
+    "create-locked": create_locked,
+    "fail-to-delete": fail_to_delete,
+    "serve-tokens": serve_tokens,
+}
 ACTIONS[sys.argv[1]](*sys.argv[2:])
