@@ -44,7 +44,7 @@ impl Compiler {
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("suite/go");
         let mut command = Command::new(&self.program);
         // Uses the installed compiler, and does not change the module files.
-        command.args(words).current_dir(source).env("GOFLAGS", "-mod=readonly");
+        command.args(words).current_dir(source).env("GOFLAGS", xtask::tools::GO_FLAGS);
         let output = command.env("GOTOOLCHAIN", "local").env("CGO_ENABLED", "0").output();
         let output = output.with_context(|| format!("cannot run {}", self.program.display()))?;
         let said = String::from_utf8_lossy(&output.stderr);

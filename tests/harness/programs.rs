@@ -6,12 +6,9 @@ use std::sync::OnceLock;
 
 use anyhow::{Context, Result, bail, ensure};
 use xtask::image;
+use xtask::record::{self, Verdict};
 use xtask::tools;
 use xtask::workspace::Workspace;
-
-/// Supported versions of Kubernetes.
-const DEFINITION_CHECKERS: &[&str] =
-    &["1.30", "1.31", "1.32", "1.33", "1.34", "1.35", "1.36", "1.37"];
 
 /// The server that a cluster runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +52,9 @@ pub fn holdfast() -> Result<PathBuf> {
     static BUILT: OnceLock<Result<PathBuf, String>> = OnceLock::new();
     if let Some(path) = env::var_os("HOLDFAST_BIN") {
         return existing("HOLDFAST_BIN", PathBuf::from(path));
+    }
+    if let Some(path) = image::built_for_tests("holdfast")? {
+        return Ok(path);
     }
     let build = || image::server(&Workspace::find()?);
     let built = BUILT.get_or_init(|| build().map_err(|error| format!("{error:#}")));
@@ -143,7 +143,7 @@ pub fn gcs() -> Result<PathBuf> {
 }
 
 /// Returns the path of a server like Azure Blob Storage: the one in `AZURITE_BIN`, or the one that
-/// `npm install --prefix target/azurite azurite` installs.
+/// `cargo xtask ci` installs.
 ///
 /// # Errors
 ///
@@ -152,15 +152,23 @@ pub fn azurite() -> Result<PathBuf> {
     if let Some(path) = env::var_os("AZURITE_BIN") {
         return existing("AZURITE_BIN", PathBuf::from(path));
     }
-    let path = target().join("azurite/node_modules/.bin/azurite-blob");
-    ensure!(path.is_file(), "{} does not exist; install azurite with npm", path.display());
+    let path = target().join("npm/node_modules/.bin/azurite-blob");
+    ensure!(path.is_file(), "{} does not exist; `cargo xtask ci` installs it with npm", path.display());
     Ok(path)
 }
 
 /// Returns programs that validate a CustomResourceDefinition like an API server. Each has its
 /// version of Kubernetes, and its path or the reason why it is missing.
+///
+/// Each takes minutes to build, so only the oldest version is returned, unless `TESTS_ALL_VERSIONS`
+/// is set.
 pub fn definition_checkers() -> impl Iterator<Item = (&'static str, Result<PathBuf>)> {
-    DEFINITION_CHECKERS.iter().map(|version| (*version, tool(&format!("crdcheck-{version}"))))
+    let mut names: Vec<&str> = tools::crd_checkers().collect();
+    if env::var_os("TESTS_ALL_VERSIONS").is_none() {
+        let reason = Verdict::LeftOut("only with --full".to_owned());
+        record::add(&names.split_off(1).join(", "), reason).expect("the record is writable");
+    }
+    names.into_iter().map(|name| (name.trim_start_matches("crdcheck-"), tool(name)))
 }
 
 /// Returns the path of `holdfast-operator`: the one in `HOLDFAST_OPERATOR_BIN`, or the one that
@@ -172,6 +180,9 @@ pub fn definition_checkers() -> impl Iterator<Item = (&'static str, Result<PathB
 pub fn operator() -> Result<PathBuf> {
     if let Some(path) = env::var_os("HOLDFAST_OPERATOR_BIN") {
         return existing("HOLDFAST_OPERATOR_BIN", PathBuf::from(path));
+    }
+    if let Some(path) = image::built_for_tests("holdfast-operator")? {
+        return Ok(path);
     }
     let path = target().join("debug/holdfast-operator");
     ensure!(path.is_file(), "{} does not exist; run `cargo test --workspace`", path.display());
@@ -201,7 +212,7 @@ pub fn workspace() -> PathBuf {
 }
 
 /// Returns the value. If there was an error instead, prints on stderr that the test is skipped,
-/// with the reason, and returns `None`.
+/// with the reason, records that for `cargo xtask ci`, and returns `None`.
 ///
 /// With `TESTS_SKIP_NOTHING=1`, fails the test instead.
 ///
@@ -212,9 +223,13 @@ pub fn or_skip<T>(test: &str, found: Result<T>) -> Option<T> {
     match found {
         Ok(found) => Some(found),
         Err(error) => {
-            let strict = env::var_os("TESTS_SKIP_NOTHING").is_some_and(|value| value != "0");
+            let strict = record::skips_nothing();
             assert!(!strict, "{test} cannot run, but TESTS_SKIP_NOTHING is set: {error:#}");
             eprintln!("skipped: {test}: {error:#}");
+            // The test harness names each thread after its test.
+            let thread = std::thread::current();
+            record::add(thread.name().unwrap_or(test), Verdict::Skipped(format!("{error:#}")))
+                .expect("the record is writable");
             None
         }
     }

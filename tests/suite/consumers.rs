@@ -112,11 +112,10 @@ fn decoded(base64: &str) -> Result<String> {
 
 /// Returns a program of the Python packages in `consumers/requirements.txt`.
 fn python_program(name: &str) -> Result<PathBuf> {
-    let program = programs::workspace().join("target/consumers/bin").join(name);
+    let program = programs::target().join("python/bin").join(name);
     ensure!(
         program.is_file(),
-        "{} does not exist; run `/usr/bin/python3 -m venv target/consumers` and \
-         `target/consumers/bin/pip install -r tests/suite/consumers/requirements.txt`",
+        "{} does not exist; `cargo xtask ci --only python` installs it",
         program.display()
     );
     Ok(program)

@@ -1,6 +1,6 @@
 //! Runs other programs.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, ExitStatus};
 use std::time::Instant;
 
@@ -34,14 +34,18 @@ impl CommandLine {
 
     /// Runs the command in `directory` and waits for it. The program inherits stdin, stdout and
     /// stderr.
+    pub fn status(&self, directory: &Path) -> Result<ExitStatus> {
+        self.command(directory)?.status().with_context(|| format!("cannot run `{self}`"))
+    }
+
+    /// Returns the command that runs in `directory`.
     ///
     /// `cargo` is the cargo that runs xtask. `cargo xtask` runs this executable again, which avoids
     /// waiting for another build; programs that only use this library must not run it.
-    pub fn status(&self, directory: &Path) -> Result<ExitStatus> {
+    pub(crate) fn command(&self, directory: &Path) -> Result<Command> {
         let mut command = match self.words.as_slice() {
             [cargo, xtask, args @ ..] if cargo == "cargo" && xtask == "xtask" => {
-                let own = std::env::current_exe().context("cannot find the path of xtask")?;
-                let mut command = Command::new(own);
+                let mut command = Command::new(own_path()?);
                 command.args(args);
                 command
             }
@@ -57,11 +61,9 @@ impl CommandLine {
             }
             [] => unreachable!("a command line names a program"),
         };
-        command
-            .envs(self.environment.iter().map(|(name, value)| (name, value)))
-            .current_dir(directory)
-            .status()
-            .with_context(|| format!("cannot run `{self}`"))
+        command.envs(self.environment.iter().map(|(name, value)| (name, value)));
+        command.current_dir(directory);
+        Ok(command)
     }
 }
 
@@ -73,6 +75,22 @@ impl std::fmt::Display for CommandLine {
         let words: Vec<String> = self.words.iter().map(|word| quoted(word)).collect();
         f.write_str(&words.join(" "))
     }
+}
+
+/// Returns the path of this executable, even if cargo has replaced the file since it started.
+fn own_path() -> Result<PathBuf> {
+    let path = std::env::current_exe().context("cannot find the path of xtask")?;
+    // Linux marks the path of a file that was unlinked.
+    Ok(path
+        .to_str()
+        .and_then(|path| path.strip_suffix(" (deleted)"))
+        .map_or(path.clone(), Into::into))
+}
+
+/// Returns the path of a program on `PATH`.
+pub(crate) fn on_path(name: &str) -> Option<PathBuf> {
+    let path = std::env::var_os("PATH")?;
+    std::env::split_paths(&path).map(|directory| directory.join(name)).find(|file| file.is_file())
 }
 
 /// Returns a command for the cargo that runs xtask, or for the one on PATH.
@@ -121,7 +139,7 @@ pub fn step<T>(what: &str, work: impl FnOnce() -> Result<T>) -> Result<T> {
 }
 
 /// Quotes a word for a shell, if necessary.
-fn quoted(word: &str) -> String {
+pub(crate) fn quoted(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=:,+@%".contains(c);
     if !word.is_empty() && word.chars().all(plain) {
         word.to_owned()

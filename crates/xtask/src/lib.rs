@@ -6,13 +6,13 @@
 //! run.
 
 mod api;
-pub mod args;
 mod ci;
 pub mod command;
 pub mod dist;
 pub mod image;
 pub mod kubernetes;
 mod mutants;
+pub mod record;
 mod simulator;
 mod suites;
 mod tidy;
@@ -20,6 +20,7 @@ pub mod tools;
 pub mod workspace;
 
 use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 
 use anyhow::{Context, Result, ensure};
@@ -41,8 +42,7 @@ pub struct Task {
 
 #[derive(Debug, clap::Subcommand)]
 enum Subcommand {
-    /// Run all checks that a change must pass before it is published
-    Ci,
+    Ci(ci::Options),
     /// Run all tests; ARGS are passed to `cargo test`
     Test(Passed),
     /// Check the rules of docs/CONTRIBUTING.md that a program can check
@@ -78,7 +78,7 @@ impl Task {
     pub fn run(self) -> Result<ExitCode> {
         let workspace = Workspace::find;
         match self.command {
-            Subcommand::Ci => ci::run(&workspace()?),
+            Subcommand::Ci(options) => ci::run(&workspace()?, &options),
             Subcommand::Test(_) => ci::test(&workspace()?, as_typed()),
             Subcommand::Tidy => tidy::run(&workspace()?),
             Subcommand::Api(options) => api::run(&workspace()?, &options),
@@ -88,7 +88,7 @@ impl Task {
             Subcommand::Cluster(passed) => become_program(KUBERNETES, Some("cluster"), passed),
             Subcommand::Demo(passed) => become_program(KUBERNETES, Some("demo"), passed),
             Subcommand::E2e(passed) => become_program(KUBERNETES, Some("e2e"), passed),
-            Subcommand::Suites(options) => suites::run(&workspace()?, options),
+            Subcommand::Suites(options) => suites::run(&workspace()?, &options),
             Subcommand::Dist(options) => dist::run(&workspace()?, &options),
             Subcommand::Image(options) => image::run(&workspace()?, options),
             Subcommand::Bench(passed) => become_program("bench", None, passed),
@@ -106,6 +106,15 @@ fn as_typed() -> Vec<String> {
 /// necessary.
 fn become_program(name: &str, subcommand: Option<&str>, passed: Passed) -> Result<ExitCode> {
     let workspace = Workspace::find()?;
+    let program = match image::built_for_tests(name)? {
+        Some(program) => program,
+        None => build_program(&workspace, name)?,
+    };
+    let error = Command::new(&program).args(subcommand).args(passed.args).exec();
+    Err(error).with_context(|| format!("cannot run {}", program.display()))
+}
+
+fn build_program(workspace: &Workspace, name: &str) -> Result<PathBuf> {
     let program = workspace.target.join("debug").join(name);
     if !program.exists() {
         eprintln!("building `{name}`; the first build takes about a minute");
@@ -115,8 +124,7 @@ fn become_program(name: &str, subcommand: Option<&str>, passed: Passed) -> Resul
     let build = CommandLine::new(["cargo", "build", "--quiet", "--workspace", "--bin", name]);
     let status = build.status(&workspace.root)?;
     ensure!(status.success(), "`{build}` failed with {status}");
-    let error = Command::new(&program).args(subcommand).args(passed.args).exec();
-    Err(error).with_context(|| format!("cannot run {}", program.display()))
+    Ok(program)
 }
 
 #[cfg(test)]

@@ -3,16 +3,26 @@
 //! The tests are built from etcd's published module. They start `etcd`, `etcdctl` and `etcdutl`
 //! from a directory that we pass, and read certificates from their source directory.
 
+mod results;
+
+use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::symlink;
+use std::io::{BufRead as _, BufReader};
+use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::process::{Command, ExitCode, Stdio};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
+use sha2::{Digest as _, Sha256};
 
-use crate::command::exit_code;
+use crate::command::quoted;
+use crate::record::{self, Entry, Verdict};
+use crate::suites::results::Results;
 use crate::workspace::Workspace;
 use crate::{image, tools};
+
+/// The server's environment variable for `--client-threads`.
+pub(crate) const CLIENT_THREADS: &str = "HOLDFAST_CLIENT_THREADS";
 
 /// Run etcd's own tests against holdfast
 ///
@@ -30,10 +40,16 @@ pub(crate) struct Options {
     /// only what concerns users, JSON, locks and elections
     #[arg(long, conflicts_with = "run")]
     quick: bool,
+    /// Run the tests with each of these values of the server's --client-threads
+    #[arg(long, value_name = "N,…", value_delimiter = ',', env = CLIENT_THREADS)]
+    client_threads: Vec<u16>,
+    /// Run each test with only one value of --client-threads, which this number selects
+    #[arg(long, value_name = "N", requires = "client_threads", conflicts_with = "run")]
+    sample: Option<u32>,
 }
 
-/// A test suite. `exceptions` are the skipped tests, with the reason. Each part of a name between
-/// slashes is a regular expression of the whole part.
+/// A test suite. `exceptions` are the tests that do not apply, with the reason. Each part of a name
+/// between slashes is a regular expression of the whole part.
 struct Suite {
     name: &'static str,
     tool: &'static str,
@@ -109,37 +125,133 @@ const SUITES: [Suite; 2] = [
 ];
 
 /// Runs one of the suites.
-pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
-    let Options { name, run: only, quick } = options;
-    let suite = SUITES.iter().find(|suite| suite.name == name).expect("clap checks the name");
-    let tests = tools::path_or_build(suite.tool)?;
-    let programs = programs(workspace)?;
-    let mut command = Command::new(tests);
-    command
-        .current_dir(tools::sources(suite.tool)?.join(suite.name))
-        .args(["-test.v", "-test.timeout=30m", "-test.failfast=false"])
-        .arg("-bin-dir")
-        .arg(&programs);
-    match only {
-        Some(only) => command.args(["-test.run", &only]),
-        None => {
-            for (tests, reason) in suite.exceptions {
-                println!("skipped: {tests}: {reason}");
+pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> {
+    let suite = SUITES.iter().find(|suite| suite.name == options.name);
+    let suite = suite.expect("clap checks the name");
+    let (selected, left_out) = suite.patterns(options)?;
+    let mut ways: Vec<Option<u16>> = options.client_threads.iter().copied().map(Some).collect();
+    if ways.is_empty() {
+        ways.push(None);
+    }
+    let mut passes = true;
+    for (way, threads) in ways.iter().enumerate() {
+        let programs = programs(workspace, *threads)?;
+        let selected = match options.sample {
+            Some(sample) => {
+                let mut names = suite.list(&programs, selected)?;
+                names.retain(|name| way_of(name, sample, ways.len()) == way);
+                format!("^({})$", names.join("|"))
             }
-            let tests: Vec<String> =
-                suite.exceptions.iter().map(|(tests, _)| whole_parts(tests)).collect();
-            let mut skipped = tests.join("|");
-            match suite.quick {
-                Quick::Without(variants) if quick => skipped.push_str(&format!("|{variants}")),
-                Quick::Only(tests) if quick => {
-                    command.args(["-test.run", tests]);
-                }
-                Quick::Without(_) | Quick::Only(_) => {}
-            }
-            command.arg(format!("-test.skip={skipped}"))
+            None => selected.to_owned(),
+        };
+        let mut command = suite.command(&programs)?;
+        command.args(["-test.run", &selected, "-test.skip", &left_out]);
+        let label = threads.map(|threads| format!(" (--client-threads {threads})"));
+        passes &= run_tests(command, &label.unwrap_or_default(), options.run.is_some())?;
+    }
+    Ok(if passes { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+impl Suite {
+    /// Returns the patterns of the tests to run and to leave out, and reports the latter.
+    fn patterns<'a>(&self, options: &'a Options) -> Result<(&'a str, String)> {
+        if let Some(only) = &options.run {
+            return Ok((only, String::new()));
         }
-    };
-    Ok(exit_code(command.status().context("cannot start the tests")?))
+        for (tests, reason) in self.exceptions {
+            report(tests, Verdict::LeftOut((*reason).to_owned()))?;
+        }
+        if options.sample.is_some() {
+            let what = "each test with the other values of --client-threads";
+            report(what, Verdict::LeftOut("--sample".to_owned()))?;
+        }
+        let mut left_out: Vec<String> =
+            self.exceptions.iter().map(|(tests, _)| whole_parts(tests)).collect();
+        let (selected, what) = match self.quick {
+            _ if !options.quick => return Ok((".", left_out.join("|"))),
+            Quick::Without(variants) => {
+                left_out.push(variants.to_owned());
+                (".", "clusters whose certificates are made by the members")
+            }
+            Quick::Only(tests) => (tests, "all but users, JSON, locks and elections"),
+        };
+        report(what, Verdict::LeftOut("--quick".to_owned()))?;
+        Ok((selected, left_out.join("|")))
+    }
+
+    /// Returns the names of the top-level tests that match `pattern`.
+    fn list(&self, programs: &Path, pattern: &str) -> Result<Vec<String>> {
+        let output = self.command(programs)?.args(["-test.list", pattern]).output();
+        let output = output.context("cannot list the tests")?;
+        ensure!(output.status.success(), "listing the tests failed with {}", output.status);
+        let text = String::from_utf8_lossy(&output.stdout);
+        Ok(text.lines().filter(|line| line.starts_with("Test")).map(str::to_owned).collect())
+    }
+
+    fn command(&self, programs: &Path) -> Result<Command> {
+        let mut command = Command::new(tools::path_or_build(self.tool)?);
+        command
+            .current_dir(tools::sources(self.tool)?.join(self.name))
+            .args(["-test.v", "-test.timeout=45m", "-test.failfast=false", "-bin-dir"])
+            .arg(programs);
+        Ok(command)
+    }
+}
+
+/// Returns in which of `ways` ways a test runs. The next sample runs every test in the next way.
+fn way_of(test: &str, sample: u32, ways: usize) -> usize {
+    (usize::from(Sha256::digest(test)[0]) + sample as usize) % ways
+}
+
+/// Runs tests and reports their results, with `label` after each name. Unless `is_verbose`, shows
+/// the output of failed tests only. Returns whether they passed.
+fn run_tests(mut command: Command, label: &str, is_verbose: bool) -> Result<bool> {
+    let mut child = command.stdout(Stdio::piped()).spawn().context("cannot start the tests")?;
+    let stdout = BufReader::new(child.stdout.take().expect("stdout is piped"));
+    let mut results = Results::default();
+    for line in stdout.split(b'\n') {
+        let line = line.context("cannot read the output of the tests")?;
+        let line = String::from_utf8_lossy(&line);
+        let failure = results.read(&line);
+        if !is_verbose {
+            failure.iter().for_each(|line| println!("{line}"));
+        }
+        if is_verbose || line.starts_with("--- ") {
+            println!("{line}");
+        }
+    }
+    let status = child.wait().context("cannot wait for the tests")?;
+    if !status.success() && !is_verbose {
+        println!("{}", results.output.join("\n"));
+    }
+    let (mut passed, mut skipped) = (0, 0);
+    let mut left_out: BTreeMap<(String, String), usize> = BTreeMap::new();
+    for Entry { name, verdict } in results.entries {
+        passed += usize::from(matches!(verdict, Verdict::Passed(_)));
+        skipped += usize::from(matches!(verdict, Verdict::Skipped(_)));
+        if let Verdict::LeftOut(reason) = verdict {
+            let test = name.split('/').next().unwrap_or_default().to_owned();
+            *left_out.entry((test, reason)).or_default() += usize::from(name.contains('/'));
+        } else {
+            report(&format!("{name}{label}"), verdict)?;
+        }
+    }
+    for ((test, reason), cases) in left_out {
+        let name = if cases > 0 { format!("{cases} cases of {test}") } else { test };
+        report(&name, Verdict::LeftOut(reason))?;
+    }
+    ensure!(passed > 0 || !status.success(), "no test ran{label}");
+    Ok(status.success() && (skipped == 0 || !record::skips_nothing()))
+}
+
+/// Records a result, and prints it if the test did not run.
+fn report(name: &str, verdict: Verdict) -> Result<()> {
+    match &verdict {
+        Verdict::Skipped(reason) => println!("skipped: {name}: {reason}"),
+        Verdict::LeftOut(reason) => println!("left out: {name}: {reason}"),
+        Verdict::Passed(_) | Verdict::Failed => {}
+    }
+    record::add(name, verdict)
 }
 
 /// Returns a pattern that matches names whose parts match the parts of `tests` as a whole.
@@ -148,21 +260,52 @@ fn whole_parts(tests: &str) -> String {
     parts.join("/")
 }
 
-/// Creates a directory in which `etcd` is our server and the other programs are etcd's.
-fn programs(workspace: &Workspace) -> Result<PathBuf> {
+/// Creates a directory in which `etcd` starts our server and the other programs are etcd's.
+fn programs(workspace: &Workspace, client_threads: Option<u16>) -> Result<PathBuf> {
     let server = image::server(workspace)?;
     let directory = workspace.target.join("suites");
+    if directory.exists() {
+        fs::remove_dir_all(&directory)
+            .with_context(|| format!("cannot remove {}", directory.display()))?;
+    }
     fs::create_dir_all(&directory)
         .with_context(|| format!("cannot create {}", directory.display()))?;
-    let link = |name: &str, program: &Path| -> Result<()> {
-        let place = directory.join(name);
-        // A link of an earlier run may point elsewhere.
-        drop(fs::remove_file(&place));
-        symlink(program, &place).with_context(|| format!("cannot create {}", place.display()))
-    };
-    link("etcd", &server)?;
+    let script = directory.join("etcd");
+    fs::write(&script, launcher(&server, client_threads))
+        .and_then(|()| fs::set_permissions(&script, fs::Permissions::from_mode(0o755)))
+        .with_context(|| format!("cannot write {}", script.display()))?;
     for name in ["etcdctl", "etcdutl"] {
-        link(name, &tools::path_or_build(name)?)?;
+        let link = directory.join(name);
+        symlink(tools::path_or_build(name)?, &link)
+            .with_context(|| format!("cannot create {}", link.display()))?;
     }
     Ok(directory)
+}
+
+/// Returns a script that becomes the server. It sets the variable itself, because etcd's tests pass
+/// on only etcd's own.
+fn launcher(server: &Path, client_threads: Option<u16>) -> String {
+    let export = client_threads.map(|threads| format!("export {CLIENT_THREADS}={threads}\n"));
+    let server = quoted(&server.display().to_string());
+    format!("#!/bin/sh\n{}exec {server} \"$@\"\n", export.unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_samples_in_a_row_run_a_test_both_ways() {
+        for test in ["TestKVPut", "TestKVGet", "TestWatch"] {
+            assert_eq!(way_of(test, 6, 2) + way_of(test, 7, 2), 1, "{test}");
+        }
+    }
+
+    #[test]
+    fn server_gets_the_client_threads_from_an_empty_environment() {
+        let script = launcher(Path::new("/usr/bin/printenv"), Some(3));
+        let mut shell = Command::new("/bin/sh");
+        let output = shell.env_clear().args(["-c", &script, "etcd", CLIENT_THREADS]).output();
+        assert_eq!(output.unwrap().stdout, b"3\n");
+    }
 }

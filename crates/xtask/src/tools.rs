@@ -1,5 +1,7 @@
-//! `cargo xtask tools`: builds the external programs that tests and benchmarks need, from their
-//! published Go modules, into a cache.
+//! `cargo xtask tools`: puts the external programs that tests and benchmarks need into a cache.
+//!
+//! A program comes from conda-forge if that has it and `micromamba` is installed. Otherwise, and
+//! with [`FROM_SOURCE`], it is built from its published Go module.
 //!
 //! ```text
 //! CACHE/tools/etcd-3.7.5/            a set of tools, which share a `go.mod`
@@ -7,29 +9,47 @@
 //!                       building-7/  build directory of the run with PID 7; removed by the next
 //!                                    run if that run was killed
 //!                       etcd         a complete program, moved here after its build
+//! CACHE/tools/conda-forge/NAME-1.2/  a package of conda-forge
 //! ```
 //!
 //! An environment variable can name a program to use instead (`Tool::variable`). Nothing here is
 //! part of the product.
 
 mod build;
+mod cache;
+mod prebuilt;
 mod set;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail, ensure};
 
+use crate::command::on_path;
+pub use crate::tools::cache::directory as cache_directory;
+use crate::tools::prebuilt::Package;
 use crate::tools::set::{SETS, Set, Tool};
+
+/// Environment variable. If it is set, Kubernetes, Helm and CoreDNS are built from Go modules, in
+/// newer versions than conda-forge has.
+pub const FROM_SOURCE: &str = "TOOLS_FROM_SOURCE";
+
+/// `GOFLAGS` for the programs in `tests/suite/go`. With `-trimpath`, they share the compiled
+/// packages of etcd's client with the tools.
+pub const GO_FLAGS: &str = "-mod=readonly -trimpath";
 
 /// Build etcd, etcdctl, etcdutl and etcd's benchmark, or the named tools, into a cache
 ///
-/// Prints the name and path of each. Tools in the cache are not built again.
+/// Prints the name and path of each. Tools in the cache are not built again. If micromamba is
+/// installed, Kubernetes, Helm and CoreDNS come from conda-forge, unless TOOLS_FROM_SOURCE is set.
 #[derive(Debug, clap::Args)]
 #[command(after_help = names())]
 pub(crate) struct Options {
     /// Tools, or sets of tools
     names: Vec<String>,
+    /// Instead of building, run `go vet` on the tools whose source is in this repository
+    #[arg(long, exclusive = true)]
+    vet: bool,
 }
 
 /// Returns the part of the help that lists the tools.
@@ -44,6 +64,9 @@ fn names() -> String {
 
 /// Builds the named tools and prints their paths.
 pub(crate) fn run(options: &Options) -> Result<ExitCode> {
+    if options.vet {
+        return vet_sources().map(|()| ExitCode::SUCCESS);
+    }
     for (set, tool) in selected(&options.names)? {
         let path = find_or_build(set, tool)?;
         println!("{:<24}{}", tool.name, path.display());
@@ -57,6 +80,9 @@ pub fn path_if_there(name: &str) -> Result<Option<PathBuf>> {
     if std::env::var_os(tool.variable).is_some() {
         return find_or_build(set, tool).map(Some);
     }
+    if let Some(package) = prebuilt_of(tool)? {
+        return package.installed(name);
+    }
     let path = place(set, tool)?;
     Ok(path.is_file().then_some(path))
 }
@@ -67,13 +93,52 @@ pub fn path_or_build(name: &str) -> Result<PathBuf> {
     find_or_build(set, tool)
 }
 
+/// Returns the path of a linter or test runner. It comes from conda-forge, or from `PATH` where
+/// `micromamba` is not installed.
+pub(crate) fn checker(name: &str) -> Result<PathBuf> {
+    let package = prebuilt::package_of(name).with_context(|| format!("unknown tool `{name}`"))?;
+    if prebuilt::is_possible() || package.installed(name)?.is_some() {
+        return package.install(name);
+    }
+    on_path(name).with_context(|| {
+        format!("neither micromamba nor {name} {} is on PATH; install one", package.version)
+    })
+}
+
+/// Returns the programs that validate a CustomResourceDefinition like an API server: one for each
+/// supported version of Kubernetes, the oldest first.
+pub fn crd_checkers() -> impl Iterator<Item = &'static str> {
+    SETS.iter().map(|set| set.name).filter(|name| name.starts_with("crdcheck-"))
+}
+
+/// Runs `go vet` on our own sources of tools.
+fn vet_sources() -> Result<()> {
+    let directory = cache_directory()?.join("vet");
+    let mut vetted = Vec::new();
+    for set in SETS {
+        if set.source.is_some() && !vetted.contains(&set.source) {
+            build::vet(set, &directory.join(set.directory()))?;
+            vetted.push(set.source);
+        }
+    }
+    Ok(())
+}
+
+/// Returns the package of conda-forge from which `tool` comes, unless it is built with Go.
+fn prebuilt_of(tool: &Tool) -> Result<Option<&'static Package>> {
+    let Some(package) = prebuilt::package_of(tool.name) else { return Ok(None) };
+    let is_wanted = std::env::var_os(FROM_SOURCE).is_none();
+    let is_available = prebuilt::is_possible() || package.installed(tool.name)?.is_some();
+    Ok((is_wanted && is_available).then_some(package))
+}
+
 /// Returns the source directory of the tool `name`.
 pub(crate) fn sources(name: &str) -> Result<PathBuf> {
     let set = find(name)?.0;
     Ok(build::download(set.modules[0], set.version)?.dir)
 }
 
-/// Returns the version of the tool `name` that the cache builds.
+/// Returns the version of the tool `name` that is built with Go.
 pub fn version(name: &str) -> Result<&'static str> {
     Ok(find(name)?.0.version)
 }
@@ -117,6 +182,11 @@ fn find_or_build(set: &'static Set, tool: &'static Tool) -> Result<PathBuf> {
         );
         return Ok(path);
     }
+    if let Some(package) = prebuilt_of(tool)? {
+        return package.install(tool.name).with_context(|| {
+            format!("cannot install {}; set {FROM_SOURCE}=1 to build it with Go", tool.name)
+        });
+    }
     let path = place(set, tool)?;
     if !path.is_file() {
         build::build(set, tool, &path)
@@ -128,21 +198,6 @@ fn find_or_build(set: &'static Set, tool: &'static Tool) -> Result<PathBuf> {
 /// Returns the path of a tool in the cache, built or not.
 fn place(set: &Set, tool: &Tool) -> Result<PathBuf> {
     Ok(cache_directory()?.join("tools").join(set.directory()).join(tool.name))
-}
-
-/// Returns the cache directory.
-pub fn cache_directory() -> Result<PathBuf> {
-    let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
-    let path = match (variable("HOLDFAST_CACHE"), variable("XDG_CACHE_HOME"), variable("HOME")) {
-        (Some(own), _, _) => PathBuf::from(own),
-        (None, Some(shared), _) => Path::new(&shared).join("holdfast"),
-        (None, None, Some(home)) => Path::new(&home).join(".cache").join("holdfast"),
-        (None, None, None) => bail!(
-            "none of HOLDFAST_CACHE, XDG_CACHE_HOME and HOME is set; set HOLDFAST_CACHE to the \
-             directory in which to keep the programs"
-        ),
-    };
-    std::path::absolute(&path).with_context(|| format!("cannot make {} absolute", path.display()))
 }
 
 #[cfg(test)]
@@ -165,6 +220,13 @@ mod tests {
         assert_eq!(names_of(&["kubectl", "benchmark"]).unwrap(), ["kubectl", "benchmark"]);
         let kubernetes = names_of(&["kubernetes"]).unwrap();
         assert_eq!(kubernetes[..2], ["kube-apiserver", "kubectl"]);
+    }
+
+    #[test]
+    fn conda_forge_has_all_of_the_kubernetes_set() {
+        for name in names_of(&["kubernetes"]).unwrap() {
+            assert!(prebuilt::package_of(name).is_some(), "{name} would take minutes to build");
+        }
     }
 
     #[test]

@@ -85,6 +85,13 @@ impl Workspace {
         Ok(output(&mut git)?.trim().to_owned())
     }
 
+    /// Returns the hash of the checked-out commit.
+    pub(crate) fn head(&self) -> Result<String> {
+        let mut git = Command::new("git");
+        git.current_dir(&self.root).args(["rev-parse", "HEAD"]);
+        Ok(output(&mut git)?.trim().to_owned())
+    }
+
     /// Returns the path of a crate's manifest, relative to the root.
     pub(crate) fn manifest_of(&self, package: &Package) -> String {
         relative(&self.root, &package.manifest_path)

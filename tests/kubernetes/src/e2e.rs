@@ -26,6 +26,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use xtask::command::{CommandLine, step};
 use xtask::image::{self, Speed};
+use xtask::record::{self, SKIPPED_STATUS, Verdict};
 use xtask::tools;
 use xtask::workspace::Workspace;
 
@@ -88,7 +89,18 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
     let state = cluster::state(state)?;
     let selected = selected(&names, quick, managed_by)?;
     let problems = programs::problems();
-    ensure!(problems.is_empty(), "cannot start a cluster here:\n- {}", problems.join("\n- "));
+    if !problems.is_empty() {
+        eprintln!("e2e: cannot start a cluster here:\n- {}", problems.join("\n- "));
+        for behaviour in selected {
+            record::add(behaviour.name, Verdict::Skipped(problems.join("; ")))?;
+        }
+        return Ok(ExitCode::from(SKIPPED_STATUS));
+    }
+    if quick {
+        let long = BEHAVIOURS.iter().filter(|one| one.cost == Cost::Minutes);
+        let long: Vec<&str> = long.map(|one| one.name).collect();
+        record::add(&long.join(", "), Verdict::LeftOut("--quick".to_owned()))?;
+    }
     let images = match managed_by {
         ManagedBy::Operator => Vec::new(),
         ManagedBy::StatefulSet => vec!["holdfast".to_owned()],
@@ -124,7 +136,7 @@ fn selected(
         let known: Vec<&str> = BEHAVIOURS.iter().map(|one| one.name).collect();
         bail!("unknown behaviour `{name}`; the behaviours are {}", known.join(", "));
     }
-    Ok(BEHAVIOURS
+    let selected: Vec<_> = BEHAVIOURS
         .iter()
         .filter(|one| names.is_empty() || names.iter().any(|name| name == one.name))
         .filter(|one| match one.cost {
@@ -132,7 +144,9 @@ fn selected(
             Cost::Minutes => !quick,
         })
         .filter(|one| managed_by == ManagedBy::Operator || !one.needs_operator())
-        .collect())
+        .collect();
+    ensure!(!selected.is_empty(), "--quick or --plain leaves out all of the named behaviours");
+    Ok(selected)
 }
 
 /// Result of a behaviour.
@@ -189,6 +203,9 @@ impl Run<'_> {
         ensure!(lost == 0, "{lost} acknowledged writes are missing from later reads");
         let disordered = sum(|seen| seen.disordered);
         ensure!(disordered == 0, "{disordered} answers contradict the order of the others");
+        for outcome in &outcomes {
+            record::add(outcome.name, Verdict::Passed(outcome.took))?;
+        }
         Ok(ExitCode::SUCCESS)
     }
 
@@ -267,7 +284,7 @@ fn probe_client(workspace: &Workspace) -> Result<PathBuf> {
     if let Some(built) = image::built_for_tests("probe-client")? {
         return Ok(built);
     }
-    let line = CommandLine::new(["cargo", "build", "--package", "tests", "--bin", "probe-client"]);
+    let line = CommandLine::new(["cargo", "build", "--workspace", "--bin", "probe-client"]);
     let status = line.status(&workspace.root)?;
     ensure!(status.success(), "`{line}` failed with {status}");
     Ok(workspace.target.join("debug").join("probe-client"))

@@ -33,9 +33,13 @@ fn check() -> Result<()> {
 }
 
 fn build() -> Result<PathBuf> {
+    if let Some(path) = env::var_os("CLIENT_IN_RUST_BIN") {
+        return Ok(path.into());
+    }
+    // With `--workspace` and `--examples`, dependencies get the features that they have in tests.
     let status = cargo_command()
-        .args(["build", "--quiet", "--package", "tests", "--features", "etcd-client"])
-        .args(["--bin", PROGRAM])
+        .args(["build", "--quiet", "--workspace", "--features", "tests/etcd-client"])
+        .args(["--examples", "--bin", PROGRAM])
         .current_dir(programs::workspace())
         .status()
         .context("cannot run cargo")?;

@@ -30,7 +30,7 @@ pub(crate) struct Browser {
 
 impl Browser {
     /// Finds the browser in the environment variable `HOLDFAST_CHROMIUM` or on the search path. If
-    /// there is none, prints that, even if the test's output is captured.
+    /// there is none, skips the test.
     pub(crate) fn find() -> Option<Browser> {
         if let Some(program) = std::env::var_os("HOLDFAST_CHROMIUM") {
             return Some(Browser { program: program.into() });
@@ -40,9 +40,7 @@ impl Browser {
         let found =
             places.flat_map(|place| NAMES.map(|name| place.join(name))).find(|p| p.is_file());
         if found.is_none() {
-            let text = "SKIPPED: no browser looks at the picture, since no Chromium is on PATH and \
-                        HOLDFAST_CHROMIUM is not set";
-            writeln!(std::io::stderr(), "{text}").expect("standard error is open");
+            skip("no Chromium is on PATH, and HOLDFAST_CHROMIUM is not set");
         }
         found.map(|program| Browser { program })
     }
@@ -71,6 +69,21 @@ impl Browser {
         assert!(output.status.success(), "the browser failed: {told}");
         fs::remove_dir_all(&place).expect("the browser has ended");
         Report::read(&dom)
+    }
+}
+
+/// Reports that the current test is skipped, as the tests of processes do: on stderr, and in the
+/// file that `cargo xtask ci` names. With `TESTS_SKIP_NOTHING=1`, fails the test instead.
+fn skip(reason: &str) {
+    let is_strict = std::env::var_os("TESTS_SKIP_NOTHING").is_some_and(|value| value != "0");
+    assert!(!is_strict, "the test cannot run, but TESTS_SKIP_NOTHING is set: {reason}");
+    let thread = std::thread::current();
+    let line = format!("skipped\t{}\t{reason}\n", thread.name().unwrap_or("picture"));
+    // Unlike `eprint!`, this is not captured.
+    std::io::stderr().write_all(line.as_bytes()).expect("standard error is open");
+    if let Some(path) = std::env::var_os("TESTS_RECORD") {
+        let file = fs::OpenOptions::new().create(true).append(true).open(path);
+        file.and_then(|mut file| file.write_all(line.as_bytes())).expect("the record is writable");
     }
 }
 

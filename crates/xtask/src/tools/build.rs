@@ -1,6 +1,6 @@
 //! Builds a program with Go.
 
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 
+use crate::tools::cache;
 use crate::tools::set::{Makes, Replaces, Set, Tool, replaced_by_directories};
 
 /// Interval between progress messages.
@@ -22,9 +23,7 @@ const LINES_OF_LOG: usize = 15;
 pub(super) fn build(set: &Set, tool: &Tool, program: &Path) -> Result<()> {
     check_go()?;
     let directory = program.parent().context("a program has a parent directory")?;
-    fs::create_dir_all(directory)
-        .with_context(|| format!("cannot create the directory {}", directory.display()))?;
-    let _lock = lock(directory)?;
+    let _lock = cache::lock(directory)?;
     if program.is_file() {
         // Another run built it while this one waited for the lock.
         return Ok(());
@@ -50,7 +49,9 @@ pub(super) fn build(set: &Set, tool: &Tool, program: &Path) -> Result<()> {
     let output = ["-o", tool.name];
     let command: &[&str] = match set.makes {
         Makes::Program => &["build"],
-        Makes::Tests => &["test", "-c", "-tags", "e2e"],
+        // For each package, the last flag that matches counts. All sets share the standard library.
+        Makes::Helper => &["build", "-gcflags=all=-N -l -dwarf=false", "-gcflags=std="],
+        Makes::Tests => &["test", "-c", "-vet=off", "-tags", "e2e"],
     };
     let flags = ["-trimpath", "-ldflags", &flags];
     go(&[command, &flags, &output, &[tool.package]].concat())?;
@@ -60,6 +61,16 @@ pub(super) fn build(set: &Set, tool: &Tool, program: &Path) -> Result<()> {
         .with_context(|| format!("cannot remove {}", building.display()))?;
     eprintln!("tools: built {} in {} s", tool.name, began.elapsed().as_secs());
     Ok(())
+}
+
+/// Runs `go vet` on the set's own source, in a module that is written to `directory`.
+pub(super) fn vet(set: &Set, directory: &Path) -> Result<()> {
+    check_go()?;
+    let _lock = cache::lock(directory)?;
+    write_module(set, directory)?;
+    let began = Instant::now();
+    run_go(directory, &["mod", "tidy"], set.name, began)?;
+    run_go(directory, &["vet", "-trimpath", "."], set.name, began)
 }
 
 /// Removes the build directories of killed runs.
@@ -88,23 +99,6 @@ fn check_go() -> Result<()> {
         ),
         Err(error) => Err(error).context("cannot run `go version`"),
     }
-}
-
-/// Locks `directory`, and waits if another run is building in it.
-fn lock(directory: &Path) -> Result<File> {
-    let path = directory.join("lock");
-    let file = File::create(&path).with_context(|| format!("cannot open {}", path.display()))?;
-    match file.try_lock() {
-        Ok(()) => return Ok(file),
-        Err(TryLockError::WouldBlock) => {
-            eprintln!("tools: waiting for another run that is building in {}", directory.display());
-        }
-        Err(TryLockError::Error(error)) => {
-            return Err(error).with_context(|| format!("cannot lock {}", path.display()));
-        }
-    }
-    file.lock().with_context(|| format!("cannot lock {}", path.display()))?;
-    Ok(file)
 }
 
 /// Writes the `go.mod` of the set into `building`, and the set's own source if it has one.

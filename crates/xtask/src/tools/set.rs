@@ -27,6 +27,8 @@ pub(super) struct Set {
 pub(super) enum Makes {
     /// The program.
     Program,
+    /// The program without optimisation, which compiles faster. For programs with little to do.
+    Helper,
     /// An executable with its tests that have the build tag `e2e`.
     Tests,
 }
@@ -65,7 +67,7 @@ macro_rules! crd_check {
             replaces: Replaces::None,
             linker_flags: "",
             source: Some(include_str!("sources/crdcheck.go")),
-            makes: Makes::Program,
+            makes: Makes::Helper,
             tools: &[tool(concat!("crdcheck-", $version), ".", $variable, 120)],
         }
     };
@@ -109,7 +111,7 @@ pub(super) const SETS: &[Set] = &[
         source: None,
         makes: Makes::Tests,
         tools: &[
-            tool("etcd-common", "go.etcd.io/etcd/tests/v3/common", "ETCD_COMMON_TESTS", 150),
+            tool("etcd-common", "go.etcd.io/etcd/tests/v3/common", "ETCD_COMMON_TESTS", 30),
             tool("etcd-e2e", "go.etcd.io/etcd/tests/v3/e2e", "ETCD_E2E_TESTS", 20),
         ],
     },
@@ -173,7 +175,7 @@ pub(super) const SETS: &[Set] = &[
         replaces: Replaces::None,
         linker_flags: "",
         source: None,
-        makes: Makes::Program,
+        makes: Makes::Helper,
         tools: &[tool(
             "versitygw",
             "github.com/versity/versitygw/cmd/versitygw",
@@ -189,7 +191,7 @@ pub(super) const SETS: &[Set] = &[
         replaces: Replaces::None,
         linker_flags: "",
         source: Some(include_str!("sources/gcs.go")),
-        makes: Makes::Program,
+        makes: Makes::Helper,
         tools: &[tool("gcs", ".", "GCS_BIN", 60)],
     },
     crd_check!("1.30", "0.30.14", "CRDCHECK_1_30_BIN"),

@@ -20,7 +20,7 @@ const PACKAGES: &[(&str, &str)] = &[
     ("nsenter", "util-linux"),
 ];
 
-/// Programs that we build from Go modules.
+/// Programs from the cache of tools.
 #[derive(Clone, Debug)]
 pub(crate) struct Programs {
     pub(super) api_server: PathBuf,
@@ -89,8 +89,8 @@ pub(crate) fn problems() -> Vec<String> {
     }
     if !is_there("go") && !tools_are_built() {
         problems.push(
-            "Kubernetes is built from Go modules, and there is no `go` on PATH; install Go 1.26 or \
-             later (https://go.dev/dl)"
+            "some programs are built from Go modules, and there is no `go` on PATH; install Go \
+             1.26 or later (https://go.dev/dl)"
                 .into(),
         );
     }

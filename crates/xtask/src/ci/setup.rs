@@ -1,0 +1,174 @@
+//! Installs or builds what the steps of the gate need.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+
+use crate::command::{CommandLine, on_path};
+use crate::record::{Entry, Verdict};
+use crate::tools;
+use crate::workspace::Workspace;
+
+/// Python packages: programs that use etcd, and the linters.
+const REQUIREMENTS: [&str; 2] = ["tests/suite/consumers/requirements.txt", ".config/linters.txt"];
+/// npm packages: a server like Azure Blob Storage, and the linters.
+const NPM_PACKAGES: [&str; 3] = ["azurite@3.37.0", "oxlint@1.99.0", "typescript@5.9.3"];
+
+/// Something that a step needs. The set-up provides them in this order, the quick ones first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Need {
+    /// A linter or test runner.
+    Checker(&'static str),
+    /// The Python packages. Its path is the directory of their programs.
+    Python,
+    /// The npm packages. Its path is the directory of their programs.
+    Npm,
+    /// Go's compiler.
+    Go,
+    /// A program of `cargo xtask tools`.
+    Tool(&'static str),
+    /// The programs in `tests/suite/go`.
+    GoClients,
+}
+
+/// The needs of a run, each with its path or the reason why it is missing.
+pub(super) struct Setup<'a> {
+    workspace: &'a Workspace,
+    needs: Vec<(Need, OnceLock<Result<PathBuf, String>>)>,
+}
+
+impl Need {
+    fn name(self) -> &'static str {
+        match self {
+            Need::Checker(name) | Need::Tool(name) => name,
+            Need::Python => "Python packages",
+            Need::Npm => "npm packages",
+            Need::Go => "Go",
+            Need::GoClients => "clients in Go",
+        }
+    }
+}
+
+impl<'a> Setup<'a> {
+    /// Prepares to provide `needs`. With `full`, it provides every version of `crdcheck` if one is
+    /// needed.
+    pub(super) fn new(
+        workspace: &'a Workspace,
+        needs: impl Iterator<Item = Need>,
+        full: bool,
+    ) -> Setup<'a> {
+        let mut needs: Vec<Need> = needs.collect();
+        if full && tools::crd_checkers().any(|name| needs.contains(&Need::Tool(name))) {
+            needs.extend(tools::crd_checkers().map(Need::Tool));
+        }
+        needs.sort_unstable();
+        needs.dedup();
+        Setup { workspace, needs: needs.into_iter().map(|need| (need, OnceLock::new())).collect() }
+    }
+
+    /// Provides everything. Returns the time that this took, and a skip for each failure.
+    pub(super) fn provide_all(&self) -> (Duration, Vec<Entry>) {
+        let began = Instant::now();
+        let failures = self.needs.iter().filter_map(|(need, _)| {
+            let reason = self.get(*need).err()?;
+            Some(Entry::new(need.name(), Verdict::Skipped(reason.to_owned())))
+        });
+        let failures = failures.collect();
+        (began.elapsed(), failures)
+    }
+
+    /// Returns the path of `need`, and provides it first if necessary.
+    pub(super) fn get(&self, need: Need) -> Result<&Path, &str> {
+        let found = self.needs.iter().find(|(listed, _)| *listed == need);
+        let (_, result) = found.expect("a step lists what it needs");
+        let provide = || self.provide(need).map_err(|error| format!("{error:#}"));
+        result.get_or_init(provide).as_deref().map_err(String::as_str)
+    }
+
+    /// Returns the path of `need`, if a step of this run lists it and it can be provided.
+    pub(super) fn if_listed(&self, need: Need) -> Option<&Path> {
+        self.needs.iter().any(|(listed, _)| *listed == need).then(|| self.get(need).ok())?
+    }
+
+    fn provide(&self, need: Need) -> Result<PathBuf> {
+        match need {
+            Need::Checker(name) => tools::checker(name),
+            Need::Python => self.python(),
+            Need::Npm => self.npm(),
+            Need::Go => on_path("go").context("there is no `go` on PATH; install Go 1.26 or later"),
+            Need::Tool(name) => tools::path_or_build(name),
+            Need::GoClients => self.go_clients(),
+        }
+    }
+
+    fn python(&self) -> Result<PathBuf> {
+        let directory = self.workspace.target.join("python");
+        let mut wanted = String::new();
+        for path in REQUIREMENTS {
+            wanted += &fs::read_to_string(self.workspace.root.join(path))
+                .with_context(|| format!("cannot read {path}"))?;
+        }
+        // Patroni runs as the user `postgres`, who cannot read a Python in root's home.
+        let system = "/usr/bin/python3";
+        let python = if Path::new(system).is_file() { system } else { "python3" };
+        let create = CommandLine::new([python, "-m", "venv", "--clear", &text(&directory)]);
+        let install = CommandLine::new([text(&directory.join("bin/pip"))])
+            .with(["install", "--quiet", "--no-compile"])
+            .with(REQUIREMENTS.into_iter().flat_map(|path| ["--requirement", path]));
+        self.install_once(&directory, &wanted, &[create, install])?;
+        Ok(directory.join("bin"))
+    }
+
+    fn npm(&self) -> Result<PathBuf> {
+        let directory = self.workspace.target.join("npm");
+        let install = CommandLine::new(["npm", "install", "--prefix", &text(&directory)])
+            .with(["--no-audit", "--no-fund", "--ignore-scripts"])
+            .with(NPM_PACKAGES);
+        self.install_once(&directory, &NPM_PACKAGES.join("\n"), &[install])?;
+        Ok(directory.join("node_modules/.bin"))
+    }
+
+    /// Builds the programs where the tests will, so that no test waits for the compiler.
+    fn go_clients(&self) -> Result<PathBuf> {
+        let directory = self.workspace.target.join("clients");
+        let output = format!("{}/", directory.display());
+        self.run(&go(&["build", "-o", &output, "./..."]))?;
+        Ok(directory)
+    }
+
+    /// Runs `commands`, unless they have already installed `wanted` into `directory`.
+    fn install_once(&self, directory: &Path, wanted: &str, commands: &[CommandLine]) -> Result<()> {
+        let stamp = directory.join("installed.txt");
+        if fs::read_to_string(&stamp).is_ok_and(|installed| installed == wanted) {
+            return Ok(());
+        }
+        eprintln!("ci: installing packages into {}", directory.display());
+        commands.iter().try_for_each(|line| self.run(line))?;
+        fs::write(&stamp, wanted).with_context(|| format!("cannot write {}", stamp.display()))
+    }
+
+    fn run(&self, line: &CommandLine) -> Result<()> {
+        let output = line.command(&self.workspace.root)?.output();
+        let output = output.with_context(|| format!("cannot run `{line}`"))?;
+        let said = [output.stdout, output.stderr].concat();
+        let said = String::from_utf8_lossy(&said);
+        ensure!(output.status.success(), "`{line}` failed: {}", said.trim());
+        Ok(())
+    }
+}
+
+/// Returns a command of Go for the module `tests/suite/go`, with the settings of the tests.
+pub(super) fn go(words: &[&str]) -> CommandLine {
+    CommandLine::new(["go", "-C", "tests/suite/go"])
+        .with(words.iter().copied())
+        .with_variable("GOFLAGS", tools::GO_FLAGS)
+        .with_variable("CGO_ENABLED", "0")
+}
+
+/// Returns a path as a word of a command line.
+pub(super) fn text(path: &Path) -> String {
+    path.display().to_string()
+}

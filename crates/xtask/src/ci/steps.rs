@@ -1,0 +1,304 @@
+//! The steps of the gate.
+//!
+//! Every command of cargo selects the whole workspace and a kind of target that brings the
+//! dev-dependencies. Dependencies then get the same features each time, and are compiled once.
+
+use std::fs;
+use std::num::NonZero;
+
+use anyhow::{Context, Result, ensure};
+
+use crate::ci::output::Format;
+use crate::ci::runner::{Job, Lane, Step};
+use crate::ci::setup::{self, Need, text};
+use crate::command::{CommandLine, on_path};
+use crate::image::PROGRAMS;
+use crate::suites::CLIENT_THREADS;
+
+/// Name of the step that builds the tests and the programs that they start.
+pub(super) const BUILD: &str = "build";
+
+/// Programs that tests start.
+const BINARIES: [&str; 4] = ["holdfast", "holdfast-operator", "probe-client", "kubernetes-tests"];
+/// The program that uses the crate `etcd-client`, which needs `protoc` to compile.
+const RUST_CLIENT: &str = "client-in-rust";
+/// The tests that start the server's process. Those of the chart and the definition do not.
+const SERVER_TESTS: &str = "binary_id(=server::program) or (binary_id(=tests::suite) \
+                            and not test(/^kubernetes::(chart|definition|server_says)/))";
+
+const NEXTEST: Need = Need::Checker("cargo-nextest");
+const MACHETE: Need = Need::Checker("cargo-machete");
+const DENY: Need = Need::Checker("cargo-deny");
+const SHELLCHECK: Need = Need::Checker("shellcheck");
+const ETCDCTL: Need = Need::Tool("etcdctl");
+const ETCDUTL: Need = Need::Tool("etcdutl");
+/// What the tests of processes use.
+const TEST_TOOLS: &[Need] = &[
+    NEXTEST,
+    Need::Python,
+    Need::Npm,
+    Need::Tool("etcd"),
+    ETCDCTL,
+    ETCDUTL,
+    Need::Tool("kube-apiserver"),
+    Need::Tool("kubectl"),
+    Need::Tool("helm"),
+    Need::Tool("versitygw"),
+    Need::Tool("gcs"),
+    Need::Tool("crdcheck-1.30"),
+    Need::GoClients,
+];
+
+/// All steps. Those of a lane run in this order.
+pub(super) const STEPS: &[Step] = &[
+    first("format", "rustfmt", |job| job.check(cargo("fmt --check"))),
+    first("tidy", "the repository's own rules", |job| job.check(cargo("xtask tidy"))),
+    first("unused", "unused dependencies", unused).needing(&[MACHETE]),
+    first("licences", "licences and sources of dependencies", licences).needing(&[DENY]),
+    first("shell", "shellcheck", shell).needing(&[SHELLCHECK]),
+    first("python", "ruff and mypy", python).needing(&[Need::Python]),
+    first("javascript", "oxlint and tsc", javascript).needing(&[Need::Npm]),
+    first(BUILD, "compiling the tests and programs", build),
+    foreground("tests", "all tests, with clients on the driver's thread", tests)
+        .wanting(TEST_TOOLS),
+    foreground("threads", "the process tests, with three client threads", threads)
+        .wanting(TEST_TOOLS),
+    foreground("etcd-common", "etcd's suite `common`", |job| suite(job, "common")).needing(&[
+        Need::Tool("etcd-common"),
+        ETCDCTL,
+        ETCDUTL,
+    ]),
+    foreground("etcd-e2e", "etcd's suite `e2e`", |job| suite(job, "e2e")).needing(&[
+        Need::Tool("etcd-e2e"),
+        ETCDCTL,
+        ETCDUTL,
+    ]),
+    foreground("kubernetes", "the operator on a local Kubernetes", kubernetes),
+    background("clippy", "clippy on all code, with the fuzz targets", clippy),
+    background("docs", "rustdoc", docs),
+    background("doc-tests", "the examples in the documentation", |job| {
+        job.test(cargo("test --workspace --doc --no-fail-fast"), Format::Libtest)
+    }),
+    background("api", "the public items of `raft` against its releases", |job| {
+        job.check(cargo("xtask api"))
+    }),
+    background("go", "gofmt and go vet", go).needing(&[Need::Go]),
+    background("simulation", "the simulation and its planted bugs", |job| {
+        job.check(cargo("xtask mutants --check"))
+    }),
+    background("planner-bugs", "the planted bugs of the planner", |job| {
+        job.check(cargo("xtask mutants --planner"))
+    }),
+    background("permission-bugs", "the planted bugs of the permission checks", |job| {
+        job.check(cargo("xtask mutants --permissions"))
+    }),
+    background("go-tools", "go vet on the sources of tools", |job| {
+        job.check(cargo("xtask tools --vet"))
+    })
+    .needing(&[Need::Go])
+    .long(),
+    background("dist", "the shipped server and its compiler profile", |job| {
+        job.check(cargo("xtask dist"))
+    })
+    .long(),
+];
+
+type Work = fn(&mut Job<'_>) -> Result<()>;
+
+const fn first(name: &'static str, what: &'static str, work: Work) -> Step {
+    let lane = Lane::First;
+    Step { name, what, lane, is_long: false, needs_build: false, needs: &[], wants: &[], work }
+}
+
+const fn foreground(name: &'static str, what: &'static str, work: Work) -> Step {
+    Step { lane: Lane::Foreground, needs_build: true, ..first(name, what, work) }
+}
+
+const fn background(name: &'static str, what: &'static str, work: Work) -> Step {
+    Step { lane: Lane::Background, ..first(name, what, work) }
+}
+
+impl Step {
+    const fn needing(self, needs: &'static [Need]) -> Step {
+        Step { needs, ..self }
+    }
+
+    const fn wanting(self, wants: &'static [Need]) -> Step {
+        Step { wants, ..self }
+    }
+
+    const fn long(self) -> Step {
+        Step { is_long: true, ..self }
+    }
+}
+
+/// Returns a command of cargo. `words` are separated by spaces.
+fn cargo(words: &str) -> CommandLine {
+    CommandLine::new(["cargo"]).with(words.split(' '))
+}
+
+/// Returns the files of the repository with this ending. There must be one.
+fn files(job: &Job<'_>, ending: &str) -> Result<Vec<String>> {
+    let mut files = job.gate.workspace.files()?;
+    files.retain(|path| path.ends_with(ending));
+    ensure!(!files.is_empty(), "no file ends with `{ending}`");
+    Ok(files)
+}
+
+fn unused(job: &mut Job<'_>) -> Result<()> {
+    job.check(CommandLine::new([&text(&job.path(MACHETE)?), "crates", "tests"]))
+}
+
+fn licences(job: &mut Job<'_>) -> Result<()> {
+    let words = "--all-features check --config .config/deny.toml licenses bans sources";
+    job.check(CommandLine::new([text(&job.path(DENY)?)]).with(words.split(' ')))
+}
+
+fn shell(job: &mut Job<'_>) -> Result<()> {
+    let mut scripts = job.gate.workspace.files()?;
+    scripts.retain(|path| path == ".ci/run" || path.ends_with(".sh"));
+    job.check(CommandLine::new([text(&job.path(SHELLCHECK)?)]).with(scripts))
+}
+
+fn python(job: &mut Job<'_>) -> Result<()> {
+    let (programs, files) = (job.path(Need::Python)?, files(job, ".py")?);
+    let ruff = || CommandLine::new([text(&programs.join("ruff"))]);
+    let settings = ["--no-cache", "--config", ".config/ruff.toml"];
+    job.check(ruff().with(["check"]).with(settings).with(&files))?;
+    job.check(ruff().with(["format", "--diff"]).with(settings).with(&files))?;
+    let cache = text(&job.gate.directory.join("mypy"));
+    let mypy = CommandLine::new([&text(&programs.join("mypy")), "--cache-dir", &cache]);
+    job.check(mypy.with(["--config-file", ".config/mypy.ini"]).with(&files))
+}
+
+fn javascript(job: &mut Job<'_>) -> Result<()> {
+    let (programs, files) = (job.path(Need::Npm)?, files(job, ".js")?);
+    let oxlint = CommandLine::new([&text(&programs.join("oxlint")), "--deny-warnings"]);
+    job.check(oxlint.with(["--config", ".config/oxlint.json"]).with(files))?;
+    job.check(CommandLine::new([&text(&programs.join("tsc")), "-p", ".config/tsconfig.json"]))
+}
+
+fn go(job: &mut Job<'_>) -> Result<()> {
+    let differences = job.output(CommandLine::new(["gofmt", "-l"]).with(files(job, ".go")?))?;
+    ensure!(differences.is_empty(), "run `gofmt -w` on these files:\n{differences}");
+    job.check(setup::go(&["vet", "./..."]))
+}
+
+fn clippy(job: &mut Job<'_>) -> Result<()> {
+    job.check(cargo("clippy --workspace --all-targets --features fuzz/server -- -D warnings"))?;
+    // Without `protoc`, the test of this program is skipped, and says so.
+    if has_protoc() {
+        let client = "--features tests/etcd-client --examples --bin";
+        job.check(cargo(&format!("clippy --workspace {client} {RUST_CLIENT} -- -D warnings")))?;
+    }
+    Ok(())
+}
+
+fn docs(job: &mut Job<'_>) -> Result<()> {
+    let line = cargo("doc --workspace --lib --bins --examples --no-deps --document-private-items");
+    job.check(line.with_variable("RUSTDOCFLAGS", "-D warnings"))
+}
+
+fn has_protoc() -> bool {
+    std::env::var_os("PROTOC").is_some() || on_path("protoc").is_some()
+}
+
+/// Builds everything that the foreground runs, so that it never waits for cargo's build lock.
+fn build(job: &mut Job<'_>) -> Result<()> {
+    let (workspace, directory) = (job.gate.workspace, &job.gate.directory);
+    let binaries = BINARIES.into_iter().flat_map(|name| ["--bin", name]);
+    job.check(cargo("build --workspace --tests --examples").with(binaries))?;
+    // Copies, because builds in the background may replace the files in `debug`.
+    let programs = directory.join("programs");
+    if programs.exists() {
+        fs::remove_dir_all(&programs).context("cannot remove the programs of the last run")?;
+    }
+    fs::create_dir(&programs).with_context(|| format!("cannot create {}", programs.display()))?;
+    let keep = |name: &str| {
+        let built = workspace.target.join("debug").join(name);
+        fs::copy(&built, programs.join(name))
+            .map(drop)
+            .with_context(|| format!("cannot copy {}", built.display()))
+    };
+    BINARIES.into_iter().try_for_each(keep)?;
+    if has_protoc() {
+        let line = cargo("build --workspace --features tests/etcd-client --examples --bin");
+        job.check(line.with([RUST_CLIENT]))?;
+        keep(RUST_CLIENT)?;
+    }
+    if let Some(nextest) = nextest(job) {
+        let list = "list --workspace --tests --list-type binaries-only --message-format json";
+        let binaries = job.output(nextest.with(list.split(' ')))?;
+        fs::write(directory.join("binaries.json"), binaries)?;
+        let metadata = job.output(cargo("metadata --format-version 1"))?;
+        fs::write(directory.join("metadata.json"), metadata)?;
+    }
+    Ok(())
+}
+
+/// Returns the start of nextest's command line, if this run has nextest.
+fn nextest(job: &Job<'_>) -> Option<CommandLine> {
+    Some(CommandLine::new([&text(job.gate.setup.if_listed(NEXTEST)?), "nextest"]))
+}
+
+/// Makes a command use the programs that `build` has built.
+fn with_programs(job: &Job<'_>, line: CommandLine) -> CommandLine {
+    let programs = job.gate.directory.join("programs");
+    let line = line.with_variable(PROGRAMS, &text(&programs));
+    let client = programs.join(RUST_CLIENT);
+    if client.is_file() { line.with_variable("CLIENT_IN_RUST_BIN", &text(&client)) } else { line }
+}
+
+fn tests(job: &mut Job<'_>) -> Result<()> {
+    if job.gate.sample.is_some() {
+        job.leave_out(
+            "the operator's model with a fault at nine of ten writes",
+            "only with --full",
+        );
+    }
+    run_tests(job, "0", "all()", "--tests")
+}
+
+fn threads(job: &mut Job<'_>) -> Result<()> {
+    run_tests(job, "3", SERVER_TESTS, "--test suite --test program")
+}
+
+/// Runs the tests that match nextest's `filter`, or without nextest those in cargo's `targets`.
+fn run_tests(job: &mut Job<'_>, client_threads: &str, filter: &str, targets: &str) -> Result<()> {
+    let path = |name: &str| text(&job.gate.directory.join(name));
+    let (line, format) = match nextest(job) {
+        Some(nextest) => {
+            // One more than the tests of processes may take (see .config/nextest.toml), so that
+            // the other tests run while those wait.
+            let slots = std::thread::available_parallelism().map_or(1, NonZero::get) + 1;
+            let line = nextest
+                .with(["run", "--binaries-metadata", &path("binaries.json")])
+                .with(["--cargo-metadata", &path("metadata.json"), "--filterset", filter])
+                .with(["--test-threads", &slots.to_string(), "--message-format", "libtest-json"])
+                .with_variable("NEXTEST_EXPERIMENTAL_LIBTEST_JSON", "1");
+            (line, Format::Nextest)
+        }
+        None => (cargo(&format!("test --workspace --no-fail-fast {targets}")), Format::Libtest),
+    };
+    let line = with_programs(job, line).with_variable(CLIENT_THREADS, client_threads);
+    let line = match job.gate.sample {
+        Some(sample) => line.with_variable("TESTS_SAMPLE", &sample.to_string()),
+        None => {
+            line.with_variable("TESTS_ALL_FAULTS", "1").with_variable("TESTS_ALL_VERSIONS", "1")
+        }
+    };
+    job.test(line, format)
+}
+
+fn suite(job: &mut Job<'_>, name: &str) -> Result<()> {
+    let mut line = cargo("xtask suites --client-threads 0,3").with([name]);
+    if let Some(sample) = job.gate.sample {
+        line = line.with(["--quick", "--sample", &sample.to_string()]);
+    }
+    job.check(with_programs(job, line))
+}
+
+fn kubernetes(job: &mut Job<'_>) -> Result<()> {
+    let line = cargo("xtask e2e").with(job.gate.sample.map(|_| "--quick"));
+    job.check(with_programs(job, line))
+}

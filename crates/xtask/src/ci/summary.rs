@@ -1,0 +1,151 @@
+//! The text with which a run of the gate ends.
+
+use std::cmp::Reverse;
+use std::fmt;
+use std::time::Duration;
+
+use crate::ci::runner::{Lane, Report};
+use crate::record::Verdict;
+
+/// Number of slow tests that are listed.
+const SLOWEST: usize = 10;
+
+/// The results of a run.
+pub(super) struct Summary {
+    pub(super) reports: Vec<Report>,
+    pub(super) took: Duration,
+    /// `None` for the full gate.
+    pub(super) sample: Option<u32>,
+}
+
+/// Lines about single tests, by verdict.
+#[derive(Default)]
+struct Lists {
+    passed: Vec<(Duration, String)>,
+    failed: Vec<String>,
+    skipped: Vec<String>,
+    left_out: Vec<String>,
+}
+
+impl Summary {
+    /// Returns whether the run passes. With `skips_nothing`, a skipped test fails it.
+    pub(super) fn passes(&self, skips_nothing: bool) -> bool {
+        let lists = Lists::of(&self.reports);
+        lists.failed.is_empty() && (lists.skipped.is_empty() || !skips_nothing)
+    }
+}
+
+impl Lists {
+    fn of(reports: &[Report]) -> Lists {
+        let mut lists = Lists::default();
+        for report in reports {
+            for entry in &report.entries {
+                let name = format!("{}: {}", report.step, entry.name);
+                match &entry.verdict {
+                    Verdict::Passed(took) => lists.passed.push((*took, name)),
+                    Verdict::Failed => lists.failed.push(name),
+                    Verdict::Skipped(reason) => lists.skipped.push(format!("{name}: {reason}")),
+                    Verdict::LeftOut(reason) => lists.left_out.push(format!("{name}: {reason}")),
+                }
+            }
+        }
+        lists
+    }
+
+    fn counts(&self) -> String {
+        let (passed, failed, skipped) = (self.passed.len(), self.failed.len(), self.skipped.len());
+        format!("{passed} passed, {failed} failed, {skipped} skipped")
+    }
+}
+
+impl fmt::Display for Summary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut lists = Lists::of(&self.reports);
+        section(f, "Left out on every machine, and not counted", &lists.left_out)?;
+        section(f, "Skipped on this machine", &lists.skipped)?;
+        let mut times: Vec<String> = self.reports.iter().filter_map(time).collect();
+        times.push(format!("{:<20}{:>12}", "all", duration(self.took)));
+        section(f, "Times of the steps (* in the background)", &times)?;
+        lists.passed.sort_by_key(|(took, _)| Reverse(*took));
+        let slowest = lists.passed.iter().take(SLOWEST).filter(|(took, _)| !took.is_zero());
+        let slowest = slowest.map(|(took, name)| format!("{:>12}  {name}", duration(*took)));
+        section(f, "Slowest tests", &slowest.collect::<Vec<_>>())?;
+        section(f, "Failed", &lists.failed)?;
+        writeln!(f)?;
+        let failed = self.reports.iter().filter(|report| report.has_failed());
+        let failed: String = failed.map(|report| format!(" {}", report.step)).collect();
+        let mode = self.sample.map_or("--full".to_owned(), |sample| format!("--sample {sample}"));
+        if failed.is_empty() {
+            writeln!(f, "To repeat this run: cargo xtask ci {mode}")?;
+        } else {
+            writeln!(f, "To repeat the failed steps: cargo xtask ci {mode} --only{failed}")?;
+        }
+        writeln!(f, "{}", lists.counts())
+    }
+}
+
+fn section(f: &mut fmt::Formatter<'_>, title: &str, lines: &[String]) -> fmt::Result {
+    if !lines.is_empty() {
+        writeln!(f, "\n{title}:")?;
+    }
+    lines.iter().try_for_each(|line| writeln!(f, "  {line}"))
+}
+
+/// Returns the line of a step in the table of times, if it ran.
+fn time(report: &Report) -> Option<String> {
+    let mark = if report.lane == Lane::Background { " *" } else { "" };
+    let name = format!("{}{mark}", report.step);
+    let counts = Lists::of(std::slice::from_ref(report)).counts();
+    let counts = if report.entries.is_empty() { String::new() } else { format!("  {counts}") };
+    Some(format!("{name:<20}{:>12}{counts}", duration(report.took?)))
+}
+
+/// Formats a duration in minutes and seconds.
+fn duration(time: Duration) -> String {
+    let seconds = time.as_secs();
+    if seconds < 60 {
+        return format!("{:.1} s", time.as_secs_f64());
+    }
+    format!("{} min {} s", seconds / 60, seconds % 60)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::record::Entry;
+
+    fn summary(verdicts: Vec<Verdict>) -> Summary {
+        let entries = verdicts.into_iter().map(|verdict| Entry::new("a", verdict)).collect();
+        let took = Duration::from_secs(3);
+        let report = Report { step: "tests", lane: Lane::Foreground, took: Some(took), entries };
+        Summary { reports: vec![report], took, sample: Some(7) }
+    }
+
+    #[test]
+    fn durations_are_said_in_minutes_and_seconds() {
+        assert_eq!(duration(Duration::from_millis(2340)), "2.3 s");
+        assert_eq!(duration(Duration::from_secs(59)), "59.0 s");
+        assert_eq!(duration(Duration::from_secs(185)), "3 min 5 s");
+    }
+
+    #[test]
+    fn skipped_test_is_listed_and_fails_only_a_run_that_skips_nothing() {
+        let summary = summary(vec![
+            Verdict::Passed(Duration::from_secs(2)),
+            Verdict::Skipped("needs root".to_owned()),
+            Verdict::LeftOut("too long".to_owned()),
+        ]);
+        let text = summary.to_string();
+        assert!(text.contains("Skipped on this machine:\n  tests: a: needs root\n"), "{text}");
+        assert!(text.ends_with("\n1 passed, 0 failed, 1 skipped\n"), "{text}");
+        assert!(summary.passes(false) && !summary.passes(true));
+    }
+
+    #[test]
+    fn failed_test_fails_the_run_and_can_be_repeated() {
+        let summary = summary(vec![Verdict::Failed]);
+        let end = "cargo xtask ci --sample 7 --only tests\n0 passed, 1 failed, 0 skipped\n";
+        assert!(summary.to_string().ends_with(end), "{summary}");
+        assert!(!summary.passes(false));
+    }
+}

@@ -1,0 +1,119 @@
+//! Reads the results of Go tests from their output with `-test.v`.
+
+use std::time::Duration;
+
+use crate::record::{Entry, Verdict};
+
+/// Parts of the messages with which etcd's tests skip themselves on every server, and what they
+/// mean. Any other skip is a gap in Holdfast or in this machine, and counts as skipped.
+const INAPPLICABLE: [(&str, &str); 4] = [
+    ("make gofail-enable", "it needs etcd's failpoints"),
+    ("etcd-last-release\" does not exist", "it starts an older version of etcd"),
+    ("Skipping test for single-member cluster", "it needs several members"),
+    ("options not supported by RangeStream", "RangeStream does not have these options"),
+];
+
+/// Beginnings of the names of tests that consist of a skip without a message.
+const UNWRITTEN: [&str; 3] = ["TestDowngradeWith", "TestMoveLeaderWith", "TestSnapshotWith"];
+
+/// Collects results line by line.
+#[derive(Default)]
+pub(super) struct Results {
+    /// Top-level tests, and subtests that did not run.
+    pub(super) entries: Vec<Entry>,
+    /// Output since the current top-level test began.
+    pub(super) output: Vec<String>,
+}
+
+impl Results {
+    /// Takes the next line. Returns the output of the previous test, if it failed.
+    pub(super) fn read(&mut self, line: &str) -> Vec<String> {
+        let mut failure = Vec::new();
+        if line.strip_prefix("=== RUN   ").is_some_and(|name| !name.contains('/')) {
+            let output = std::mem::take(&mut self.output);
+            if output.iter().any(|line| line.starts_with("--- FAIL: ")) {
+                failure = output;
+            }
+        }
+        if let Some(entry) = self.result(line) {
+            self.entries.push(entry);
+        }
+        self.output.push(line.to_owned());
+        failure
+    }
+
+    /// Parses a line like `--- PASS: TestName (1.25s)`. Those of subtests are indented.
+    fn result(&self, line: &str) -> Option<Entry> {
+        let (word, rest) = line.trim_start().strip_prefix("--- ")?.split_once(": ")?;
+        let (name, seconds) = rest.strip_suffix("s)")?.rsplit_once(" (")?;
+        let verdict = match word {
+            "SKIP" => self.skip(name),
+            _ if name.contains('/') => return None,
+            "PASS" => Verdict::Passed(Duration::try_from_secs_f64(seconds.parse().ok()?).ok()?),
+            "FAIL" => Verdict::Failed,
+            _ => return None,
+        };
+        Some(Entry::new(name, verdict))
+    }
+
+    /// Judges the skip of the test `name` by the messages that it printed.
+    fn skip(&self, name: &str) -> Verdict {
+        let mut is_own = false;
+        let mut messages = Vec::new();
+        for line in &self.output {
+            // Lines like `=== RUN   NAME` and `=== NAME  NAME` say whose output follows.
+            match line.strip_prefix("=== ") {
+                Some(rest) => is_own = rest.split_whitespace().nth(1) == Some(name),
+                None if is_own && !line.trim_start().starts_with("--- ") => messages.push(line),
+                None => {}
+            }
+        }
+        let is_printed = |part: &str| messages.iter().any(|message| message.contains(part));
+        if let Some((_, reason)) = INAPPLICABLE.iter().find(|(part, _)| is_printed(part)) {
+            return Verdict::LeftOut((*reason).to_owned());
+        }
+        if name.ends_with("Auth") && UNWRITTEN.iter().any(|start| name.starts_with(start)) {
+            return Verdict::LeftOut("etcd has not written it yet".to_owned());
+        }
+        Verdict::Skipped(messages.last().map_or("no reason given", |last| last.trim()).to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const OUTPUT: &str = "\
+=== RUN   TestGet
+=== RUN   TestGet/sorted
+    kv_test.go:1: options not supported by RangeStream
+=== RUN   TestGet/stream
+    kv_test.go:2: RangeStream is not supported by this cluster
+=== RUN   TestGet/plain
+--- PASS: TestGet (1.50s)
+    --- SKIP: TestGet/sorted (0.00s)
+    --- SKIP: TestGet/stream (0.00s)
+    --- PASS: TestGet/plain (1.50s)
+=== RUN   TestPut
+    kv_test.go:3: wrong value
+--- FAIL: TestPut (0.10s)
+=== RUN   TestSnapshotWithNoAuth
+--- SKIP: TestSnapshotWithNoAuth (0.00s)
+FAIL";
+
+    #[test]
+    fn only_known_skips_are_left_out() {
+        let mut results = Results::default();
+        let failures: Vec<String> = OUTPUT.lines().flat_map(|line| results.read(line)).collect();
+        assert_eq!(failures, OUTPUT.lines().collect::<Vec<_>>()[10..13]);
+        let gap = "kv_test.go:2: RangeStream is not supported by this cluster";
+        let expected = [
+            ("TestGet", Verdict::Passed(Duration::from_millis(1500))),
+            ("TestGet/sorted", Verdict::LeftOut(INAPPLICABLE[3].1.to_owned())),
+            ("TestGet/stream", Verdict::Skipped(gap.to_owned())),
+            ("TestPut", Verdict::Failed),
+            ("TestSnapshotWithNoAuth", Verdict::LeftOut("etcd has not written it yet".to_owned())),
+        ];
+        assert_eq!(results.entries, expected.map(|(name, verdict)| Entry::new(name, verdict)));
+    }
+}
