@@ -153,7 +153,11 @@ pub fn azurite() -> Result<PathBuf> {
         return existing("AZURITE_BIN", PathBuf::from(path));
     }
     let path = target().join("npm/node_modules/.bin/azurite-blob");
-    ensure!(path.is_file(), "{} does not exist; `cargo xtask ci` installs it with npm", path.display());
+    ensure!(
+        path.is_file(),
+        "{} does not exist; `cargo xtask ci` installs it with npm",
+        path.display()
+    );
     Ok(path)
 }
 

@@ -2,12 +2,12 @@
 #![no_main]
 #![allow(unused, reason = "the tests of the crate use the rest")]
 
-#[path = "../../../crates/store/tests/rng.rs"]
-mod rng;
 #[path = "../../../crates/store/tests/draw.rs"]
 mod draw;
 #[path = "../../../crates/store/tests/hostile.rs"]
 mod hostile;
+#[path = "../../../crates/store/tests/rng.rs"]
+mod rng;
 
 use bytes::Bytes;
 use store::StateMachine;

@@ -10,6 +10,7 @@ from etcd3gw.client import Etcd3Client
 from etcd3gw.exceptions import Etcd3Exception
 
 url, directory = urlsplit(sys.argv[1]), sys.argv[2]
+assert url.hostname and url.port, url
 client = Etcd3Client(
     host=url.hostname,
     port=url.port,
@@ -30,7 +31,7 @@ assert client.get("/openstack/node") == []
 try:
     client.put("/elsewhere", "")
 except Etcd3Exception as refusal:
-    assert "etcdserver: permission denied" in refusal.detail_text, refusal.detail_text
+    assert "etcdserver: permission denied" in str(refusal.detail_text), refusal.detail_text
 else:
     raise AssertionError("a key of others was written")
 print("passed")

@@ -56,8 +56,6 @@ pub(super) const STEPS: &[Step] = &[
     first("unused", "unused dependencies", unused).needing(&[MACHETE]),
     first("licences", "licences and sources of dependencies", licences).needing(&[DENY]),
     first("shell", "shellcheck", shell).needing(&[SHELLCHECK]),
-    first("python", "ruff and mypy", python).needing(&[Need::Python]),
-    first("javascript", "oxlint and tsc", javascript).needing(&[Need::Npm]),
     first(BUILD, "compiling the tests and programs", build),
     foreground("tests", "all tests, with clients on the driver's thread", tests)
         .wanting(TEST_TOOLS),
@@ -74,6 +72,8 @@ pub(super) const STEPS: &[Step] = &[
         ETCDUTL,
     ]),
     foreground("kubernetes", "the operator on a local Kubernetes", kubernetes),
+    background("python", "ruff and mypy", python).needing(&[Need::Python]),
+    background("javascript", "oxlint and tsc", javascript).needing(&[Need::Npm]),
     background("clippy", "clippy on all code, with the fuzz targets", clippy),
     background("docs", "rustdoc", docs),
     background("doc-tests", "the examples in the documentation", |job| {

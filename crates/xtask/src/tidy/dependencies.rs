@@ -138,6 +138,11 @@ const ALLOWED: &[Allowed] = &[
     Allowed { name: "xtask", workspace: &[], outside: Outside::Blocking },
     Allowed { name: "certificates", workspace: &[], outside: Outside::Blocking },
     Allowed { name: "launcher", workspace: &[], outside: Outside::Blocking },
+    Allowed {
+        name: "fuzz",
+        workspace: &["server", "store", "mvcc", "raft", "wal", "disk"],
+        outside: Outside::Any,
+    },
     Allowed { name: "load", workspace: &[], outside: Outside::Blocking },
     Allowed { name: "tests", workspace: &["etcd-api", "launcher", "xtask"], outside: Outside::Any },
     Allowed {
