@@ -1,6 +1,7 @@
 //! Fuzzes commands in the log, and the stored context of membership changes.
-#![no_main]
+#![cfg_attr(fuzzing, no_main)]
 #![allow(unused, reason = "the tests of the crate use the rest")]
+#![allow(clippy::unwrap_used, clippy::missing_assert_message, reason = "these are tests")]
 
 #[path = "../../../crates/store/tests/draw.rs"]
 mod draw;
@@ -12,7 +13,7 @@ mod rng;
 use bytes::Bytes;
 use store::StateMachine;
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| {
+fuzz::fuzz_target!(|data: &[u8]| {
     let bytes = Bytes::copy_from_slice(data);
     hostile::check_command(&mut StateMachine::new(), &bytes);
     hostile::check_context(&bytes);

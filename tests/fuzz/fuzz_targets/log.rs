@@ -1,6 +1,7 @@
 //! Fuzzes records of the log. An input is the number of a sector, and changes of its payload.
-#![no_main]
+#![cfg_attr(fuzzing, no_main)]
 #![allow(unused, reason = "the tests of the crate use the rest")]
+#![allow(clippy::unwrap_used, clippy::missing_assert_message, reason = "these are tests")]
 
 #[path = "../../../crates/wal/tests/forged.rs"]
 mod forged;
@@ -13,7 +14,7 @@ thread_local! {
     static LOG: OnceCell<forged::Log> = const { OnceCell::new() };
 }
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| {
+fuzz::fuzz_target!(|data: &[u8]| {
     let Some((sector, changes)) = data.split_first() else { return };
     LOG.with(|log| {
         log.get_or_init(|| forged::Log::new(1)).check(usize::from(*sector), |payload| {

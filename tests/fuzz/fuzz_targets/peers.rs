@@ -1,6 +1,6 @@
 //! Fuzzes messages between members.
-#![no_main]
+#![cfg_attr(fuzzing, no_main)]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| {
+fuzz::fuzz_target!(|data: &[u8]| {
     member::peer::read_as_peer(data);
 });

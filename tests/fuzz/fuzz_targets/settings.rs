@@ -1,12 +1,13 @@
 //! Fuzzes settings: configuration files, flags, URLs and durations.
-#![no_main]
+#![cfg_attr(fuzzing, no_main)]
 #![allow(unused, reason = "the tests of the crate use the rest")]
+#![allow(clippy::unwrap_used, clippy::missing_assert_message, reason = "these are tests")]
 
 #[path = "../../../crates/settings/src/hostile.rs"]
 mod hostile;
 
 use settings::{Url, load};
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| {
+fuzz::fuzz_target!(|data: &[u8]| {
     hostile::check(data);
 });

@@ -310,6 +310,7 @@ fn parent(path: &str) -> &str {
 fn join(directory: &str, path: &str) -> String {
     match path.strip_prefix("../") {
         Some(rest) => join(parent(directory), rest),
+        None if directory.is_empty() => path.to_owned(),
         None => format!("{directory}/{path}"),
     }
 }
