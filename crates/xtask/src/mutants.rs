@@ -22,6 +22,7 @@ mod table;
 
 use std::collections::BTreeMap;
 use std::process::{Command, ExitCode};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::value_parser;
@@ -31,6 +32,7 @@ use crate::mutants::by_tests::{PERMISSIONS, PLANNER};
 use crate::mutants::format::{Hunter, Mutant};
 use crate::mutants::hunt::{Hunt, Outcome};
 use crate::mutants::patch::{Misfit, Planted};
+use crate::record::{self, Verdict};
 use crate::workspace::Workspace;
 
 pub(crate) use format::read;
@@ -135,13 +137,23 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
     if !missed.is_empty() {
         println!("mutants: the oracles do not find these every time: {}", missed.join(", "));
     }
-    Ok(summarize(chosen.len(), missed.len()))
+    summarize(chosen.iter().map(|at| mutants[*at].name.as_str()), &missed)
 }
 
-/// Prints the last line, in which a bug that was found counts as passed. Returns the exit code.
-fn summarize(searched: usize, missed: usize) -> ExitCode {
-    println!("{} passed, {missed} failed", searched - missed);
-    if missed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+/// Records the results for the gate and prints the last line. A bug that was found counts as
+/// passed. Returns the exit code.
+fn summarize<'a>(searched: impl Iterator<Item = &'a str>, missed: &[&str]) -> Result<ExitCode> {
+    let mut found = 0;
+    for name in searched {
+        let is_found = !missed.contains(&name);
+        found += usize::from(is_found);
+        record::add(
+            name,
+            if is_found { Verdict::Passed(Duration::ZERO) } else { Verdict::Failed },
+        )?;
+    }
+    println!("{found} passed, {} failed", missed.len());
+    Ok(if missed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Runs the simulator with one bug active, and exits with its status.

@@ -15,8 +15,8 @@ const PARTS: usize = 2;
 /// Minimum number of runs with a fault at every write.
 const RUNS_MIN: usize = 5000;
 
-/// Without `TESTS_ALL_FAULTS=1`, which the gate sets, only one write in so many gets faults: the
-/// whole takes minutes.
+/// Without `TESTS_ALL_FAULTS=1`, which the full gate sets, only one write in so many gets faults:
+/// the whole takes minutes.
 const WRITES_SKIPPED: usize = 10;
 
 /// A user's action on a settled cluster.
@@ -460,7 +460,7 @@ fn run_with_faults(part: usize, step: usize) -> usize {
         let first = TRANSITIONS.iter().find(|other| other.replicas == transition.replicas).unwrap();
         let beginning = Transition { acts: &[], ..*transition };
         let from = if first.name == transition.name { 0 } else { run(&beginning, None) };
-        for at in (from..run(transition, None)).step_by(step) {
+        for at in (from..run(transition, None)).skip(first_write()).step_by(step) {
             for fault in FAULTS {
                 for stale in [0, 2, 6] {
                     for missed in [0, 3] {
@@ -477,6 +477,12 @@ fn run_with_faults(part: usize, step: usize) -> usize {
 /// Returns the distance between two writes with faults.
 pub(super) fn writes_step() -> usize {
     if std::env::var_os("TESTS_ALL_FAULTS").is_some() { 1 } else { WRITES_SKIPPED }
+}
+
+/// Returns the first write with faults. The gate changes it with the commit, by `TESTS_SAMPLE`.
+pub(super) fn first_write() -> usize {
+    let sample = std::env::var("TESTS_SAMPLE");
+    sample.map_or(0, |sample| sample.parse().expect("TESTS_SAMPLE is a number")) % writes_step()
 }
 
 #[test]

@@ -83,7 +83,7 @@ impl Suite {
         if !missed.is_empty() {
             println!("mutants: the tests of `{}` miss {}", self.package, missed.join(", "));
         }
-        Ok(summarize(chosen.len(), missed.len()))
+        summarize(chosen.iter().map(|at| mutants[*at].name.as_str()), &missed)
     }
 
     /// Creates the copy with all bugs, and builds the tests in it.

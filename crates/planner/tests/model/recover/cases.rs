@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use crate::model::faults::{FAULTS, Operator, Trouble};
-use crate::model::transitions::{settle, writes_step};
+use crate::model::transitions::{first_write, settle, writes_step};
 use crate::model::world::World;
 
 /// Number of ticks after a loss in which the lost members return in one of the runs.
@@ -175,7 +175,7 @@ fn lost_majority_is_recovered_only_if_the_lost_cannot_return() {
 fn lost_majority_is_recovered_with_a_fault_at_every_write() {
     for case in CASES {
         for returns_in in [None, Some(7), Some(9), Some(11)] {
-            for at in run(case, returns_in, None).step_by(writes_step()) {
+            for at in run(case, returns_in, None).skip(first_write()).step_by(writes_step()) {
                 for fault in FAULTS {
                     for stale in [0, 3] {
                         let trouble = Trouble { at, fault, stale, missed: stale };
