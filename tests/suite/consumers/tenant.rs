@@ -1,6 +1,5 @@
 //! The API server of a tenant, which may use only the keys that Kamaji gave it.
 
-use std::ffi::OsString;
 use std::path::Path;
 use std::time::Duration;
 
@@ -12,6 +11,7 @@ use tests::go::Compiler;
 use tests::process::Process;
 use tests::programs::{self, or_skip};
 use tests::wait;
+use xtask::kubernetes::ApiServer;
 
 use super::http::Endpoint;
 use super::kamaji::{TENANT, start_store};
@@ -32,27 +32,24 @@ fn start(program: &Path, secure: &SecureCluster, address: &str) -> Result<(Proce
     secure.authority.sign(&Request::server([address]))?.write(&directory, "apiserver")?;
     let file = |name: &str| directory.join(name).display().to_string();
     let user = |kind| file(&format!("{user}.{kind}"));
-    let flags = [
-        ("etcd-servers", secure.urls().join(",")),
-        ("etcd-prefix", prefix.to_owned()),
-        ("etcd-cafile", file("ca.crt")),
-        ("etcd-certfile", user("crt")),
-        ("etcd-keyfile", user("key")),
-        ("bind-address", address.to_owned()),
-        ("secure-port", PORT.to_string()),
-        ("tls-cert-file", file("apiserver.crt")),
-        ("tls-private-key-file", file("apiserver.key")),
-        ("client-ca-file", file("ca.crt")),
-        ("authorization-mode", "AlwaysAllow".to_owned()),
-        ("service-cluster-ip-range", "10.0.0.0/24".to_owned()),
-        ("service-account-issuer", "https://kubernetes.default.svc".to_owned()),
-        ("service-account-key-file", file("accounts.crt")),
-        ("service-account-signing-key-file", file("accounts.key")),
-        // There are no controllers for service accounts and endpoints.
-        ("disable-admission-plugins", "ServiceAccount".to_owned()),
-        ("endpoint-reconciler-type", "none".to_owned()),
-    ];
-    let words = flags.map(|(name, value)| OsString::from(format!("--{name}={value}")));
+    let settings = ApiServer {
+        store: &secure.urls().join(","),
+        address,
+        port: PORT,
+        authorization: "AlwaysAllow",
+        accounts_verifier: &file("accounts.crt"),
+        accounts_key: &file("accounts.key"),
+        services: None,
+    };
+    let words = settings.arguments(&[
+        ("etcd-prefix", prefix),
+        ("etcd-cafile", &file("ca.crt")),
+        ("etcd-certfile", &user("crt")),
+        ("etcd-keyfile", &user("key")),
+        ("tls-cert-file", &file("apiserver.crt")),
+        ("tls-private-key-file", &file("apiserver.key")),
+        ("client-ca-file", &file("ca.crt")),
+    ]);
     let log = secure.cluster.directory().join("apiserver.log");
     let mut server = Process::start(program, &words, &[], &log)?;
     let url = format!("https://{address}:{PORT}");

@@ -14,6 +14,7 @@ use tests::address::Loopback;
 use tests::process::Process;
 use tests::programs;
 use tests::wait;
+use xtask::kubernetes::ApiServer;
 
 /// Time limit for the start of the server, which creates certificates and fills its store.
 const START_LIMIT: Duration = Duration::from_secs(60);
@@ -191,21 +192,18 @@ fn start_server(
     certificates::write_key_pair(&directory.join("accounts.pub"), &directory.join("accounts.key"))?;
     let groups = format!("{TOKEN},administrator,administrator,system:masters\n");
     fs::write(directory.join("tokens.csv"), groups)?;
-    let port = API_PORT.to_string();
-    let arguments = arguments(&[
-        ("etcd-servers", endpoints),
-        ("bind-address", address),
-        ("secure-port", &port),
+    let server = ApiServer {
+        store: endpoints,
+        address,
+        port: API_PORT,
+        authorization: "RBAC",
+        accounts_verifier: &path(directory, "accounts.pub"),
+        accounts_key: &path(directory, "accounts.key"),
+        services: None,
+    };
+    let arguments = server.arguments(&[
         ("cert-dir", &path(directory, "certificates")),
         ("token-auth-file", &path(directory, "tokens.csv")),
-        ("authorization-mode", "RBAC"),
-        ("service-cluster-ip-range", "10.0.0.0/24"),
-        ("service-account-issuer", "https://kubernetes.default.svc"),
-        ("service-account-key-file", &path(directory, "accounts.pub")),
-        ("service-account-signing-key-file", &path(directory, "accounts.key")),
-        // There are no controllers for service accounts and endpoints.
-        ("disable-admission-plugins", "ServiceAccount"),
-        ("endpoint-reconciler-type", "none"),
     ]);
     Process::start(program, &arguments, &[], &directory.join("server.log"))
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use xtask::kubernetes::ApiServer;
 
 use crate::cluster::files;
 use crate::cluster::layout::{API_PORT, HOST_ADDRESS, Node, POD_NETWORK, SERVICE_NETWORK, State};
@@ -108,29 +109,30 @@ fn api_server_arguments(state: &State, store: Store) -> Vec<String> {
         ["ca", "apiserver", "kubelet-client"].map(|name| state.certificate(name, "crt"));
     let [server_key, client_key, accounts] =
         ["apiserver", "kubelet-client", "accounts"].map(|name| state.certificate(name, "key"));
-    vec![
-        format!("--etcd-servers={}", store.endpoints()),
-        format!("--secure-port={API_PORT}"),
+    let api_server = ApiServer {
+        store: &store.endpoints(),
+        address: "0.0.0.0",
+        port: API_PORT,
+        authorization: "Node,RBAC",
+        accounts_verifier: &state.certificate("accounts", "crt"),
+        accounts_key: &accounts,
+        services: Some(SERVICE_NETWORK),
+    };
+    api_server.arguments(&[
         // So that another one can take over without a pause.
-        "--permit-port-sharing=true".to_owned(),
-        "--bind-address=0.0.0.0".to_owned(),
-        format!("--advertise-address={HOST_ADDRESS}"),
+        ("permit-port-sharing", "true"),
+        ("advertise-address", HOST_ADDRESS),
         // Node names do not resolve on the host.
-        "--kubelet-preferred-address-types=InternalIP".to_owned(),
-        format!("--tls-cert-file={server}"),
-        format!("--tls-private-key-file={server_key}"),
-        format!("--client-ca-file={authority}"),
-        "--authorization-mode=Node,RBAC".to_owned(),
-        "--allow-privileged=true".to_owned(),
-        "--enable-admission-plugins=NodeRestriction".to_owned(),
-        format!("--service-cluster-ip-range={SERVICE_NETWORK}"),
-        "--service-account-issuer=https://kubernetes.default.svc".to_owned(),
-        format!("--service-account-key-file={}", state.certificate("accounts", "crt")),
-        format!("--service-account-signing-key-file={accounts}"),
-        format!("--kubelet-client-certificate={client}"),
-        format!("--kubelet-client-key={client_key}"),
-        format!("--kubelet-certificate-authority={authority}"),
-    ]
+        ("kubelet-preferred-address-types", "InternalIP"),
+        ("tls-cert-file", &server),
+        ("tls-private-key-file", &server_key),
+        ("client-ca-file", &authority),
+        ("allow-privileged", "true"),
+        ("enable-admission-plugins", "NodeRestriction"),
+        ("kubelet-client-certificate", &client),
+        ("kubelet-client-key", &client_key),
+        ("kubelet-certificate-authority", &authority),
+    ])
 }
 
 /// Waits until the API server is ready.
