@@ -7,8 +7,6 @@
 mod draw;
 #[path = "../../../crates/store/tests/hostile.rs"]
 mod hostile;
-#[path = "../../../crates/store/tests/rng.rs"]
-mod rng;
 
 use bytes::Bytes;
 use store::StateMachine;

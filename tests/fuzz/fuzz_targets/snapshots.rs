@@ -8,10 +8,8 @@
 mod draw;
 #[path = "../../../crates/store/tests/hostile.rs"]
 mod hostile;
-#[path = "../../../crates/store/tests/rng.rs"]
-mod rng;
 
-use rng::Rng;
+use fastrand::Rng;
 
 fuzz::fuzz_target!(|data: &[u8]| {
     let (mut rest, mut chunks) = (data, Vec::new());
@@ -21,5 +19,5 @@ fuzz::fuzz_target!(|data: &[u8]| {
         rest = after;
     }
     hostile::seal(&mut chunks);
-    hostile::check_snapshot(&chunks, &mut Rng(1));
+    hostile::check_snapshot(&chunks, &mut Rng::with_seed(1));
 });
