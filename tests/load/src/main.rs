@@ -185,3 +185,11 @@ fn print(value: &impl Serialize) -> Result<()> {
     println!("{text}");
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn definition_of_the_commands_is_consistent() {
+        <super::Line as clap::CommandFactory>::command().debug_assert();
+    }
+}

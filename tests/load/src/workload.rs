@@ -14,6 +14,7 @@ const KEY_DIGITS: usize = 12;
 
 /// Options for the requests.
 #[derive(Args, Clone, Debug)]
+#[group(id = "workload")]
 pub(crate) struct Options {
     /// Kind of requests
     #[arg(long, value_enum)]
