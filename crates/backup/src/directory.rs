@@ -50,8 +50,8 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// Creates the directory, if the repository is one. Only this user can read it: it holds everything
-    /// that the cluster does, also hashes of passwords.
+    /// Creates the directory, if the repository is one. Only this user can read it: it holds
+    /// everything that the cluster does, also hashes of passwords.
     ///
     /// # Errors
     ///

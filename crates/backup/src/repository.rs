@@ -1,4 +1,4 @@
-//! Repositories where backups of clusters are stored.
+//! A repository: the object store or directory that holds the backups of clusters.
 
 use std::fmt;
 use std::fs::DirBuilder;

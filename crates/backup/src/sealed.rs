@@ -12,7 +12,7 @@
 //! ```
 //!
 //! Each file has its own key, which is derived from the given one (HKDF with SHA-256), the head and
-//! the path of the file. So no piece can be changed, left out, or moved to another position or file.
+//! the path of the file. So no piece can be changed, left out, or moved to another place or file.
 //! The key ID tells which key is needed. Numbers are little-endian.
 
 use std::fs;

@@ -18,7 +18,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// How long the source may be silent before it counts as cut off.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 
-/// What a member has observed of the source.
+/// What a member has seen of the source.
 #[derive(Debug, Default)]
 pub(crate) struct Observation {
     /// Revision of the source when it last answered.

@@ -33,7 +33,7 @@ const LEASES_LISTED_AT_ONCE: usize = 5_000;
 pub enum Feature {
     /// What every version supports.
     Base,
-    /// Transactions that are nested deeper than the log format of 0.1.0 allowed at first.
+    /// Transactions that are nested deeper than the first log format allows.
     DeepTransactions,
     /// Commands about users, roles and following another cluster.
     Users,

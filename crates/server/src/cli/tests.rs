@@ -300,7 +300,7 @@ fn verify_finds_damaged_files() {
     let text = run_words(&words).unwrap_err();
     assert!(text.contains("is damaged at offset"), "{text}");
     assert!(text.contains("no sound snapshot fits the log"), "{text}");
-    assert!(run_words(&["verify", "/no/such/origin"]).unwrap_err().contains("cannot verify"));
+    assert!(run_words(&["verify", "/no/such/place"]).unwrap_err().contains("cannot verify"));
 }
 
 #[test]

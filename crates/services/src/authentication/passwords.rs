@@ -222,7 +222,7 @@ mod tests {
     #[tokio::test]
     async fn etcds_hashes_are_understood() {
         let passwords = Passwords::new(4).unwrap();
-        // Issued with golang.org/x/crypto/bcrypt.
+        // Made with golang.org/x/crypto/bcrypt.
         let hash = Arc::from("$2a$04$EArrTNuST8d6kUsHv/4EXeepO54Q9QPx0jR7tJP0dtkLU9uSgZNfy");
         assert_eq!(passwords.check("ä secret".to_owned(), Some(&hash)).await, Ok(true));
         assert_eq!(passwords.check("wrong".to_owned(), Some(&hash)).await, Ok(false));

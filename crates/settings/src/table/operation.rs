@@ -100,8 +100,8 @@ pub(super) const BACKUPS: &[Flag] = &[
         "backup-prefix",
         Kind::Text,
         "",
-        "Path below --backup-url, such as the cluster's name, if several clusters share the repository. \
-         It is created.",
+        "Path below --backup-url, such as the cluster's name, if several clusters share the \
+         repository. It is created.",
     ),
     REPOSITORY_FLAGS[0],
     REPOSITORY_FLAGS[1],
