@@ -42,6 +42,7 @@ mod caller;
 mod chain;
 mod constraints;
 mod error;
+mod fuzz;
 mod identity;
 pub mod jws;
 mod material;
@@ -63,6 +64,7 @@ use std::sync::Arc;
 pub use caller::{CallerTls, Tool};
 pub use error::TlsError;
 pub use error::handshake_failure;
+pub use fuzz::accepts_as_chain;
 pub use identity::Identity;
 pub use server::ServerTls;
 

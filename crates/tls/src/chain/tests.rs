@@ -232,3 +232,21 @@ fn pairs_of_curve_and_digest_that_ring_lacks_are_verified() {
         chains.check_signature(&forged, &certificate).unwrap_err();
     }
 }
+
+#[test]
+fn chain_with_any_damaged_byte_in_what_is_signed_is_refused() {
+    let root = root(UNCHANGED);
+    let middle = below(&root, "middle", UNCHANGED);
+    let client = leaf(&middle, UNCHANGED);
+    let chain = [&**root.der(), &client, middle.der()].concat();
+    assert!(crate::accepts_as_chain(&chain));
+    // The signed part follows a header of four bytes.
+    let begin = root.der().len() + 4;
+    let signed = begin..begin + Certificate::read(&client).unwrap().signature.signed.len();
+    for at in 0..chain.len() {
+        let mut damaged = chain.clone();
+        damaged[at] ^= 1 << (at % 8);
+        let is_accepted = crate::accepts_as_chain(&damaged);
+        assert!(!(is_accepted && signed.contains(&at)), "byte {at}");
+    }
+}
