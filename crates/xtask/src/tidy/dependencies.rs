@@ -140,7 +140,7 @@ const ALLOWED: &[Allowed] = &[
     Allowed { name: "launcher", workspace: &[], outside: Outside::Blocking },
     Allowed {
         name: "fuzz",
-        workspace: &["member", "settings", "store", "mvcc", "raft", "wal", "disk"],
+        workspace: &["member", "settings", "tls", "store", "mvcc", "raft", "wal", "disk"],
         outside: Outside::Any,
     },
     Allowed { name: "load", workspace: &[], outside: Outside::Blocking },
