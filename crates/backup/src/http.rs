@@ -4,6 +4,7 @@
 //! [`SILENCE_MAX`], however large the file is.
 
 mod connect;
+mod proxies;
 
 use std::error::Error;
 use std::io;
@@ -28,7 +29,8 @@ use parking_lot::Mutex;
 use tls::CallerTls;
 use tokio::time::{Instant, Sleep, sleep_until, timeout_at};
 
-use self::connect::{Dialer, Proxies};
+use self::connect::Dialer;
+use self::proxies::Proxies;
 
 /// How long a server may neither take nor send anything.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
@@ -90,7 +92,8 @@ impl HttpService for Client {
                 return Err(failed(HttpErrorKind::Unknown, "credentials are sent only over https"));
             }
             // Without a tunnel, the proxy reads each request.
-            let proxy = self.proxies.to(&parts.uri);
+            let proxy =
+                self.proxies.to(&parts.uri).map_err(|why| failed(HttpErrorKind::Unknown, why))?;
             if let Some(login) = proxy.as_ref().and_then(|proxy| proxy.basic_auth()) {
                 parts.headers.insert(PROXY_AUTHORIZATION, login.clone());
             }

@@ -114,6 +114,10 @@ fn dispatch(
         ["help", ..] => {
             return dispatch(&[&arguments[1..], &["--help".into()]].concat(), environment, out);
         }
+        [_, "help", ..] => {
+            let words = [&arguments[..1], &arguments[2..], &["--help".into()]];
+            return dispatch(&words.concat(), environment, out);
+        }
         [group, rest @ ..] => {
             let names: Vec<&str> = COMMANDS.iter().filter_map(|one| one.name_in(group)).collect();
             match rest.first() {

@@ -1,8 +1,8 @@
 //! The log: one line per event, in etcd's format, written to the configured outputs.
 //!
 //! ```text
-//! {"level":"info","ts":"2026-01-31T12:00:00.000001Z","caller":"src/run.rs:7","msg":"…","term":3}
-//! 2026-01-31T12:00:00.000001Z  info  src/run.rs:7  …  {"term":3}
+//! {"level":"info","ts":"2026-01-31T12:00:00.000001Z","caller":"server/run.rs:7","msg":"…"}
+//! 2026-01-31T12:00:00.000001Z  info  server/run.rs:7  …  {"term":3}
 //! ```
 //!
 //! Each line is written at once and completely. If the reader of a pipe stops reading, the process
@@ -230,6 +230,8 @@ fn level_name(level: Level) -> &'static str {
 
 /// Returns the file name with its directory, and the line number.
 fn caller(file: &str, line: Option<u32>) -> String {
+    // The directory of a crate says more than its `src`.
+    let file = file.replace("/src/", "/");
     let start = file.rmatch_indices('/').nth(1).map_or(0, |(at, _)| at + 1);
     let file = &file[start..];
     line.map_or_else(|| file.to_owned(), |line| format!("{file}:{line}"))
@@ -335,7 +337,7 @@ mod tests {
         std::fs::remove_file(&path).unwrap();
         let mut masked = String::new();
         for line in text.lines() {
-            let (before, after) = line.split_once("src/log.rs:").unwrap();
+            let (before, after) = line.split_once("server/log.rs:").unwrap();
             let after = after.trim_start_matches(|c: char| c.is_ascii_digit());
             masked += &format!("{before}log{after}\n");
         }
@@ -416,7 +418,7 @@ mod tests {
 
     #[test]
     fn callers_are_a_file_in_its_directory() {
-        assert_eq!(caller("crates/server/src/member/driver.rs", Some(7)), "member/driver.rs:7");
+        assert_eq!(caller("crates/member/src/driver.rs", Some(7)), "member/driver.rs:7");
         assert_eq!(caller("src/log.rs", None), "src/log.rs");
         assert_eq!(caller("hyper", Some(1)), "hyper:1");
     }

@@ -54,7 +54,7 @@ fn compare(name: &str, text: &str) {
     }
     assert!(
         fs::read_to_string(&path).is_ok_and(|found| found == text),
-        "docs/reference/{name} is out of date: run `UPDATE_GOLDENFILES=1 cargo xtask test reference`"
+        "{name} is out of date: run `UPDATE_GOLDENFILES=1 cargo xtask test reference`"
     );
 }
 

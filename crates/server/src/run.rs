@@ -179,10 +179,10 @@ fn start(
 /// Starts the threads that serve clients.
 fn shards(config: &Config) -> Result<Shards> {
     let threads = config.client_threads.count(available_parallelism().map_or(1, usize::from));
-    info!(threads, "starting threads for clients");
     if threads == 0 {
         return Ok(Shards::here());
     }
+    info!(threads, "starting threads for clients");
     Shards::spawn(threads)
         .with_context(|| format!("cannot start {threads} threads; lower --client-threads"))
 }

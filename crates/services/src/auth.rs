@@ -50,7 +50,7 @@ impl AuthService {
         if !self.admission.handle().all_support(Feature::Users) {
             return Err(Status::failed_precondition(
                 "etcdserver: users and roles can be changed only while all members are connected \
-                 and run Holdfast 0.2.0 or later",
+                 and support them, as Holdfast 0.2.0 does",
             ));
         }
         let done = self.admission.propose(sender, Command::Auth(change)).await?;

@@ -21,7 +21,11 @@ const BETA: &str = "BETA";
 /// Feature gates of etcd 3.7. None has an effect: each feature is either always on or does not
 /// exist.
 const GATES: [Gate; 9] = [
-    gate("CompactHashCheck", ALPHA, "members compare their data at every compaction"),
+    gate(
+        "CompactHashCheck",
+        ALPHA,
+        "members do not compare their data; use `etcdctl endpoint hashkv`",
+    ),
     gate("FastLeaseKeepAlive", BETA, "keeping a lease alive never waits for the log"),
     gate("InitialCorruptCheck", ALPHA, "checksums of all data are verified at every start"),
     gate("LeaseCheckpoint", ALPHA, "the remaining time of leases is always kept"),

@@ -2,7 +2,6 @@
 
 use std::error::Error;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -13,7 +12,7 @@ use http::uri::Scheme;
 use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
-use hyper_util::client::proxy::matcher::{Intercept, Matcher};
+use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
 use tls::CallerTls;
@@ -21,6 +20,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tower_service::Service;
 
+use super::proxies::{Proxies, host};
 use super::silence;
 
 /// Time limit for connecting to the addresses of a server, and again for the TLS handshake.
@@ -29,46 +29,6 @@ const CONNECT_MAX: Duration = Duration::from_secs(5);
 type Cause = Box<dyn Error + Send + Sync>;
 
 type Connecting<E> = Pin<Box<dyn Future<Output = Result<Stream, E>> + Send>>;
-
-/// The proxies of `HTTPS_PROXY` and `HTTP_PROXY`, except for the hosts of `NO_PROXY`.
-#[derive(Debug)]
-pub(super) struct Proxies(Matcher);
-
-impl Proxies {
-    /// Reads the variables, in upper or lower case. `variable` returns the value of one.
-    pub(super) fn of(variable: impl Fn(&str) -> Option<String>) -> Proxies {
-        let set = |name: &str| variable(name).filter(|value| !value.is_empty());
-        let value =
-            |name: &str| set(name).or_else(|| set(&name.to_lowercase())).unwrap_or_default();
-        let proxies = Matcher::builder().https(value("HTTPS_PROXY")).http(value("HTTP_PROXY"));
-        Proxies(proxies.no(value("NO_PROXY")).build())
-    }
-
-    /// Returns the proxy for a URL, if it has one.
-    pub(super) fn to(&self, uri: &Uri) -> Option<Intercept> {
-        if is_local(host(uri)) { None } else { self.0.intercept(uri) }
-    }
-}
-
-/// Returns whether a host is this machine, or the service that hands it its platform's credentials.
-/// A proxy would reach its own instead.
-fn is_local(host: &str) -> bool {
-    match host.parse() {
-        Ok(IpAddr::V4(address)) => address == Ipv4Addr::LOCALHOST || address.is_link_local(),
-        Ok(IpAddr::V6(address)) => {
-            address.is_loopback()
-                || address.is_unicast_link_local()
-                || address.segments()[..2] == [0xfd00, 0xec2]
-        }
-        Err(_) => ["localhost", "metadata.google.internal"]
-            .iter()
-            .any(|name| host.eq_ignore_ascii_case(name)),
-    }
-}
-
-fn host(uri: &Uri) -> &str {
-    uri.host().unwrap_or_default().trim_matches(['[', ']'])
-}
 
 /// Connects to the server of a URL, or to its proxy.
 #[derive(Clone, Debug)]
@@ -100,7 +60,7 @@ impl Service<Uri> for Dialer {
         let (mut direct, proxy) = (self.direct.clone(), self.proxies.to(&uri));
         Box::pin(async move {
             let name = |uri: &Uri| uri.authority().map(ToString::to_string).unwrap_or_default();
-            let (route, connected) = match proxy {
+            let (route, connected) = match proxy.map_err(io::Error::other)? {
                 None => (name(&uri), direct.call(uri).await),
                 Some(proxy) => (
                     format!("{} through the proxy {}", name(&uri), name(proxy.uri())),
@@ -126,13 +86,6 @@ struct Direct {
 impl Direct {
     /// Connects to a proxy. For `https`, TLS with the server runs in a tunnel.
     async fn through(mut self, proxy: &Intercept, uri: Uri) -> Result<Stream, Cause> {
-        if !matches!(proxy.uri().scheme_str(), Some("http" | "https")) {
-            return Err(
-                "only http and https proxies are supported; name one of these, or add the \
-                        server to NO_PROXY"
-                    .into(),
-            );
-        }
         if uri.scheme() != Some(&Scheme::HTTPS) {
             return Ok(Stream { is_proxied: true, ..self.call(proxy.uri().clone()).await? });
         }
@@ -140,7 +93,8 @@ impl Direct {
         if let Some(login) = proxy.basic_auth() {
             tunnel = tunnel.with_auth(login.clone());
         }
-        let stream = tunnel.call(uri.clone()).await?;
+        let stream =
+            timeout(3 * CONNECT_MAX, tunnel.call(uri.clone())).await.map_err(|_| silence())??;
         self.secure(stream, &uri).await
     }
 

@@ -64,7 +64,8 @@ async fn refused_tunnel_names_the_proxy_but_not_its_password() {
 #[test]
 fn this_machine_and_its_platform_are_reached_without_a_proxy() {
     let proxies = proxies(&[("HTTP_PROXY", "http://proxy.test"), ("no_proxy", ".inside.test")]);
-    let has_proxy = |host| proxies.to(&format!("http://{host}/").parse().unwrap()).is_some();
+    let has_proxy =
+        |host| proxies.to(&format!("http://{host}/").parse().unwrap()).unwrap().is_some();
     assert!(has_proxy("store.test") && has_proxy("10.0.0.1:9000"));
     for host in [
         "store.inside.test",
@@ -76,5 +77,48 @@ fn this_machine_and_its_platform_are_reached_without_a_proxy() {
         "metadata.google.internal",
     ] {
         assert!(!has_proxy(host), "{host}");
+    }
+}
+
+#[test]
+fn exceptions_may_have_wildcards_and_ports() {
+    for (exceptions, server, is_direct) in [
+        ("*", "10.0.0.5:7070", true),
+        ("a.test, *", "store.test", true),
+        ("*.test", "store.test", true),
+        ("*.test", "store.example", false),
+        ("store.test:7443", "store.test:7443", true),
+        ("store.test:443", "store.test", true),
+        ("store.test:7443", "store.test", false),
+        ("10.0.0.5:7070", "10.0.0.5:7070", true),
+        ("10.0.0.0/8", "10.0.0.5", true),
+        ("[fd01::1]:443", "[fd01::1]", true),
+        ("fd01::1:443", "[fd01::1]", false),
+        (",", "store.test", false),
+    ] {
+        let proxies = proxies(&[("HTTPS_PROXY", "proxy.test:3128"), ("NO_PROXY", exceptions)]);
+        let proxy = proxies.to(&format!("https://{server}/").parse().unwrap()).unwrap();
+        assert_eq!(proxy.is_none(), is_direct, "{server} with {exceptions}");
+    }
+}
+
+#[test]
+fn malformed_proxy_is_refused_without_its_password() {
+    let to_store =
+        |proxy| proxies(&[("HTTPS_PROXY", proxy)]).to(&"https://s.test".parse().unwrap());
+    for proxy in [
+        "http://u:SEC/RET@proxy.test:3128",
+        "http://u:SEC#RET@proxy.test:3128",
+        "http://u:SEC@RET@proxy.test:3128",
+        "http://u:SEC",
+        "htp://proxy.test:3128",
+        "socks5://proxy.test:1080",
+        "http://proxy.test:99999",
+    ] {
+        let error = to_store(proxy).expect_err(proxy).to_string();
+        assert!(error.starts_with("HTTPS_PROXY is not") && !error.contains("SEC"), "{error}");
+    }
+    for proxy in ["http://u:SEC%2FRET@proxy.test:3128/", "https://[fd01::1]:3128", "proxy.test"] {
+        assert!(to_store(proxy).unwrap().is_some(), "{proxy}");
     }
 }

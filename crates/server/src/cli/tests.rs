@@ -342,6 +342,10 @@ fn every_command_is_in_the_help_of_every_level() {
             assert_eq!(help_of(&[level, &["-h"]].concat()), help);
             assert_eq!(help_of(&[&["help"], level].concat()), help);
         }
+        if let [group, word] = name[..] {
+            assert_eq!(help_of(&[group, "help"]), help_of(&["help", group]));
+            assert_eq!(help_of(&[group, "help", word]), help_of(&["help", group, word]));
+        }
         assert!(help_of(&["help"]).contains(&line), "{}", command.name);
     }
 }

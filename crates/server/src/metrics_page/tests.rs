@@ -115,7 +115,7 @@ const BOUNDS: &[(&str, &str, &str, usize)] = &[
 
 /// Returns a page with every metric that a member without backups and following has.
 pub(crate) fn page() -> String {
-    let arguments = ["--metrics".into(), "extensive".into()];
+    let arguments = ["--metrics=extensive".into(), "--data-dir=.".into()];
     let Ok(Loaded::Member(config, _)) = load(&arguments, &BTreeMap::new()) else {
         panic!("these settings start a member");
     };
