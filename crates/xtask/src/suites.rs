@@ -111,6 +111,7 @@ const SUITES: [Suite; 2] = [
                  Test(EtcdDeprecatedFlags|V2Deprecation).*",
                 "they wait for messages of etcd's log",
             ),
+            ("TestCtlV3Version", "it checks only the version of etcdctl"),
             ("TestNoMetricsMissing", "it wants metrics of parts that Holdfast does not have"),
             (
                 "TestHTTPHealthHandler/network_partitioned",

@@ -75,7 +75,9 @@ impl Results {
         if name.ends_with("Auth") && UNWRITTEN.iter().any(|start| name.starts_with(start)) {
             return Verdict::LeftOut("etcd has not written it yet".to_owned());
         }
-        Verdict::Skipped(messages.last().map_or("no reason given", |last| last.trim()).to_owned())
+        // The further lines of a message are indented more.
+        let last = messages.iter().rfind(|line| !line.starts_with("     "));
+        Verdict::Skipped(last.map_or("no reason given", |last| last.trim()).to_owned())
     }
 }
 

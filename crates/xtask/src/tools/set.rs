@@ -107,7 +107,8 @@ pub(super) const SETS: &[Set] = &[
             ("go.etcd.io/etcd/etcdutl/v3", "3.7.5"),
         ],
         replaces: Replaces::None,
-        linker_flags: "",
+        // The tests expect the server to report their own version, and Holdfast reports this one.
+        linker_flags: "-X go.etcd.io/etcd/api/v3/version.Version=3.7.1",
         source: None,
         makes: Makes::Tests,
         tools: &[
