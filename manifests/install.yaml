@@ -123,7 +123,6 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch, list]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # To detect that the node with a member's volume no longer exists.
@@ -146,7 +145,6 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [get, list, watch]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # Extends the default roles view, edit and admin to RaftClusters and RaftBackups.
@@ -168,7 +166,6 @@ rules:
   - apiGroups: [raft.holdfast.dev]
     resources: [raftclusters, raftclusters/status, raftbackups, raftbackups/status]
     verbs: [get, list, watch]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -213,7 +210,6 @@ subjects:
   - kind: ServiceAccount
     name: holdfast-operator
     namespace: holdfast-system
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -235,7 +231,6 @@ subjects:
   - kind: ServiceAccount
     name: holdfast-operator
     namespace: holdfast-system
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # Leader election among the replicas.
@@ -259,7 +254,6 @@ rules:
     resources: [leases]
     resourceNames: [holdfast-operator]
     verbs: [get, update, patch]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -282,7 +276,6 @@ subjects:
   - kind: ServiceAccount
     name: holdfast-operator
     namespace: holdfast-system
-
 ---
 # Source: holdfast-operator/templates/deployment.yaml
 apiVersion: apps/v1
@@ -396,4 +389,4 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: holdfast-operator
                     app.kubernetes.io/instance: holdfast-operator
-# Sources: f84ecc57
+# Sources: 0c008caa

@@ -1,8 +1,10 @@
 //! Scripts of `kubectl` commands for RaftCluster, with the recorded answers of a real API server.
 //!
 //! ```text
-//! UPDATE_GOLDENFILES=1 cargo test -p tests kubernetes     records the answers again
+//! TOOLS_FROM_SOURCE=1 UPDATE_GOLDENFILES=1 cargo test -p tests kubernetes
 //! ```
+//!
+//! records the answers again, from the newest Kubernetes.
 //!
 //! Each directory of `scripts` is a topic, and each file shows one fact. All scripts use the same
 //! API server; the objects of a script are deleted after it.
@@ -39,6 +41,36 @@ fn scripts() -> Vec<PathBuf> {
     scripts
 }
 
+/// Returns whether a script printed what is recorded. Where a validation rule refuses a value,
+/// Kubernetes 1.34 names the value's type, and the recorded version shows the value. 1.34 also
+/// refuses a fraction once, and the recorded version twice.
+fn agrees(played: &str, recorded: &str) -> bool {
+    const MARK: &str = "Invalid value: ";
+    const REPEATED: &str = "Checked value must be of type integer";
+    const TYPES: [&str; 6] = ["", "array", "boolean", "integer", "object", "string"];
+    let line_agrees = |(played, recorded): (&str, &str)| {
+        let shows_type = |name: &&str| {
+            played.split_once(&format!("{MARK}\"{name}\": ")).is_some_and(|(field, message)| {
+                recorded.starts_with(&format!("{field}{MARK}"))
+                    && recorded.ends_with(&format!(": {message}"))
+            })
+        };
+        played == recorded || TYPES.iter().any(shows_type)
+    };
+    let is_kept = |line: &&str| !line.contains(REPEATED) || played.contains(REPEATED);
+    let recorded: Vec<&str> = recorded.lines().filter(is_kept).collect();
+    played.lines().count() == recorded.len() && played.lines().zip(recorded).all(line_agrees)
+}
+
+#[test]
+fn answers_may_differ_only_in_how_they_show_the_value() {
+    let recorded = r#"spec.version: Invalid value: "v1": use three numbers"#;
+    assert!(agrees(r#"spec.version: Invalid value: "string": use three numbers"#, recorded));
+    assert!(!agrees(r#"spec.image: Invalid value: "string": use three numbers"#, recorded));
+    assert!(!agrees(r#"spec.version: Invalid value: "string": use two numbers"#, recorded));
+    assert!(!agrees(r#"spec.version: Invalid value: "v2": use three numbers"#, recorded));
+}
+
 #[test]
 fn server_says_what_is_recorded() {
     let Some(programs) = or_skip("kubernetes", Programs::find()) else { return };
@@ -48,7 +80,7 @@ fn server_says_what_is_recorded() {
     for path in scripts() {
         let recorded = fs::read_to_string(&path).expect("a script is text");
         match goldenscript::generate(&mut stage, &recorded) {
-            Ok(played) if played == recorded => {}
+            Ok(played) if agrees(&played, &recorded) => {}
             Ok(played) if is_recording => fs::write(&path, played).expect("it can be written"),
             Ok(played) => failures.push(format!("{}:\n{played}", path.display())),
             Err(error) => failures.push(format!("{}: {error}", path.display())),

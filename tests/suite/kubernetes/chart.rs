@@ -124,7 +124,10 @@ impl Helm {
     /// Runs a Helm command for our release and chart.
     fn on_chart(&self, command: &str, more: &[&str]) -> Result<String> {
         let chart = self.chart.to_str().context("paths are text")?;
-        self.run(&[&[command, RELEASE, chart, "--namespace", NAMESPACE], more].concat())
+        let text =
+            self.run(&[&[command, RELEASE, chart, "--namespace", NAMESPACE], more].concat())?;
+        // Versions of Helm differ in whether a document ends with an empty line.
+        Ok(text.replace("\n\n---\n", "\n---\n"))
     }
 }
 
@@ -244,19 +247,18 @@ fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
 
 #[test]
 fn alerts_and_dashboard_use_metrics_that_there_are() {
-    let metrics = programs::workspace().join("crates/server/src/metrics");
-    let mut sources: String = fs::read_dir(metrics)
-        .expect("there are metrics")
-        .map(|file| fs::read_to_string(file.expect("it is listed").path()).expect("it is text"))
-        .collect();
-    sources.push_str(&text_of("crates/operator/src/metrics.rs"));
+    // Other tests compare these pages with the metrics of the programs.
+    let listed = text_of("docs/reference/metrics.md") + &text_of("docs/reference/operator.md");
+    let volume = text_of("crates/metrics/src/volume.rs");
     for file in ["alerts.yaml", "dashboard.json"] {
         let text = text_of(&format!("charts/holdfast-operator/files/{file}"));
         let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         let is_ours = |word: &&str| word.starts_with("etcd_") || word.starts_with("holdfast_");
         for word in words.filter(is_ours) {
             let name = word.strip_suffix("_bucket").unwrap_or(word);
-            assert!(sources.contains(&format!("\"{name}\"")), "{file} uses {name}: there is none");
+            let exists = listed.contains(&format!("| `{name}` |"))
+                || volume.contains(&format!("\"{name}\""));
+            assert!(exists, "{file} uses {name}: there is none");
         }
     }
 }

@@ -124,9 +124,10 @@ fn without_ages(answer: &str) -> String {
     lines.collect()
 }
 
-/// Returns whether a word is an age such as `7s`.
+/// Returns whether a word is an age such as `7s`, `2m` or `2m46s`.
 fn is_age(word: &str) -> bool {
-    word.strip_suffix('s').is_some_and(|number| number.parse::<u32>().is_ok())
+    let numbers = word.strip_suffix(['s', 'm']);
+    numbers.is_some_and(|numbers| numbers.split('m').all(|number| number.parse::<u32>().is_ok()))
 }
 
 /// Returns the manifest of a cluster. `spec` is YAML on one line, or `None` for a manifest without

@@ -88,7 +88,6 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch, list]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # To detect that the node with a member's volume no longer exists.
@@ -111,7 +110,6 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [get, list, watch]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # Extends the default roles view, edit and admin to RaftClusters and RaftBackups.
@@ -133,7 +131,6 @@ rules:
   - apiGroups: [raft.holdfast.dev]
     resources: [raftclusters, raftclusters/status, raftbackups, raftbackups/status]
     verbs: [get, list, watch]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -178,7 +175,6 @@ subjects:
   - kind: ServiceAccount
     name: holdfast-operator
     namespace: holdfast-system
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -200,7 +196,6 @@ subjects:
   - kind: ServiceAccount
     name: holdfast-operator
     namespace: holdfast-system
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # Leader election among the replicas.
@@ -224,7 +219,6 @@ rules:
     resources: [leases]
     resourceNames: [holdfast-operator]
     verbs: [get, update, patch]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -247,7 +241,6 @@ subjects:
   - kind: ServiceAccount
     name: holdfast-operator
     namespace: holdfast-system
-
 ---
 # Source: holdfast-operator/templates/deployment.yaml
 apiVersion: apps/v1
@@ -379,7 +372,6 @@ metadata:
     helm.sh/hook-weight: "-2"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 automountServiceAccountToken: false
-
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -406,7 +398,6 @@ rules:
     resources: [raftclusters]
     resourceNames: [trial]
     verbs: [get, delete]
-
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -433,7 +424,6 @@ subjects:
   - kind: ServiceAccount
     name: holdfast-operator-trial
     namespace: holdfast-system
-
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
 apiVersion: v1

@@ -91,7 +91,6 @@ rules:
   - apiGroups: [cert-manager.io]
     resources: [certificates]
     verbs: [get, list, watch, create, patch, delete]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # To detect that the node with a member's volume no longer exists.
@@ -114,7 +113,6 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [get, list, watch]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # Extends the default roles view, edit and admin to RaftClusters and RaftBackups.
@@ -136,7 +134,6 @@ rules:
   - apiGroups: [raft.holdfast.dev]
     resources: [raftclusters, raftclusters/status, raftbackups, raftbackups/status]
     verbs: [get, list, watch]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -181,7 +178,6 @@ subjects:
   - kind: ServiceAccount
     name: store-operator
     namespace: holdfast-system
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -203,7 +199,6 @@ subjects:
   - kind: ServiceAccount
     name: store-operator
     namespace: holdfast-system
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # Leader election among the replicas.
@@ -227,7 +222,6 @@ rules:
     resources: [leases]
     resourceNames: [store-operator]
     verbs: [get, update, patch]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -250,7 +244,6 @@ subjects:
   - kind: ServiceAccount
     name: store-operator
     namespace: holdfast-system
-
 ---
 # Source: holdfast-operator/templates/deployment.yaml
 apiVersion: apps/v1
@@ -390,7 +383,6 @@ spec:
       interval: 30s
       # The label namespace of these metrics is the namespace of the cluster, not of the operator.
       honorLabels: true
-
 ---
 # Source: holdfast-operator/templates/podmonitor.yaml
 apiVersion: monitoring.coreos.com/v1
@@ -755,7 +747,6 @@ metadata:
     helm.sh/hook-weight: "-2"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 automountServiceAccountToken: false
-
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -782,7 +773,6 @@ rules:
     resources: [raftclusters]
     resourceNames: [trial]
     verbs: [get, delete]
-
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -809,7 +799,6 @@ subjects:
   - kind: ServiceAccount
     name: store-operator-trial
     namespace: holdfast-system
-
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
 apiVersion: v1

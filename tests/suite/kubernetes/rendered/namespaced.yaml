@@ -66,7 +66,6 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch, list]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # Leader election among the replicas.
@@ -90,7 +89,6 @@ rules:
     resources: [leases]
     resourceNames: [holdfast-operator]
     verbs: [get, update, patch]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -113,7 +111,6 @@ subjects:
   - kind: ServiceAccount
     name: holdfast
     namespace: holdfast-system
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -269,7 +266,6 @@ metadata:
     helm.sh/hook-weight: "-2"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 automountServiceAccountToken: false
-
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -296,7 +292,6 @@ rules:
     resources: [raftclusters]
     resourceNames: [trial]
     verbs: [get, delete]
-
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -323,7 +318,6 @@ subjects:
   - kind: ServiceAccount
     name: holdfast-operator-trial
     namespace: holdfast-system
-
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
 apiVersion: v1

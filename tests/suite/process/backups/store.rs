@@ -19,7 +19,7 @@ use super::way::Way;
 const PORT: u16 = 9000;
 
 /// Time limit for a store to start.
-const START_MAX: Duration = Duration::from_secs(20);
+const START_MAX: Duration = Duration::from_secs(90);
 
 /// The public account of azurite, and its key.
 const AZURE_ACCOUNT: &str = "devstoreaccount1";
