@@ -40,6 +40,7 @@ pub struct Issued {
 
 impl Authority {
     /// Creates an authority and writes its certificate to `ca.pem`.
+    #[expect(clippy::new_without_default, reason = "it creates a directory")]
     pub fn new() -> Authority {
         let directory = TempDir::new().unwrap();
         let mut params = CertificateParams::default();
