@@ -55,7 +55,6 @@ spec:
     matchLabels:
       app.kubernetes.io/name: holdfast-operator
       app.kubernetes.io/instance: holdfast-operator
-
 ---
 # Source: holdfast-operator/templates/serviceaccount.yaml
 apiVersion: v1
@@ -71,7 +70,6 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: holdfast-operator-0.2.0
 automountServiceAccountToken: false
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # Rights on clusters and on everything that belongs to them.
@@ -188,7 +186,6 @@ rules:
   - apiGroups: [raft.holdfast.dev]
     resources: [raftclusters/scale]
     verbs: [get, update, patch]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1

@@ -20,7 +20,6 @@ spec:
     matchLabels:
       app.kubernetes.io/name: holdfast-operator
       app.kubernetes.io/instance: holdfast-operator
-
 ---
 # Source: holdfast-operator/templates/serviceaccount.yaml
 apiVersion: v1
@@ -36,7 +35,6 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: holdfast-operator-0.2.0
 automountServiceAccountToken: false
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # Rights on clusters and on everything that belongs to them.
@@ -156,7 +154,6 @@ rules:
   - apiGroups: [raft.holdfast.dev]
     resources: [raftclusters/scale]
     verbs: [get, update, patch]
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -357,7 +354,6 @@ spec:
           tolerationSeconds: 60
       affinity:
         nodeAffinity: {}
-
 ---
 # Source: holdfast-operator/templates/podmonitor.yaml
 apiVersion: monitoring.coreos.com/v1
@@ -411,7 +407,6 @@ spec:
       relabelings:
         - sourceLabels: [__meta_kubernetes_pod_label_raft_holdfast_dev_cluster]
           targetLabel: cluster
-
 ---
 # Source: holdfast-operator/templates/prometheusrule.yaml
 apiVersion: monitoring.coreos.com/v1

@@ -13,7 +13,6 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: holdfast-operator-0.2.0
 automountServiceAccountToken: false
-
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # Rights on clusters and on everything that belongs to them.
@@ -133,7 +132,6 @@ subjects:
   - kind: ServiceAccount
     name: holdfast
     namespace: holdfast-system
-
 ---
 # Source: holdfast-operator/templates/deployment.yaml
 apiVersion: apps/v1
