@@ -1,6 +1,6 @@
 //! The steps of the gate.
 //!
-//! Every command of cargo selects the whole workspace and a kind of target that brings the
+//! Commands of cargo select the whole workspace and a kind of target that brings the
 //! dev-dependencies. Dependencies then get the same features each time, and are compiled once.
 
 use std::fs;
@@ -195,7 +195,9 @@ fn clippy(job: &mut Job<'_>) -> Result<()> {
 }
 
 fn docs(job: &mut Job<'_>) -> Result<()> {
-    let line = cargo("doc --workspace --lib --bins --examples --no-deps --document-private-items");
+    // This checks a few dependencies again. With `--examples` it would not, but `--bins` must then
+    // be named too, and the pages of programs would overwrite those of their libraries.
+    let line = cargo("doc --workspace --no-deps --document-private-items");
     job.check(line.with_variable("RUSTDOCFLAGS", "-D warnings"))
 }
 
