@@ -172,7 +172,7 @@ impl KvService {
         {
             return Err(Status::invalid_argument(format!(
                 "etcdserver: the transaction is nested more than {TXN_DEPTH_FIRST_RELEASE} deep, \
-                 which requires all members to be connected and to support it, as Holdfast 0.2.0 does"
+                 which requires all members to be connected and to support it, as 0.2.0 does"
             )));
         }
         let done = self.admission.propose(sender, Command::Txn(txn)).await?;

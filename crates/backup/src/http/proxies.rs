@@ -16,8 +16,8 @@ pub(super) struct Proxies {
 /// A variable names no usable proxy. The message leaves out the value, which may hold a password.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error(
-    "{0} is not the URL of a proxy: write http://HOST:PORT or https://HOST:PORT, and percent-encode \
-     `/`, `?`, `#` and `@` in a user or password"
+    "{0} is not the URL of a proxy: write http://HOST:PORT or https://HOST:PORT, and \
+     percent-encode `/`, `?`, `#` and `@` in a user or password"
 )]
 pub(super) struct InvalidProxy(&'static str);
 

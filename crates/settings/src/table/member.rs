@@ -129,8 +129,9 @@ pub(super) const MEMBER: &[Flag] = &[
         "client-threads",
         Kind::Text,
         "auto",
-        "Number of threads that serve clients, up to 1024. With 0, the thread that runs Raft serves \
-         them. auto is 0 on up to two processors, and otherwise the number of processors minus 1.",
+        "Number of threads that serve clients, up to 1024. With 0, the thread that runs Raft \
+         serves them. auto is 0 on up to two processors, and otherwise the number of processors \
+         minus 1.",
     ),
     flag(
         "grpc-keepalive-min-time",
