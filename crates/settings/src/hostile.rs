@@ -55,25 +55,17 @@ mod tests {
                          --initial-advertise-peer-urls=http://a:1\0--quota-backend-bytes=0x10\0\
                          --auto-compaction-retention=72h3m0.5s";
 
-    /// Returns a pseudorandom number below `limit` (xorshift).
-    fn below(state: &mut u64, limit: usize) -> usize {
-        *state ^= *state << 13;
-        *state ^= *state >> 7;
-        *state ^= *state << 17;
-        usize::try_from(*state >> 33).unwrap() % limit
-    }
-
     #[test]
     fn no_settings_make_reading_panic() {
-        let (mut state, mut taken) = (7, 0);
+        let (mut random, mut taken) = (fastrand::Rng::with_seed(7), 0);
         for round in 0..ROUNDS {
             let mut bytes = [FILE, FLAGS][round % 2].as_bytes().to_vec();
-            for _ in 0..=below(&mut state, 3) {
-                let at = 1 + below(&mut state, bytes.len() - 1);
-                let end = bytes.len().min(at + below(&mut state, 20));
-                match below(&mut state, 4) {
-                    0 => bytes[at] ^= 1 << below(&mut state, 8),
-                    1 => bytes[at] = b"\0\n :-=,'\"[{&*#%\x1b\xff"[below(&mut state, 17)],
+            for _ in 0..=random.usize(..3) {
+                let at = 1 + random.usize(..bytes.len() - 1);
+                let end = bytes.len().min(at + random.usize(..20));
+                match random.usize(..4) {
+                    0 => bytes[at] ^= 1 << random.usize(..8),
+                    1 => bytes[at] = b"\0\n :-=,'\"[{&*#%\x1b\xff"[random.usize(..17)],
                     2 => drop(bytes.drain(at..end)),
                     _ => bytes.extend_from_within(at..end),
                 }

@@ -249,15 +249,13 @@ fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
 fn alerts_and_dashboard_use_metrics_that_there_are() {
     // Other tests compare these pages with the metrics of the programs.
     let listed = text_of("docs/reference/metrics.md") + &text_of("docs/reference/operator.md");
-    let volume = text_of("crates/metrics/src/volume.rs");
     for file in ["alerts.yaml", "dashboard.json"] {
         let text = text_of(&format!("charts/holdfast-operator/files/{file}"));
         let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         let is_ours = |word: &&str| word.starts_with("etcd_") || word.starts_with("holdfast_");
         for word in words.filter(is_ours) {
             let name = word.strip_suffix("_bucket").unwrap_or(word);
-            let exists = listed.contains(&format!("| `{name}` |"))
-                || volume.contains(&format!("\"{name}\""));
+            let exists = listed.contains(&format!("| `{name}` |"));
             assert!(exists, "{file} uses {name}: there is none");
         }
     }

@@ -13,19 +13,12 @@ use super::*;
 const ORIGIN: Header = Header { cluster_id: 1, member_id: 2, revision: 0, raft_term: 0 };
 const INTERVAL: Duration = Duration::from_millis(100);
 
-/// A random number generator (`SplitMix64`).
-struct Rng(u64);
+/// Random choices from a seed.
+struct Rng(fastrand::Rng);
 
 impl Rng {
-    fn draw(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let word = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let word = (word ^ (word >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        word ^ (word >> 31)
-    }
-
     fn below(&mut self, end: u64) -> u64 {
-        self.draw() % end
+        self.0.u64(..end)
     }
 
     fn one_in(&mut self, times: u64) -> bool {
@@ -92,7 +85,7 @@ fn wants(request: &WatchCreateRequest, version: &Version) -> bool {
 
 impl World {
     fn new(seed: u64) -> World {
-        let mut rng = Rng(seed);
+        let mut rng = Rng(fastrand::Rng::with_seed(seed));
         let changes = rng.pick(&[1, 3, 256]);
         let limits = Limits {
             divide_at: rng.pick(&[100, 400, 1 << 20]),
