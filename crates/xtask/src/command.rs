@@ -55,7 +55,8 @@ impl CommandLine {
                 command
             }
             [program, args @ ..] => {
-                let mut command = Command::new(program);
+                // It may run cargo, as nextest does.
+                let mut command = without_package(Command::new(program));
                 command.args(args);
                 command
             }
@@ -94,11 +95,13 @@ pub(crate) fn on_path(name: &str) -> Option<PathBuf> {
 }
 
 /// Returns a command for the cargo that runs xtask, or for the one on PATH.
-///
+pub fn cargo_command() -> Command {
+    without_package(Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into())))
+}
+
 /// Removes the variables in which `cargo run` describes xtask's own package. Build scripts of
 /// dependencies read the same variables, and a change of them would rebuild half of the server.
-pub fn cargo_command() -> Command {
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+fn without_package(mut command: Command) -> Command {
     for (name, _) in std::env::vars_os() {
         if name.to_str().is_some_and(describes_a_package) {
             command.env_remove(name);
@@ -155,11 +158,13 @@ mod tests {
     #[test]
     fn cargo_does_not_inherit_the_package_of_its_caller() {
         assert!(std::env::var_os("CARGO_PKG_NAME").is_some(), "cargo runs this test");
-        let command = cargo_command();
-        let removed =
-            |name: &str| command.get_envs().any(|(n, value)| n == name && value.is_none());
-        assert!(removed("CARGO_PKG_NAME") && removed("CARGO_MANIFEST_DIR"));
-        assert!(!removed("CARGO_HOME") && !removed("CARGO"), "settings are passed on");
+        let nextest = CommandLine::new(["cargo-nextest"]).command(Path::new(".")).unwrap();
+        for command in [cargo_command(), nextest] {
+            let removed =
+                |name: &str| command.get_envs().any(|(n, value)| n == name && value.is_none());
+            assert!(removed("CARGO_PKG_NAME") && removed("CARGO_MANIFEST_DIR"));
+            assert!(!removed("CARGO_HOME") && !removed("CARGO"), "settings are passed on");
+        }
     }
 
     #[test]
