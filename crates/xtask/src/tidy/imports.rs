@@ -379,9 +379,9 @@ mod tests {
             ("src/a.rs", "mod x;\n#[path = \"../shared.rs\"]\nmod y;"),
             ("src/a/x/mod.rs", "mod z;"),
             ("src/a/x/z.rs", "\nuse crate::b::B;"),
-            ("/shared.rs", "use crate::b::B;"),
+            ("shared.rs", "use crate::b::B;"),
         ];
-        assert_eq!(edges("", &files), ["a b /shared.rs:1", "a b src/a/x/z.rs:2"]);
+        assert_eq!(edges("", &files), ["a b shared.rs:1", "a b src/a/x/z.rs:2"]);
     }
 
     #[test]
