@@ -26,6 +26,11 @@ const RUST_CLIENT: &str = "client-in-rust";
 const SERVER_TESTS: &str = "binary_id(=server::program) or (binary_id(=tests::suite) \
                             and not test(/^kubernetes::(chart|definition|server_says)/))";
 
+/// Number of parts of the process tests, of which the plain gate runs one with client threads.
+const THREADS_PARTS: u32 = 3;
+/// Number of random operations that the plain gate compares with etcd: a quarter of all.
+const DIFFERENTIAL_OPS: &str = "25000";
+
 const NEXTEST: Need = Need::Checker("cargo-nextest");
 const MACHETE: Need = Need::Checker("cargo-machete");
 const DENY: Need = Need::Checker("cargo-deny");
@@ -257,16 +262,28 @@ fn tests(job: &mut Job<'_>) -> Result<()> {
             "the operator's model with a fault at nine of ten writes",
             "only with --full",
         );
+        job.leave_out("three quarters of the operations compared with etcd", "only with --full");
     }
-    run_tests(job, "0", "all()", "--tests")
+    run_tests(job, "0", &["--filterset", "all()"], "--tests")
 }
 
 fn threads(job: &mut Job<'_>) -> Result<()> {
-    run_tests(job, "3", SERVER_TESTS, "--test suite --test program")
+    let part = job.gate.sample.filter(|_| nextest(job).is_some()).map(|n| n % THREADS_PARTS + 1);
+    if part.is_some() {
+        job.leave_out("two thirds of the process tests with client threads", "only with --full");
+    }
+    let part = part.map_or("hash:1/1".to_owned(), |part| format!("hash:{part}/{THREADS_PARTS}"));
+    let selection = ["--filterset", SERVER_TESTS, "--partition", &part];
+    run_tests(job, "3", &selection, "--test suite --test program")
 }
 
-/// Runs the tests that match nextest's `filter`, or without nextest those in cargo's `targets`.
-fn run_tests(job: &mut Job<'_>, client_threads: &str, filter: &str, targets: &str) -> Result<()> {
+/// Runs the tests of nextest's `selection`, or without nextest those in cargo's `targets`.
+fn run_tests(
+    job: &mut Job<'_>,
+    client_threads: &str,
+    selection: &[&str],
+    targets: &str,
+) -> Result<()> {
     let path = |name: &str| text(&job.gate.directory.join(name));
     let (line, format) = match nextest(job) {
         Some(nextest) => {
@@ -275,7 +292,8 @@ fn run_tests(job: &mut Job<'_>, client_threads: &str, filter: &str, targets: &st
             let slots = std::thread::available_parallelism().map_or(1, NonZero::get) + 1;
             let line = nextest
                 .with(["run", "--binaries-metadata", &path("binaries.json")])
-                .with(["--cargo-metadata", &path("metadata.json"), "--filterset", filter])
+                .with(["--cargo-metadata", &path("metadata.json")])
+                .with(selection.iter().copied())
                 .with(["--test-threads", &slots.to_string(), "--message-format", "libtest-json"])
                 .with_variable("NEXTEST_EXPERIMENTAL_LIBTEST_JSON", "1");
             (line, Format::Nextest)
@@ -284,7 +302,9 @@ fn run_tests(job: &mut Job<'_>, client_threads: &str, filter: &str, targets: &st
     };
     let line = with_programs(job, line).with_variable(CLIENT_THREADS, client_threads);
     let line = match job.gate.sample {
-        Some(sample) => line.with_variable("TESTS_SAMPLE", &sample.to_string()),
+        Some(sample) => line
+            .with_variable("TESTS_SAMPLE", &sample.to_string())
+            .with_variable("DIFFERENTIAL_OPS", DIFFERENTIAL_OPS),
         None => {
             line.with_variable("TESTS_ALL_FAULTS", "1").with_variable("TESTS_ALL_VERSIONS", "1")
         }
