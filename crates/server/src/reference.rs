@@ -103,7 +103,7 @@ fn reference_of_flags_is_current() {
         text += &format!("\n## {}\n\n{}", group.title, table([group]));
     }
     text += "\n## Feature gates\n\n";
-    text.extend(FeatureGates::known().map(|gate| format!("- {}\n", cell(&gate))));
+    text.extend(FeatureGates::known().map(|gate| format!("- {}\n", cell(gate))));
     compare("flags.md", &text);
 }
 
