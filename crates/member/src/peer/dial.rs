@@ -66,7 +66,7 @@ impl Dialer {
     ///
     /// # Errors
     ///
-    /// If no address answers within [`HELLO_TIMEOUT`]. The error is that of the attempt that got
+    /// If no address answers within `HELLO_TIMEOUT`. The error is that of the attempt that got
     /// furthest.
     pub async fn call(&self, urls: &[Url], hello: &Hello) -> Result<Answer, CallError> {
         Race::new(self, urls, hello).run().await
