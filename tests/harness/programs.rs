@@ -15,6 +15,8 @@ use xtask::workspace::Workspace;
 pub enum Server {
     /// etcd.
     Etcd,
+    /// An earlier etcd, by the name of its tool.
+    EarlierEtcd(&'static str),
     /// Holdfast.
     Holdfast,
 }
@@ -28,6 +30,8 @@ impl Server {
     pub fn program(self) -> Result<PathBuf> {
         match self {
             Server::Etcd => etcd(),
+            Server::EarlierEtcd(name @ "etcd-3.4") => tools::checker(name),
+            Server::EarlierEtcd(name) => tool(name),
             Server::Holdfast => holdfast(),
         }
     }
@@ -37,6 +41,7 @@ impl Server {
     pub fn name(self) -> &'static str {
         match self {
             Server::Etcd => "etcd",
+            Server::EarlierEtcd(name) => name,
             Server::Holdfast => "holdfast",
         }
     }
@@ -173,6 +178,26 @@ pub fn definition_checkers() -> impl Iterator<Item = (&'static str, Result<PathB
         record::add(&names.split_off(1).join(", "), reason).expect("the record is writable");
     }
     names.into_iter().map(|name| (name.trim_start_matches("crdcheck-"), tool(name)))
+}
+
+/// Returns etcd 3.5 and 3.6, which take minutes to build, if `TESTS_ALL_VERSIONS` is set.
+pub fn built_earlier_etcds() -> impl Iterator<Item = Server> {
+    let (names, are_wanted) =
+        (["etcd-3.5", "etcd-3.6"], env::var_os("TESTS_ALL_VERSIONS").is_some());
+    if !are_wanted {
+        let reason = Verdict::LeftOut("only with --full".to_owned());
+        record::add(&names.join(", "), reason).expect("the record is writable");
+    }
+    names.into_iter().filter(move |_| are_wanted).map(Server::EarlierEtcd)
+}
+
+/// Returns the path of `etcdctl` 3.4, which has Go's client of that time.
+///
+/// # Errors
+///
+/// If it cannot be installed.
+pub fn old_etcdctl() -> Result<PathBuf> {
+    tools::checker("etcdctl-3.4")
 }
 
 /// Returns the path of `holdfast-operator`: the one in `HOLDFAST_OPERATOR_BIN`, or the one that

@@ -11,6 +11,7 @@ use tests::{Cluster, Options, Server};
 
 mod go;
 mod mirror;
+mod old;
 mod rust;
 
 /// Time limit for each half of a program.

@@ -74,7 +74,7 @@ fn play(path: &Path, server: Server) -> Result<Option<String>> {
 /// Runs all scripts of a topic, several at a time, and reports each that differs.
 fn play_topic(topic: &str) {
     let needed = match server() {
-        Server::Etcd => programs::etcd(),
+        Server::Etcd | Server::EarlierEtcd(_) => programs::etcd(),
         Server::Holdfast if topic == "etcdctl" => programs::etcdctl(),
         Server::Holdfast => Ok(programs::holdfast().expect("holdfast builds")),
     };

@@ -111,7 +111,7 @@ fn decoded(base64: &str) -> Result<String> {
 }
 
 /// Returns a program of the Python packages in `consumers/requirements.txt`.
-fn python_program(name: &str) -> Result<PathBuf> {
+pub(crate) fn python_program(name: &str) -> Result<PathBuf> {
     let program = programs::target().join("python/bin").join(name);
     ensure!(
         program.is_file(),

@@ -3,72 +3,62 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
-use anyhow::{Context, anyhow};
+use async_trait::async_trait;
 use bytes::Bytes;
-use etcd_api::etcdserverpb as api;
+use etcd_api::etcdserverpb::watch_client::WatchClient;
 use etcd_api::etcdserverpb::watch_request::RequestUnion;
 use etcd_api::mvccpb::event::EventType;
 use etcd_api::mvccpb::{Event, KeyValue};
+use etcd_api::{Refusal, etcdserverpb as api};
+use follow_core::{CallError, Changes, Feed};
 use mvcc::{Change, Kind, Revision};
 use prost::Message;
 use store::Record;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
-use tokio::time::timeout;
-use tonic::Streaming;
-
-use crate::Stop;
-use crate::source::SourceClient;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::metadata::MetadataValue;
+use tonic::{Request, Status, Streaming};
+use transport::channel::Channel;
 
 /// How many bytes may wait while a copy is made.
 const WAITING_BYTES_MAX: usize = 1 << 30;
 
-/// Time limit for the answer to a request for a watch.
-const CREATE_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// Bytes that a record takes in addition to its message: its key and lengths.
 const RECORD_BYTES: usize = 24;
-
-/// The changes of one revision.
-#[derive(Clone, Debug)]
-pub(crate) struct Changes {
-    pub(crate) revision: u64,
-    pub(crate) records: Vec<Record>,
-    /// The leases that its keys are attached to.
-    pub(crate) leases: Vec<i64>,
-    pub(crate) bytes: usize,
-}
 
 /// A watch of all keys. It is read all the time, because one that falls behind delays writes at the
 /// source.
 #[derive(Debug)]
-pub(crate) struct Feed {
-    changes: mpsc::UnboundedReceiver<Result<Changes, Stop>>,
+pub(crate) struct Watch {
+    changes: mpsc::UnboundedReceiver<Result<Changes, CallError>>,
     waiting_bytes: Arc<AtomicUsize>,
     reader: AbortHandle,
     /// Keeps the stream open.
     _requests: mpsc::Sender<api::WatchRequest>,
 }
 
-impl Feed {
-    /// Watches all keys from a revision on.
-    pub(crate) async fn open(source: &SourceClient, from: u64) -> Result<Feed, Stop> {
+impl Watch {
+    /// Watches all keys from a revision on. The watch ends if the member loses its leader.
+    pub(crate) async fn open(
+        mut client: WatchClient<Channel>,
+        from: u64,
+    ) -> Result<Watch, CallError> {
         let (requests, stream) = mpsc::channel(1);
         let create = api::WatchCreateRequest {
             key: Bytes::from_static(b"\0"),
             range_end: Bytes::from_static(b"\0"),
-            start_revision: i64::try_from(from)?,
+            start_revision: from.cast_signed(),
             fragment: true,
             ..api::WatchCreateRequest::default()
         };
         let request_union = Some(RequestUnion::CreateRequest(create));
-        requests.send(api::WatchRequest { request_union }).await?;
-        let mut answers = source.watch(stream).await?;
-        let created = timeout(CREATE_TIMEOUT, answers.message()).await;
-        let created = created.context("creating a watch timed out")??;
-        let created = created.context("the source closed the stream of watches")?;
+        requests.try_send(api::WatchRequest { request_union }).expect("it has room for one");
+        let mut request = Request::new(ReceiverStream::new(stream));
+        request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
+        let mut answers = client.watch(request).await.map_err(failure)?.into_inner();
+        let created = next_answer(&mut answers).await?;
         check(&created)?;
         let (sender, changes) = mpsc::unbounded_channel();
         let waiting_bytes = Arc::new(AtomicUsize::new(0));
@@ -78,19 +68,20 @@ impl Feed {
             // Nobody may listen any more.
             drop(sender.send(Err(stop)));
         });
-        Ok(Feed { changes, waiting_bytes, reader: reader.abort_handle(), _requests: requests })
+        Ok(Watch { changes, waiting_bytes, reader: reader.abort_handle(), _requests: requests })
     }
+}
 
-    /// Waits for the next revision.
-    pub(crate) async fn next(&mut self) -> Result<Changes, Stop> {
+#[async_trait]
+impl Feed for Watch {
+    async fn next(&mut self) -> Result<Changes, CallError> {
         let next = self.changes.recv().await;
-        let next = next.unwrap_or_else(|| Err(Stop::Failed(anyhow!("the watch has ended"))))?;
+        let next = next.unwrap_or_else(|| Err(ended()))?;
         self.waiting_bytes.fetch_sub(next.bytes, Ordering::Relaxed);
         Ok(next)
     }
 
-    /// Returns the next revision if it has arrived.
-    pub(crate) fn ready(&mut self) -> Result<Option<Changes>, Stop> {
+    fn ready(&mut self) -> Result<Option<Changes>, CallError> {
         let Ok(next) = self.changes.try_recv() else { return Ok(None) };
         let next = next?;
         self.waiting_bytes.fetch_sub(next.bytes, Ordering::Relaxed);
@@ -98,7 +89,7 @@ impl Feed {
     }
 }
 
-impl Drop for Feed {
+impl Drop for Watch {
     fn drop(&mut self) {
         self.reader.abort();
     }
@@ -108,9 +99,9 @@ impl Drop for Feed {
 async fn read(
     answers: &mut Streaming<api::WatchResponse>,
     first: api::WatchResponse,
-    changes: &mpsc::UnboundedSender<Result<Changes, Stop>>,
+    changes: &mpsc::UnboundedSender<Result<Changes, CallError>>,
     waiting_bytes: &AtomicUsize,
-) -> Result<(), Stop> {
+) -> Result<(), CallError> {
     let mut events = VecDeque::new();
     let mut answer = first;
     loop {
@@ -120,7 +111,7 @@ async fn read(
             while let Some(next) = take_revision(&mut events)? {
                 let waiting = waiting_bytes.fetch_add(next.bytes, Ordering::Relaxed);
                 if waiting > WAITING_BYTES_MAX {
-                    return Err(Stop::Failed(anyhow!(
+                    return Err(CallError::Failed(format!(
                         "the source changes faster than it can be copied: {waiting} bytes wait"
                     )));
                 }
@@ -129,34 +120,70 @@ async fn read(
                 }
             }
         }
-        answer = answers.message().await?.context("the source closed the watch")?;
+        answer = next_answer(answers).await?;
+    }
+}
+
+async fn next_answer(
+    answers: &mut Streaming<api::WatchResponse>,
+) -> Result<api::WatchResponse, CallError> {
+    answers.message().await.map_err(failure)?.ok_or_else(ended)
+}
+
+fn ended() -> CallError {
+    CallError::Failed("the source closed the watch".to_owned())
+}
+
+/// Says what an error of the source means.
+pub(crate) fn failure(status: Status) -> CallError {
+    let text = status.message();
+    if text == Refusal::Corrupt.text() {
+        return CallError::Frozen;
+    }
+    // Codes differ between versions, and a canceled watch has only a text.
+    let denials = [
+        "invalid auth token",
+        "user name is empty",
+        "revision of auth store is old",
+        "revision in header is old",
+        "permission denied",
+        "authentication failed",
+        "user name not found",
+    ];
+    match denials.iter().any(|denial| text.contains(denial)) {
+        true => CallError::Denied(text.to_owned()),
+        false => CallError::Failed(text.to_owned()),
     }
 }
 
 /// Checks that a watch goes on.
-fn check(answer: &api::WatchResponse) -> Result<(), Stop> {
+fn check(answer: &api::WatchResponse) -> Result<(), CallError> {
     if !answer.canceled {
         return Ok(());
     }
     if answer.compact_revision != 0 {
-        let revision = answer.compact_revision;
-        return Err(Stop::Behind(format!("the source has compacted up to revision {revision}")));
+        return Err(CallError::Compacted(answer.compact_revision));
     }
-    Err(Stop::Failed(anyhow!("the source canceled the watch: {}", answer.cancel_reason)))
+    Err(failure(Status::cancelled(format!(
+        "the source canceled the watch: {}",
+        answer.cancel_reason
+    ))))
 }
 
 /// Takes the events of the first revision.
-fn take_revision(events: &mut VecDeque<Event>) -> Result<Option<Changes>, Stop> {
+fn take_revision(events: &mut VecDeque<Event>) -> Result<Option<Changes>, CallError> {
     let revision = match events.front() {
         Some(event) => revision_of(event),
         None => return Ok(None),
     };
     let len = events.iter().take_while(|event| revision_of(event) == revision).count();
-    let revision = u64::try_from(revision)?;
+    let invalid = |_| CallError::Failed(format!("the source sent an invalid revision {revision}"));
+    let revision = u64::try_from(revision).map_err(invalid)?;
     let mut changes =
         Changes { revision, records: Vec::with_capacity(len), leases: Vec::new(), bytes: 0 };
     for (sub, event) in events.drain(..len).enumerate() {
-        let change = Change { revision: Revision(revision), sub: u32::try_from(sub)? };
+        let change =
+            Change { revision: Revision(revision), sub: u32::try_from(sub).map_err(invalid)? };
         let is_put = event.r#type() == EventType::Put;
         let kv = event.kv.unwrap_or_default();
         let (kind, message) = if is_put {

@@ -1,83 +1,63 @@
-//! Passing clients' writes on to the source, so that clients can move to this cluster before it is
-//! promoted.
-//!
-//! A client is answered only when this cluster has its write too, so that it reads what it wrote.
-//! During a promotion, the source refuses writes because of its alarm. A refused write was not
-//! executed, so it waits, and is executed here once this cluster is promoted.
+//! Passes clients' calls on to the source, and turns failures into etcd's errors.
 
-use std::future::Future;
 use std::sync::Arc;
-use std::time::Duration;
 
 use etcd_api::Refusal;
 use etcd_api::etcdserverpb::kv_client::KvClient;
 use etcd_api::etcdserverpb::lease_client::LeaseClient;
 use etcd_api::etcdserverpb::{self as api, ResponseHeader};
+use follow_core::{CallError, Error, Repeat, Rights};
 use member::refused;
 use replica::Published;
-use store::FollowChange;
-use tokio::time::{Instant, sleep, timeout_at};
-use tonic::{Response, Status};
+use tonic::{Code, Response, Status};
 use transport::channel::Channel;
 
 use crate::Mirror;
+use crate::feed::failure;
 use crate::source::SourceClient;
 
-/// Time limit for a write, also if it waits for a promotion.
-const TIMEOUT: Duration = Duration::from_secs(15);
-
-/// Pause before a write that the source refused during a promotion is tried again.
-const PAUSE: Duration = Duration::from_millis(10);
+/// Returns whether a cluster that is to follow has nothing of its source yet.
+#[must_use]
+pub fn awaits_first_copy(published: &Published) -> bool {
+    follow_core::awaits_first_copy(&published.view, &published.auth, &published.follow)
+}
 
 impl Mirror {
-    /// Returns whether clients' writes are passed on now. Users are not known at the source, so
-    /// this needs authentication to be off.
+    /// Returns whether clients' writes are passed on now.
     #[must_use]
     pub fn forwards(&self, published: &Published) -> bool {
-        self.config.forwards_writes && published.follow.is_active() && !published.auth.is_enabled()
+        self.follower.world().config.forwards_writes
+            && follow_core::forwards(&published.auth, &published.follow)
     }
 
-    /// Has the source execute a call that may write. Returns `None` if this cluster was promoted
-    /// meanwhile and has to execute it.
+    /// Has the source execute a call, and waits until this cluster has what it wrote. Returns `None`
+    /// if this cluster was promoted meanwhile and has to execute it.
     ///
     /// # Errors
     ///
     /// Those of the source. Also if it cannot be reached, or this cluster does not catch up in
     /// time.
-    pub async fn forward<T, C>(&self, call: impl Fn(Upstream) -> C) -> Result<Option<T>, Status>
+    pub async fn forward<T, C>(
+        &self,
+        repeat: Repeat,
+        call: impl Fn(Upstream) -> C,
+    ) -> Result<Option<T>, Status>
     where
         T: Answer,
         C: Future<Output = Result<Response<T>, Status>>,
     {
-        let deadline = Instant::now() + TIMEOUT;
-        while !self.is_promoted() {
-            let source = self.connected().await?;
-            let answer = timeout_at(deadline, call(Upstream(source))).await;
-            match answer.map_err(|_| Refusal::Timeout)? {
-                Ok(answer) => {
-                    let mut answer = answer.into_inner();
-                    if let Some(header) = answer.header() {
-                        self.catch_up(header.revision, deadline).await?;
-                        let identity = self.handle.identity();
-                        (header.cluster_id, header.member_id) =
-                            (identity.cluster_id, identity.member_id);
-                    }
-                    return Ok(Some(answer));
-                }
-                Err(status) if status.message() == Refusal::Corrupt.text() => {
-                    if deadline <= Instant::now() {
-                        return Err(Refusal::Timeout.into());
-                    }
-                    sleep(PAUSE).await;
-                }
-                Err(status) => {
-                    // The connection may be broken.
-                    *self.forwarding.lock() = None;
-                    return Err(status);
-                }
-            }
+        let call = |source, rights| sorted(call(Upstream(source, rights)));
+        let answer = self.follower.forward(repeat, call).await.map_err(status_of)?;
+        let Some(mut answer) = answer.transpose()?.map(Response::into_inner) else {
+            return Ok(None);
+        };
+        if let Some(header) = answer.header() {
+            let revision = u64::try_from(header.revision).unwrap_or(0);
+            self.follower.catch_up(revision).await.map_err(status_of)?;
+            let identity = self.handle().identity();
+            (header.cluster_id, header.member_id) = (identity.cluster_id, identity.member_id);
         }
-        Ok(None)
+        Ok(Some(answer))
     }
 
     /// Takes over a lease that a client was granted, so that it is known here at once.
@@ -86,10 +66,7 @@ impl Mirror {
     ///
     /// If this cluster cannot commit.
     pub async fn take_lease(&self, id: i64, ttl: i64) -> Result<(), Status> {
-        let leases = FollowChange::Leases { granted: vec![(id, ttl)], gone: Vec::new() };
-        // If this cluster was promoted meanwhile, it has taken over all leases.
-        let _known = self.propose(leases).await.map_err(refused)?;
-        Ok(())
+        self.follower.take_lease(id, ttl).await.map_err(status_of)
     }
 
     /// Renews a lease. Returns its time to live, 0 if it does not exist, and `None` if this cluster
@@ -99,15 +76,17 @@ impl Mirror {
     ///
     /// If the source cannot be reached.
     pub async fn renew(&self, id: i64) -> Result<Option<i64>, Status> {
-        if self.is_promoted() {
-            return Ok(None);
-        }
-        let source = self.connected().await?;
-        let request = tokio_stream::once(api::LeaseKeepAliveRequest { id });
-        let mut answers = source.lease().lease_keep_alive(request).await?.into_inner();
-        let answer = timeout_at(Instant::now() + TIMEOUT, answers.message()).await;
-        let answer = answer.map_err(|_| Refusal::Timeout)??;
-        Ok(Some(answer.map_or(0, |answer| answer.ttl)))
+        let renew = |source: Arc<SourceClient>, rights| {
+            sorted(async move {
+                let request = tokio_stream::once(api::LeaseKeepAliveRequest { id });
+                let mut answers =
+                    source.lease(rights).lease_keep_alive(request).await?.into_inner();
+                // An end without an answer must not tell the client that its lease is gone.
+                let answer = answers.message().await?.ok_or(Refusal::Stopped)?;
+                Ok(answer.ttl)
+            })
+        };
+        self.follower.forward(Repeat::Allowed, renew).await.map_err(status_of)?.transpose()
     }
 
     /// Waits until this cluster has everything that the source has acknowledged.
@@ -116,36 +95,39 @@ impl Mirror {
     ///
     /// If the source cannot be reached, or this cluster does not catch up in time.
     pub async fn read_like_source(&self) -> Result<(), Status> {
-        if self.is_promoted() {
-            return Ok(());
-        }
-        let source = self.connected().await?;
-        let revision = source.revision().await.map_err(|error| unreachable_source(&error))?.1;
-        let revision = i64::try_from(revision).unwrap_or(i64::MAX);
-        self.catch_up(revision, Instant::now() + TIMEOUT).await
+        self.follower.read_like_source().await.map_err(status_of)
     }
+}
 
-    async fn catch_up(&self, revision: i64, deadline: Instant) -> Result<(), Status> {
-        let revision = u64::try_from(revision).unwrap_or(0);
-        let mut changes = self.handle.changes();
-        while self.handle.published().view.revision().0 < revision {
-            let changed = timeout_at(deadline, changes.changed()).await;
-            changed
-                .map_err(|_| Refusal::TimeoutWaitingForApplied)?
-                .map_err(|_| Refusal::Stopped)?;
-        }
-        Ok(())
+/// Tells the source's verdict on a request, which is the inner result, from a failure of the source.
+async fn sorted<T>(
+    call: impl Future<Output = Result<T, Status>>,
+) -> Result<Result<T, Status>, CallError> {
+    let verdicts = [
+        Code::InvalidArgument,
+        Code::NotFound,
+        Code::OutOfRange,
+        Code::FailedPrecondition,
+        Code::ResourceExhausted,
+    ];
+    match call.await {
+        Ok(answer) => Ok(Ok(answer)),
+        Err(status) => match failure(status.clone()) {
+            CallError::Failed(_) if verdicts.contains(&status.code()) => Ok(Err(status)),
+            failure => Err(failure),
+        },
     }
+}
 
-    async fn connected(&self) -> Result<Arc<SourceClient>, Status> {
-        let connected = self.forwarding.lock().clone();
-        if let Some(source) = connected {
-            return Ok(source);
+fn status_of(error: Error) -> Status {
+    match error {
+        Error::Source { cause: CallError::Denied(_), .. } => Refusal::UserNameEmpty.into(),
+        Error::Source { cause: CallError::Timeout, .. } => Refusal::Timeout.into(),
+        Error::Member(why) => refused(why),
+        Error::Behind(_) => Refusal::TimeoutWaitingForApplied.into(),
+        Error::Source { .. } | Error::Rejected(_) | Error::Diverged(_) | Error::NotNow(_) => {
+            Status::unavailable(format!("holdfast: the followed cluster does not answer: {error}"))
         }
-        let source = SourceClient::connect(&self.config, 0).await;
-        let source = Arc::new(source.map_err(|error| unreachable_source(&error))?);
-        *self.forwarding.lock() = Some(Arc::clone(&source));
-        Ok(source)
     }
 }
 
@@ -177,22 +159,18 @@ answers!(
 
 /// A connection for one call of a client.
 #[derive(Debug)]
-pub struct Upstream(Arc<SourceClient>);
+pub struct Upstream(Arc<SourceClient>, Rights);
 
 impl Upstream {
     /// Returns a client for keys.
     #[must_use]
     pub fn kv(&self) -> KvClient<Channel> {
-        self.0.kv()
+        self.0.kv(self.1)
     }
 
     /// Returns a client for leases.
     #[must_use]
     pub fn lease(&self) -> LeaseClient<Channel> {
-        self.0.lease()
+        self.0.lease(self.1)
     }
-}
-
-fn unreachable_source(error: &anyhow::Error) -> Status {
-    Status::unavailable(format!("holdfast: the followed cluster does not answer: {error:#}"))
 }

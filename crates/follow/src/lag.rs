@@ -10,7 +10,6 @@ use store::FollowStage;
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::Mirror;
-use crate::source::SourceClient;
 
 /// How often each member asks the source for its revision.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -29,10 +28,6 @@ pub(crate) struct Observation {
     open: VecDeque<(Instant, u64)>,
     /// When the last question was asked whose answer this member has reached.
     in_step_at: Option<Instant>,
-    /// Last revision at which the hashes were equal.
-    pub(crate) compared: u64,
-    /// Why the leader could not follow, if it is this member.
-    pub(crate) fault: Option<String>,
 }
 
 /// How far a member is behind the source.
@@ -79,25 +74,23 @@ impl Mirror {
     pub(crate) async fn observe(self: Arc<Self>) {
         let mut clock = interval(INTERVAL);
         clock.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut source = None;
-        for attempt in 0.. {
+        let (mut link, mut last) = (None, None);
+        while !self.follower.is_promoted() {
             clock.tick().await;
-            if self.is_promoted() {
-                return;
+            if link.is_none() {
+                link = self.follower.connect(last).await.ok();
             }
-            if source.is_none() {
-                source = SourceClient::connect(&self.config, attempt).await.ok();
-            }
-            let Some(connected) = &source else { continue };
+            let Some(connected) = &link else { continue };
+            last = Some(connected.index);
             let asked = Instant::now();
-            match connected.revision_of_member().await {
-                Ok(revision) => {
-                    let ours = self.handle.published().view.revision().0;
+            match connected.status().await {
+                Ok(status) => {
+                    let ours = self.handle().published().view.revision().0;
                     let mut observed = self.observed.lock();
-                    observed.on_answer(asked, revision);
+                    observed.on_answer(asked, status.revision);
                     observed.on_reached(ours);
                 }
-                Err(_) => source = None,
+                Err(_) => link = None,
             }
         }
     }
@@ -105,7 +98,7 @@ impl Mirror {
     /// Returns how far this member is behind.
     #[must_use]
     pub fn lag(&self) -> Lag {
-        let published = self.handle.published();
+        let published = self.handle().published();
         let mut observed = self.observed.lock();
         observed.on_reached(published.view.revision().0);
         let mut lag = lag_of(&published);
@@ -114,8 +107,8 @@ impl Mirror {
         }
         lag.source_revision = observed.revision;
         lag.age = observed.in_step_at.map(|at| at.elapsed());
-        lag.compared_revision = observed.compared;
-        let fault = observed.fault.clone().unwrap_or_default();
+        lag.compared_revision = self.follower.compared();
+        let fault = self.follower.fault().unwrap_or_default();
         let is_silent = observed.is_silent();
         drop(observed);
         match lag.state {
@@ -141,7 +134,7 @@ impl Mirror {
 
     /// Returns the URLs of the source.
     pub fn urls(&self) -> impl Iterator<Item = String> {
-        self.config.urls.iter().map(ToString::to_string)
+        self.follower.world().config.urls.iter().map(ToString::to_string)
     }
 }
 

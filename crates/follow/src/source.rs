@@ -1,306 +1,276 @@
-//! Calls to a member of the source.
+//! Calls to a member of the source, over gRPC.
 
-use std::future::Future;
-use std::time::Duration;
+mod users;
 
-use anyhow::{Context, Result, anyhow, bail};
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use async_trait::async_trait;
 use bytes::Bytes;
-use etcd_api::etcdserverpb as api;
 use etcd_api::etcdserverpb::alarm_request::AlarmAction;
 use etcd_api::etcdserverpb::auth_client::AuthClient;
 use etcd_api::etcdserverpb::kv_client::KvClient;
 use etcd_api::etcdserverpb::lease_client::LeaseClient;
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::watch_client::WatchClient;
+use etcd_api::{Refusal, etcdserverpb as api};
+use follow_core::{
+    AuthStatus, CallError, Feed, Hash, MemberStatus, Parts, Position, Rights, Source,
+};
+use http::{HeaderName, HeaderValue, Uri};
+use parking_lot::Mutex;
 use settings::{FollowConfig, Url};
-use sha2::{Digest, Sha256};
+use store::Listing;
 use tls::{CallerTls, Tool};
-use tokio::sync::mpsc;
-use tokio::time::timeout;
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::metadata::MetadataValue;
-use tonic::{Code, Request, Response, Status, Streaming};
+use tonic::{Code, Status, Streaming};
 use transport::channel::{Channel, Credentials, Endpoint};
 
-/// Time limit for a call.
-const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+use crate::feed::{Watch, failure};
 
-/// Time limit for hashing everything that the source stores.
-const HASH_TIMEOUT: Duration = Duration::from_secs(300);
+/// The token of calls without rights. A source ignores it while authentication is off. Without any
+/// token, it would take the name in this member's certificate.
+const NOBODY: HeaderValue = HeaderValue::from_static("nobody");
 
-/// How many earlier attempts to promote a copy are remembered.
-const ATTEMPTS: u64 = 1000;
-
-/// An attempt to promote a copy of the source.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Attempt {
-    /// The cluster ID of the copy.
-    pub(crate) copy: u64,
-    /// Number of the attempt.
-    pub(crate) number: u64,
-}
+/// etcd 3.4 and early 3.5 refuse that token also while authentication is off. They ignore the
+/// certificate of a call with this header, which their gateway sets, and log a warning.
+const GATEWAY: HeaderName = HeaderName::from_static("grpcgateway-accept");
 
 /// A connection to a member of the source.
-#[derive(Clone, Debug)]
-pub(crate) struct SourceClient {
-    /// URL of the member.
-    pub(crate) text: String,
-    kv: KvClient<Channel>,
-    lease: LeaseClient<Channel>,
-    watch: WatchClient<Channel>,
-    maintenance: MaintenanceClient<Channel>,
-    auth: AuthClient<Channel>,
+#[derive(Debug)]
+pub struct SourceClient {
+    channel: Channel,
+    origin: Uri,
+    /// The user, and the file with its password.
+    user: Option<(String, PathBuf)>,
+    token: Mutex<Option<HeaderValue>>,
+    has_certificate: bool,
+    /// Whether calls without rights need [`GATEWAY`]. Known after the first status.
+    needs_gateway_header: AtomicBool,
+}
+
+/// Returns a client whose answers have no limit, as in etcd's own client.
+macro_rules! client {
+    ($client:ident, $source:expr, $rights:expr) => {
+        $client::with_origin($source.channel($rights), $source.origin.clone())
+            .max_decoding_message_size(usize::MAX)
+    };
 }
 
 impl SourceClient {
-    /// Connects to a member: to one that does not lead, if there is one, because a copy and a watch
-    /// that is behind delay the writes of the member that sends them. `attempt` changes which
-    /// members are tried first.
-    pub(crate) async fn connect(config: &FollowConfig, attempt: usize) -> Result<SourceClient> {
-        let tls = tls_of(config)?;
-        let credentials = match &config.user {
-            None => Credentials::None,
-            Some((name, file)) => {
-                let password = settings::secret::read(file).with_context(|| {
-                    format!("--follow-password-file {} cannot be read", file.display())
-                })?;
-                Credentials::User { name: name.clone(), password }
-            }
-        };
-        let (mut leader, mut failure) = (None, None);
-        let len = config.urls.len();
-        for url in config.urls.iter().cycle().skip(attempt % len).take(len) {
-            let connected =
-                timeout(CALL_TIMEOUT, SourceClient::open(url, tls.as_ref(), &credentials)).await;
-            match connected.with_context(|| format!("connecting to {url} timed out")) {
-                Ok(Ok((source, leads))) if leads && len > 1 => leader = Some(source),
-                Ok(Ok((source, _))) => return Ok(source),
-                Ok(Err(error)) | Err(error) => failure = Some(error),
-            }
-        }
-        match (leader, failure) {
-            (Some(source), _) => Ok(source),
-            (None, Some(failure)) => Err(failure),
-            (None, None) => bail!("--follow is empty"),
-        }
-    }
-
-    /// Connects to a member. Also returns whether it leads.
-    async fn open(
+    pub(crate) async fn connect(
+        config: &FollowConfig,
         url: &Url,
-        tls: Option<&CallerTls>,
-        credentials: &Credentials,
-    ) -> Result<(SourceClient, bool)> {
+    ) -> Result<SourceClient, CallError> {
+        // The files may be gone once this cluster is promoted, so they are only read to connect.
+        let (identity, trusted_ca) = (config.identity.clone(), config.trusted_ca.clone());
+        let tool = Tool { identity, trusted_ca, is_unverified: false };
+        let tls =
+            url.scheme().is_tls().then(|| CallerTls::of_tool(tool)).transpose().map_err(failed)?;
         let endpoint = Endpoint { text: url.to_string(), url: url.clone() };
-        let (channel, origin) = Channel::connect(&endpoint, tls, credentials).await?;
-        let (kv, lease) = (channel.clone(), channel.clone());
-        let mut source = SourceClient {
-            text: endpoint.text,
-            // Answers have no limit, as in etcd's own client.
-            kv: KvClient::with_origin(kv, origin.clone()).max_decoding_message_size(usize::MAX),
-            lease: LeaseClient::with_origin(lease, origin.clone())
-                .max_decoding_message_size(usize::MAX),
-            watch: WatchClient::with_origin(channel.clone(), origin.clone())
-                .max_decoding_message_size(usize::MAX),
-            maintenance: MaintenanceClient::with_origin(channel.clone(), origin.clone()),
-            auth: AuthClient::with_origin(channel, origin),
-        };
-        let status = source.maintenance.status(api::StatusRequest {}).await;
-        let status = status.with_context(|| format!("{url} does not answer"))?.into_inner();
-        let member = status.header.unwrap_or_default().member_id;
-        if status.is_learner {
-            bail!("{url} is a learner, which serves no watches: name a voter in --follow");
-        }
-        Ok((source, status.leader == member))
+        let connected = Channel::connect(&endpoint, tls.as_ref(), &Credentials::None).await;
+        let (channel, origin) = connected.map_err(|error| failed(error.root_cause()))?;
+        Ok(SourceClient {
+            channel,
+            origin,
+            user: config.user.clone(),
+            token: Mutex::default(),
+            has_certificate: config.identity.is_some(),
+            needs_gateway_header: AtomicBool::new(false),
+        })
     }
 
-    async fn call<T>(
+    fn channel(&self, rights: Rights) -> Channel {
+        match rights {
+            Rights::Own => self.channel.with_token(self.token.lock().clone()),
+            Rights::Nobody if !self.has_certificate => self.channel.with_token(None),
+            Rights::Nobody if self.needs_gateway_header.load(Ordering::Relaxed) => {
+                self.channel.with_header(GATEWAY, NOBODY)
+            }
+            Rights::Nobody => self.channel.with_token(Some(NOBODY)),
+        }
+    }
+
+    pub(crate) fn kv(&self, rights: Rights) -> KvClient<Channel> {
+        client!(KvClient, self, rights)
+    }
+
+    pub(crate) fn lease(&self, rights: Rights) -> LeaseClient<Channel> {
+        client!(LeaseClient, self, rights)
+    }
+
+    fn maintenance(&self) -> MaintenanceClient<Channel> {
+        client!(MaintenanceClient, self, Rights::Own)
+    }
+
+    fn auth(&self) -> AuthClient<Channel> {
+        client!(AuthClient, self, Rights::Own)
+    }
+
+    async fn alarm(
         &self,
-        what: &str,
-        limit: Duration,
-        call: impl Future<Output = Result<Response<T>, Status>>,
-    ) -> Result<T> {
-        let context = || format!("{what} at {}", self.text);
-        let answer = timeout(limit, call).await.map_err(|_| anyhow!("timed out"));
-        Ok(answer.with_context(context)?.with_context(context)?.into_inner())
+        action: AlarmAction,
+        member_id: u64,
+    ) -> Result<api::AlarmResponse, CallError> {
+        let alarm = api::AlarmType::Corrupt as i32;
+        let request = api::AlarmRequest { action: action as i32, member_id, alarm };
+        answer(self.maintenance().alarm(request).await)
+    }
+}
+
+#[async_trait]
+impl Source for SourceClient {
+    fn is_closed(&self) -> bool {
+        self.channel.is_closed()
     }
 
-    /// Returns the source's cluster ID and its revision, after all writes that it acknowledged.
-    pub(crate) async fn revision(&self) -> Result<(u64, u64)> {
-        let range = api::RangeRequest {
-            key: Bytes::from_static(b"\0"),
-            count_only: true,
-            ..api::RangeRequest::default()
+    async fn log_in(&self) -> Result<(), CallError> {
+        let Some((name, file)) = &self.user else { return Ok(()) };
+        let password = settings::secret::read(file).map_err(|error| {
+            failed(format!("--follow-password-file {} cannot be read: {error}", file.display()))
+        })?;
+        // Older versions of etcd refuse a login that has an expired token.
+        let mut client = AuthClient::with_origin(self.channel.clone(), self.origin.clone());
+        let login = api::AuthenticateRequest { name: name.clone(), password };
+        *self.token.lock() = match client.authenticate(login).await {
+            Err(status) if status.message() == Refusal::AuthNotEnabled.text() => None,
+            answered => Some(HeaderValue::try_from(answer(answered)?.token).map_err(failed)?),
         };
-        let answer = self.call("reading", CALL_TIMEOUT, self.kv.clone().range(range)).await?;
-        position(answer.header)
-    }
-
-    /// Returns whether the source can still be read at a revision.
-    pub(crate) async fn can_read_at(&self, revision: u64) -> Result<bool> {
-        let range = api::RangeRequest {
-            key: Bytes::from_static(b"\0"),
-            revision: i64::try_from(revision)?,
-            serializable: true,
-            count_only: true,
-            ..api::RangeRequest::default()
-        };
-        match timeout(CALL_TIMEOUT, self.kv.clone().range(range))
-            .await
-            .context("reading timed out")?
-        {
-            Ok(_) => Ok(true),
-            Err(status) if status.code() == Code::OutOfRange => Ok(false),
-            Err(status) => Err(status).context("reading")?,
-        }
-    }
-
-    /// Returns the asked member's revision.
-    pub(crate) async fn revision_of_member(&self) -> Result<u64> {
-        let status = self.maintenance.clone();
-        let status = async move { { status }.status(api::StatusRequest {}).await };
-        let answer = self.call("the status", CALL_TIMEOUT, status).await?;
-        Ok(position(answer.header)?.1)
-    }
-
-    /// Asks for the source's database file.
-    pub(crate) async fn snapshot(&self) -> Result<Streaming<api::SnapshotResponse>> {
-        let mut client = self.maintenance.clone();
-        self.call("a snapshot", CALL_TIMEOUT, client.snapshot(api::SnapshotRequest {})).await
-    }
-
-    /// Opens a stream of watches. It ends if the asked member loses its leader.
-    pub(crate) async fn watch(
-        &self,
-        requests: mpsc::Receiver<api::WatchRequest>,
-    ) -> Result<Streaming<api::WatchResponse>> {
-        let mut request = Request::new(ReceiverStream::new(requests));
-        request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
-        self.call("watching", CALL_TIMEOUT, self.watch.clone().watch(request)).await
-    }
-
-    /// Returns the IDs of all leases.
-    pub(crate) async fn leases(&self) -> Result<Vec<i64>> {
-        let mut client = self.lease.clone();
-        let call = client.lease_leases(api::LeaseLeasesRequest {});
-        let answer = self.call("the list of leases", CALL_TIMEOUT, call).await?;
-        Ok(answer.leases.into_iter().map(|lease| lease.id).collect())
-    }
-
-    /// Returns the granted time to live of a lease in seconds; `None` if it does not exist.
-    pub(crate) async fn lease_ttl(&self, id: i64) -> Result<Option<i64>> {
-        let mut client = self.lease.clone();
-        let call = client.lease_time_to_live(api::LeaseTimeToLiveRequest { id, keys: false });
-        let answer = self.call("a lease", CALL_TIMEOUT, call).await?;
-        Ok(Some(answer.granted_ttl).filter(|_| answer.ttl >= 0))
-    }
-
-    /// Hashes the contents up to a revision. `None` if the source has compacted it meanwhile.
-    pub(crate) async fn hash(&self, revision: u64) -> Result<Option<api::HashKvResponse>> {
-        let mut client = self.maintenance.clone();
-        let revision = i64::try_from(revision)?;
-        let call = client.hash_kv(api::HashKvRequest { revision });
-        match timeout(HASH_TIMEOUT, call).await.context("hashing timed out")? {
-            Ok(answer) => Ok(Some(answer.into_inner())),
-            Err(status) if status.code() == Code::OutOfRange => Ok(None),
-            Err(status) => Err(status).context("hashing")?,
-        }
-    }
-
-    /// Returns the revision of users and roles; `None` if the source does not know it.
-    pub(crate) async fn auth_revision(&self) -> Result<Option<u64>> {
-        let call = async { self.auth.clone().auth_status(api::AuthStatusRequest {}).await };
-        match timeout(CALL_TIMEOUT, call).await.context("asking for users timed out")? {
-            Ok(answer) => Ok(Some(answer.into_inner().auth_revision)),
-            Err(status) if status.code() == Code::Unimplemented => Ok(None),
-            Err(status) => Err(status).context("asking for users")?,
-        }
-    }
-
-    // === Ending writes ===
-
-    /// Returns whether the source takes no writes for another reason than earlier attempts: its
-    /// members differ, or another copy was promoted.
-    pub(crate) async fn is_corrupt(&self, last: Attempt) -> Result<bool> {
-        let corrupt = self.corrupt_members().await?;
-        Ok(corrupt.into_iter().any(|member| !last.and_earlier().any(|id| id == member)))
-    }
-
-    /// Returns the members for which the alarm is raised.
-    async fn corrupt_members(&self) -> Result<Vec<u64>> {
-        let answer = self.alarm(AlarmAction::Get, 0).await?;
-        let corrupt = api::AlarmType::Corrupt as i32;
-        let raised = answer.alarms.into_iter().filter(|alarm| alarm.alarm == corrupt);
-        Ok(raised.map(|alarm| alarm.member_id).collect())
-    }
-
-    /// Ends all writes for an attempt to promote the copy. Returns the last revision.
-    pub(crate) async fn freeze(&self, attempt: Attempt) -> Result<u64> {
-        let answer = self.alarm(AlarmAction::Activate, attempt.member_id()).await?;
-        Ok(position(answer.header)?.1)
-    }
-
-    /// Allows writes again, as far as they ended for attempts before this one. A later attempt, by
-    /// somebody else, may need that they stay ended.
-    pub(crate) async fn unfreeze(&self, attempt: Attempt) -> Result<()> {
-        let raised = self.corrupt_members().await?;
-        if raised.is_empty() {
-            return Ok(());
-        }
-        for member in attempt.and_earlier().skip(1).filter(|member| raised.contains(member)) {
-            self.alarm(AlarmAction::Deactivate, member).await?;
-        }
         Ok(())
     }
 
-    async fn alarm(&self, action: AlarmAction, member_id: u64) -> Result<api::AlarmResponse> {
-        let alarm = api::AlarmType::Corrupt as i32;
-        let request = api::AlarmRequest { action: action as i32, member_id, alarm };
-        let mut client = self.maintenance.clone();
-        self.call("the alarm CORRUPT", CALL_TIMEOUT, client.alarm(request)).await
+    async fn status(&self) -> Result<MemberStatus, CallError> {
+        let status = answer(self.maintenance().status(api::StatusRequest {}).await)?;
+        if self.has_certificate
+            && ["3.4.", "3.5."].iter().any(|old| status.version.starts_with(old))
+        {
+            match self.position(Rights::Nobody).await {
+                Err(CallError::Denied(_)) => {
+                    self.needs_gateway_header.store(true, Ordering::Relaxed)
+                }
+                answer => drop(answer?),
+            }
+        }
+        Ok(MemberStatus {
+            revision: position(status.header)?.revision,
+            leads: status.header.is_some_and(|header| header.member_id == status.leader),
+            has_leader: status.leader != 0,
+            is_learner: status.is_learner,
+        })
     }
 
-    // === Writes of clients ===
-
-    /// Returns a client for writes of others.
-    pub(crate) fn kv(&self) -> KvClient<Channel> {
-        self.kv.clone()
+    async fn position(&self, rights: Rights) -> Result<Position, CallError> {
+        position(answer(self.kv(rights).range(nothing()).await)?.header)
     }
 
-    /// Returns a client for leases of others.
-    pub(crate) fn lease(&self) -> LeaseClient<Channel> {
-        self.lease.clone()
+    async fn can_read_at(&self, revision: u64) -> Result<bool, CallError> {
+        let revision = revision.cast_signed();
+        let range = api::RangeRequest { revision, serializable: true, ..nothing() };
+        Ok(answer_unless(Code::OutOfRange, self.kv(Rights::Own).range(range).await)?.is_some())
+    }
+
+    async fn snapshot(&self) -> Result<Box<dyn Parts>, CallError> {
+        let mut parts = answer(self.maintenance().snapshot(api::SnapshotRequest {}).await)?;
+        // A denial may come in place of the first part.
+        let first = parts.message().await.map_err(failure)?;
+        Ok(Box::new(File { first, parts }))
+    }
+
+    async fn watch(&self, from: u64) -> Result<Box<dyn Feed>, CallError> {
+        Ok(Box::new(Watch::open(client!(WatchClient, self, Rights::Own), from).await?))
+    }
+
+    async fn leases(&self) -> Result<Vec<i64>, CallError> {
+        let listed = self.lease(Rights::Own).lease_leases(api::LeaseLeasesRequest {}).await;
+        Ok(answer(listed)?.leases.into_iter().map(|lease| lease.id).collect())
+    }
+
+    async fn lease_ttl(&self, id: i64) -> Result<Option<i64>, CallError> {
+        let request = api::LeaseTimeToLiveRequest { id, keys: false };
+        let lease = answer(self.lease(Rights::Own).lease_time_to_live(request).await)?;
+        Ok(Some(lease.granted_ttl).filter(|_| lease.ttl >= 0))
+    }
+
+    async fn hash(&self, revision: u64) -> Result<Option<Hash>, CallError> {
+        let request = api::HashKvRequest { revision: revision.cast_signed() };
+        let hashed = answer_unless(Code::OutOfRange, self.maintenance().hash_kv(request).await)?;
+        Ok(hashed.map(|hashed| Hash {
+            hash: hashed.hash,
+            compacted: u64::try_from(hashed.compact_revision).ok(),
+        }))
+    }
+
+    async fn auth_status(&self) -> Result<Option<AuthStatus>, CallError> {
+        let status = self.auth().auth_status(api::AuthStatusRequest {}).await;
+        let status = answer_unless(Code::Unimplemented, status)?;
+        Ok(status.map(|status| AuthStatus {
+            revision: status.auth_revision,
+            is_enabled: status.enabled,
+        }))
+    }
+
+    async fn listing(&self) -> Result<Listing, CallError> {
+        users::list(self.auth()).await.map_err(failure)
+    }
+
+    async fn alarms(&self) -> Result<Vec<u64>, CallError> {
+        let alarms = self.alarm(AlarmAction::Get, 0).await?.alarms.into_iter();
+        let corrupt = alarms.filter(|alarm| alarm.alarm == api::AlarmType::Corrupt as i32);
+        Ok(corrupt.map(|alarm| alarm.member_id).collect())
+    }
+
+    async fn set_alarm(&self, member: u64, is_raised: bool) -> Result<Option<u64>, CallError> {
+        let action = if is_raised { AlarmAction::Activate } else { AlarmAction::Deactivate };
+        let header = self.alarm(action, member).await?.header;
+        Ok(position(header)
+            .ok()
+            .map(|position| position.revision)
+            .filter(|revision| *revision != 0))
     }
 }
 
-impl Attempt {
-    /// Returns the member for which the attempt raises the alarm. No real member has this ID, and
-    /// no other attempt, also of other copies.
-    fn member_id(self) -> u64 {
-        let text = format!("promotion {} of {:x}", self.number, self.copy);
-        let hash = Sha256::digest(text);
-        u64::from_le_bytes(hash[..8].try_into().expect("a hash has 32 bytes"))
-    }
+/// The source's database file.
+struct File {
+    first: Option<api::SnapshotResponse>,
+    parts: Streaming<api::SnapshotResponse>,
+}
 
-    /// Returns the IDs of this attempt and the earlier ones, the latest first.
-    fn and_earlier(self) -> impl Iterator<Item = u64> {
-        let numbers = self.number.saturating_sub(ATTEMPTS)..=self.number;
-        numbers.rev().map(move |number| Attempt { number, ..self }.member_id())
+#[async_trait]
+impl Parts for File {
+    async fn next(&mut self) -> Result<Option<Bytes>, CallError> {
+        let part = match self.first.take() {
+            Some(first) => Some(first),
+            None => self.parts.message().await.map_err(failure)?,
+        };
+        Ok(part.map(|part| part.blob))
     }
 }
 
-/// Returns the settings for TLS; `None` if no URL needs it. The files may be gone once this cluster
-/// is promoted, so they are only read to connect.
-fn tls_of(config: &FollowConfig) -> Result<Option<CallerTls>> {
-    if !config.urls.iter().any(|url| url.scheme().is_tls()) {
-        return Ok(None);
-    }
-    let (identity, trusted_ca) = (config.identity.clone(), config.trusted_ca.clone());
-    Ok(Some(CallerTls::of_tool(Tool { identity, trusted_ca, is_unverified: false })?))
+/// Returns a read that costs the source almost nothing.
+fn nothing() -> api::RangeRequest {
+    api::RangeRequest { key: Bytes::from_static(b"\0"), count_only: true, ..Default::default() }
 }
 
-/// Returns the cluster ID and the revision in a header.
-fn position(header: Option<api::ResponseHeader>) -> Result<(u64, u64)> {
-    let header = header.context("the answer has no header")?;
-    Ok((header.cluster_id, u64::try_from(header.revision)?))
+fn answer<T>(answered: Result<tonic::Response<T>, Status>) -> Result<T, CallError> {
+    answered.map(tonic::Response::into_inner).map_err(failure)
+}
+
+/// Like [`answer`], but returns `None` for an error with this code.
+fn answer_unless<T>(
+    code: Code,
+    answered: Result<tonic::Response<T>, Status>,
+) -> Result<Option<T>, CallError> {
+    match answered {
+        Err(status) if status.code() == code => Ok(None),
+        answered => answer(answered).map(Some),
+    }
+}
+
+fn failed(why: impl ToString) -> CallError {
+    CallError::Failed(why.to_string())
+}
+
+fn position(header: Option<api::ResponseHeader>) -> Result<Position, CallError> {
+    let header = header.ok_or_else(|| failed("the answer has no header"))?;
+    let revision = u64::try_from(header.revision).map_err(failed)?;
+    Ok(Position { cluster_id: header.cluster_id, revision })
 }

@@ -12,8 +12,8 @@ use tracing::{info, warn};
 
 use crate::Handle;
 
-/// The cluster version that members of this release announce, in etcd's numbers.
-const CLUSTER_VERSION: &str = "3.7.0";
+/// How often the leader compares the cluster's version with what the members support.
+const VERSION_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Pause between two attempts to do something that needs a leader.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -36,7 +36,7 @@ const SHORTAGE_REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Starts the background tasks. They run until the member stops.
 pub fn start(config: &Config, handle: &Handle) {
-    tokio::spawn(announce_version(handle.clone(), CLUSTER_VERSION));
+    tokio::spawn(announce_version(handle.clone()));
     tokio::spawn(compact(handle.clone(), config.auto_compaction));
     tokio::spawn(report_shortages(handle.clone()));
 }
@@ -97,33 +97,19 @@ pub async fn publish(handle: Handle, name: String, client_urls: Vec<String>) {
     }
 }
 
-/// Announces the cluster version whenever this member leads a cluster that has none or another one.
-async fn announce_version(handle: Handle, version: &'static str) {
-    let mut changes = handle.changes();
-    // The member may lead already.
-    changes.mark_changed();
-    let mut leads_in = None;
-    while changes.changed().await.is_ok() {
-        let published = handle.published();
-        if published.role != RoleKind::Leader {
-            leads_in = None;
+/// Sets the cluster's version whenever this member leads a cluster that has none or another one.
+async fn announce_version(handle: Handle) {
+    while handle.until_role(|role| role == RoleKind::Leader).await {
+        let version = handle.cluster_version();
+        if *handle.published().cluster_version != version {
+            let command = Command::ClusterVersion { version: version.clone() };
+            match handle.propose(command).await {
+                Ok(done) => info!(version, term = done.at.term.0, "set the cluster version"),
+                Err(_) => sleep(RETRY_PAUSE).await,
+            }
             continue;
         }
-        if leads_in == Some(published.term) {
-            continue;
-        }
-        if &*published.cluster_version == version {
-            leads_in = Some(published.term);
-            continue;
-        }
-        let command = Command::ClusterVersion { version: version.to_owned() };
-        if handle.propose(command).await.is_ok() {
-            leads_in = Some(published.term);
-            info!(version, term = published.term.0, "set the cluster version");
-        } else {
-            sleep(RETRY_PAUSE).await;
-            changes.mark_changed();
-        }
+        sleep(VERSION_INTERVAL).await;
     }
 }
 

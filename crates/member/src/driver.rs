@@ -22,8 +22,9 @@ use raft::{MemberId, RoleKind};
 use replica::{Event, Fault, Output, Published, Replica};
 use settings::Timing;
 use tokio::time::{MissedTickBehavior, interval_at};
-use tracing::{error, info, warn};
+use tracing::{debug, error, info, warn};
 
+use crate::absence::AbsenceLog;
 use crate::counters::Metrics;
 use crate::handle::Shared;
 use crate::jobs;
@@ -87,6 +88,9 @@ pub struct Driver {
     /// Whether to campaign for the first election without waiting for the timeout.
     hurry: bool,
     removed: bool,
+    /// Whether this process is known to be the member, and not a copy.
+    is_member: bool,
+    absence: AbsenceLog,
 }
 
 impl Driver {
@@ -118,6 +122,8 @@ impl Driver {
             writing_since: None,
             compacting_since: None,
             removed: false,
+            is_member: false,
+            absence: AbsenceLog::new(),
         })
     }
 
@@ -155,6 +161,13 @@ impl Driver {
     async fn run_turns(&mut self) -> Exit {
         let mut clock = interval_at(tokio::time::Instant::now() + self.tick, self.tick);
         clock.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        // The log may have later members and addresses than the snapshot.
+        if let Err(fault) = self.turn() {
+            return Exit::Fault(fault);
+        }
+        self.check_address();
+        let shared = self.shared.clone();
+        tokio::spawn(async move { shared.address.resolve().await });
         let mut last_tick = Instant::now();
         if self
             .published
@@ -210,7 +223,15 @@ impl Driver {
             warn!(millis, "tick came late: the process was paused or is overloaded");
             self.replica.feed(Event::Paused);
         }
+        self.check_address();
         self.replica.feed(Event::Tick);
+        if let Some(marks) = self.replica.take_marks() {
+            tokio::task::spawn_blocking(|| {
+                marks
+                    .run()
+                    .unwrap_or_else(|error| debug!(%error, "cannot save the marks of peers"));
+            });
+        }
         self.shared.reached.update(self.peers.connected());
         self.maybe_hurry();
         self.shared.remembered.trim(&self.published.view);
@@ -229,6 +250,17 @@ impl Driver {
             self.metrics.mvcc.compacted_at.set_to_now();
         }
         self.shared.publish_status(status);
+        self.absence.update(self.shared.absence(), self.is_member);
+    }
+
+    /// Finds out whether this process is the member, until that is known.
+    fn check_address(&mut self) {
+        if !self.is_member {
+            self.shared.address.compare(self.shared.identity.member_id, &self.published);
+            let facts = self.shared.address.facts();
+            self.replica.set_campaigning(facts.may_campaign());
+            self.is_member = facts.is_member();
+        }
     }
 
     /// Campaigns before the election timeout if this member has not heard of a leader since it

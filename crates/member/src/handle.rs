@@ -1,12 +1,10 @@
 //! The interface through which services use this member.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use arc_swap::ArcSwap;
-use parking_lot::Mutex;
 use raft::membership::Change;
 use raft::{EntryId, MemberId};
 use replica::{
@@ -16,30 +14,21 @@ use replica::{
 use store::{Applied, Attached, Command, LeaseKeys, LeaseTable, MembershipContext};
 use tokio::sync::{oneshot, watch};
 
+use crate::absence::describe_rollback;
+use crate::address::Address;
 use crate::bulk::Bulk;
+use crate::clocks::Clocks;
 use crate::counters::RequestMetrics;
+use crate::features::{Feature, Features};
 use crate::inbox::Inbox;
 use crate::peer_faults::PeerFaults;
 use crate::reached::Reached;
 use crate::remembered::Remembered;
+use crate::token_uses::TokenUses;
 use crate::weight::weight;
 
 /// Number of leases that the driver lists before it processes other events.
 const LEASES_LISTED_AT_ONCE: usize = 5_000;
-
-/// A feature that needs all members to support it. A member that supports one supports all that
-/// are listed before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Feature {
-    /// What every version supports.
-    Base,
-    /// Transactions that are nested deeper than the first log format allows.
-    DeepTransactions,
-    /// Commands about users, roles and following another cluster.
-    Users,
-    /// The command that gives the history an ID, and snapshots with it.
-    Histories,
-}
 
 /// A handle to the running member. Cheap to clone, and usable from every thread.
 #[derive(Clone, Debug)]
@@ -70,8 +59,10 @@ pub struct Shared {
     /// Since when each peer is connected.
     pub(crate) reached: Reached,
     bulk: Bulk,
-    /// The newest feature of each peer that has called.
-    features: Mutex<BTreeMap<u64, Feature>>,
+    pub(crate) features: Features,
+    pub(crate) address: Address,
+    pub(crate) clocks: Arc<Clocks>,
+    pub(crate) token_uses: Arc<TokenUses>,
     request_metrics: RequestMetrics,
     published: ArcSwap<Published>,
     pub(crate) remembered: Remembered,
@@ -95,18 +86,22 @@ pub struct Executed {
 
 impl Shared {
     /// Creates the shared state of a replica that was just opened.
-    pub fn new(identity: Identity, published: Arc<Published>, status: Status) -> Shared {
+    pub fn new(identity: Identity, replica: &Replica, address: Address) -> Shared {
+        address.compare(identity.member_id, &replica.published());
         Shared {
             identity,
             inbox: Inbox::default(),
             peer_faults: PeerFaults::default(),
             reached: Reached::default(),
             bulk: Bulk::default(),
-            features: Mutex::default(),
+            features: Features::default(),
+            address,
+            clocks: Arc::default(),
+            token_uses: Arc::default(),
             request_metrics: RequestMetrics::default(),
             remembered: Remembered::default(),
-            published: ArcSwap::new(published),
-            status: ArcSwap::from_pointee(status),
+            published: ArcSwap::new(replica.published()),
+            status: ArcSwap::from_pointee(replica.status()),
             leader_lost_at: AtomicI64::new(0),
             changes: watch::Sender::new(0),
             closing: watch::Sender::new(false),
@@ -124,15 +119,16 @@ impl Shared {
         self.changes.send_modify(|count| *count += 1);
     }
 
-    /// Records what a calling peer supports.
-    pub(crate) fn on_feature(&self, peer: u64, feature: Feature) {
-        self.features.lock().insert(peer, feature);
-    }
-
     /// Records that this member has lost its leader, which was silent for an election timeout.
     pub(crate) fn on_leader_lost(&self) {
         let heard = unix_millis(SystemTime::now() - self.identity.election_timeout);
         self.leader_lost_at.store(heard, Ordering::Relaxed);
+    }
+
+    /// Says why this member takes no part in its cluster; `None` if it does.
+    pub(crate) fn absence(&self) -> Option<String> {
+        let rollback = || self.status.load().behind.as_ref().map(describe_rollback);
+        self.address.explain(self.identity.member_id).or_else(rollback)
     }
 
     /// Publishes a newer status.
@@ -196,20 +192,34 @@ impl Handle {
         &self.shared.bulk
     }
 
-    /// Returns whether every member supports a feature. A member that has not called since this one
-    /// started counts as one that does not, unless the cluster uses the feature already.
+    /// Returns whether every member supports a feature.
     #[must_use]
     pub fn all_support(&self, feature: Feature) -> bool {
-        let features = self.shared.features.lock();
-        let me = self.shared.identity.member_id;
-        let published = self.published();
-        let members = published.membership.members();
-        let uses_users = !published.auth.is_new() || published.follow.is_active();
-        let is_used = feature <= Feature::Users && uses_users;
-        let has = |member: &MemberId| {
-            is_used || features.get(&member.0).is_some_and(|other| *other >= feature)
-        };
-        members.iter().all(|member| member.0 == me || has(member))
+        self.shared.features.all_support(self.identity().member_id, &self.published(), feature)
+    }
+
+    /// Returns the version that the cluster should have.
+    pub(crate) fn cluster_version(&self) -> String {
+        self.shared.features.cluster_version(self.identity().member_id, &self.published())
+    }
+
+    /// Returns the clocks of all members.
+    #[must_use]
+    pub fn clocks(&self) -> Arc<Clocks> {
+        self.shared.clocks.clone()
+    }
+
+    /// Returns the tokens that are in use at any member.
+    #[must_use]
+    pub fn token_uses(&self) -> Arc<TokenUses> {
+        self.shared.token_uses.clone()
+    }
+
+    /// Returns the peer URLs of the member whose data this process has, if it is at another address
+    /// and takes no part for that reason.
+    #[must_use]
+    pub fn copy_of(&self) -> Option<String> {
+        self.shared.address.original()
     }
 
     /// Waits until this member has a role. Returns false if the member has stopped.
@@ -402,9 +412,10 @@ impl Handle {
         seen.await.map_err(|_| Unavailable::Stopped)
     }
 
-    /// Returns a line for each peer that cannot be reached, with the reason.
+    /// Returns a line for each peer that cannot be reached, with the reason. The first line says why
+    /// this member takes no part, if it does not.
     pub fn peer_faults(&self) -> Vec<String> {
-        self.shared.peer_faults.lines()
+        self.shared.absence().into_iter().chain(self.shared.peer_faults.lines()).collect()
     }
 
     /// Tells streams, which would otherwise never end, that the member is about to stop.
@@ -433,7 +444,7 @@ impl Handle {
     }
 }
 
-fn unix_millis(time: SystemTime) -> i64 {
+pub(crate) fn unix_millis(time: SystemTime) -> i64 {
     let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }

@@ -24,10 +24,14 @@
 //! The member knows nothing of clients' connections, backups, or following another cluster. These
 //! are crates above it that hold a [`Handle`].
 
+mod absence;
+mod address;
 pub mod background;
 mod bulk;
+mod clocks;
 mod counters;
 mod driver;
+mod features;
 mod handle;
 mod inbox;
 mod jobs;
@@ -41,11 +45,16 @@ mod reached;
 mod refusal;
 mod remembered;
 mod tick_clock;
+mod token_uses;
 mod weight;
 
+pub use address::Address;
+pub use clocks::Clocks;
 pub use counters::{Metrics, RequestMetrics};
 pub use driver::{Driver, Exit, LOST_DATA_REMEDY};
-pub use handle::{Executed, Feature, Handle, Identity, Shared};
+pub use features::Feature;
+pub use handle::{Executed, Handle, Identity, Shared};
 pub use peer_faults::PeerFaults;
 pub use refusal::{IntoRefusal, describe_shortage, refused};
+pub use token_uses::TokenUses;
 pub use weight::weight;

@@ -21,6 +21,7 @@
 //!   member, was not removed, and speaks only for itself.
 //! - Nothing is accepted from a peer that has lost its data and returns under its old ID: see the
 //!   module `incarnations`.
+//! - A process sends no message before it is known to be the member: see [`replica::AddressFacts`].
 //! - A snapshot does not delay messages.
 //!
 //! # Decisions
@@ -57,7 +58,7 @@ use raft::{Body, MemberId, Message};
 use replica::{Event, ForwardRefusal, Outgoing, PeerMessage, Published, SnapshotStore};
 use settings::Url;
 use store::MemberAttributes;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Notify, oneshot, watch};
 use tracing::{error, warn};
 
 use crate::counters::Metrics;
@@ -100,6 +101,8 @@ pub struct Local {
     removed_peers: watch::Sender<Arc<BTreeSet<u64>>>,
     /// Why this member must stop, if a peer has said so.
     dismissed: OnceLock<Dismissal>,
+    /// Wakes the links that wait to connect, because a peer has asked to be called.
+    call_wanted: Notify,
 }
 
 /// Why a peer permanently refuses messages from this member.
@@ -135,6 +138,7 @@ impl Local {
             metrics,
             removed_peers: watch::Sender::default(),
             dismissed: OnceLock::new(),
+            call_wanted: Notify::new(),
         })
     }
 
@@ -165,6 +169,11 @@ impl Local {
     /// Returns whether a caller was introduced since the last call.
     pub(crate) fn take_introduced(&self) -> bool {
         self.has_introduced.swap(false, Ordering::Relaxed)
+    }
+
+    /// Tells the replica that a connection with a peer has begun.
+    fn on_connection(&self, peer: u64, sends_reports: bool) {
+        self.shared.inbox.push(Event::Connected { peer: MemberId(peer), sends_reports });
     }
 
     fn connected(&self, peer: u64) {
@@ -384,6 +393,7 @@ fn refusal_of(to: MemberId, message: PeerMessage) -> Option<Event> {
             return Some(Event::SnapshotFailed(to));
         }
         PeerMessage::Raft(_)
+        | PeerMessage::Report(_)
         | PeerMessage::ForwardRefused { .. }
         | PeerMessage::LeaseResponse { .. }
         | PeerMessage::LeaseRefused { .. } => None,

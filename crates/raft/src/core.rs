@@ -54,6 +54,8 @@ pub(crate) struct Core {
     guard_ticks: u32,
     /// Duration of a tick, if the driver has told it. Only compared with that of other members.
     tick_length: Option<Duration>,
+    /// Whether the driver lets this member campaign.
+    pub(crate) campaigns: bool,
     /// Effects collected since the last flush.
     pub(crate) outbox: Effects,
 }
@@ -87,6 +89,7 @@ impl Core {
             disk_ticks: 0,
             guard_ticks,
             tick_length: None,
+            campaigns: true,
             outbox: Effects::default(),
             config,
         }

@@ -291,6 +291,13 @@ impl Leader {
         }
     }
 
+    /// Starts again to find out where a member's log matches this one, which ends at `last`.
+    pub(crate) fn forget_progress(&mut self, member: MemberId, last: Index) {
+        if let Some(peer) = self.peers.get_mut(&member) {
+            peer.progress = Progress::new(last);
+        }
+    }
+
     // === Committing ===
 
     /// Commits the entries that a quorum has on disk, if the last of them is of the current term.

@@ -4,6 +4,7 @@
 mod clock;
 mod election;
 mod inspect;
+mod rollback;
 mod timing;
 
 use bytes::Bytes;

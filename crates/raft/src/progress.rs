@@ -24,7 +24,8 @@ mod tests;
 /// What the leader knows about one follower's log.
 ///
 /// Invariant: `matched < next`, in every state.
-/// Invariant: `matched` never decreases, because acknowledged entries are durable.
+/// Invariant: `matched` never decreases, because acknowledged entries are durable. For a member
+/// that has lost some, the leader begins a new `Progress`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Progress {
     /// Last index up to which the follower's log is known to equal the leader's and to be durable.

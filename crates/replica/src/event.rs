@@ -29,6 +29,13 @@ pub enum Event {
         /// The message.
         message: PeerMessage,
     },
+    /// A connection to or from a peer has begun.
+    Connected {
+        /// The peer.
+        peer: MemberId,
+        /// Whether its version exchanges [`PeerMessage::Report`].
+        sends_reports: bool,
+    },
     /// All connections to and from this peer broke. Messages in transit may be lost.
     Unreachable(MemberId),
     /// The leader is known to be gone: elect another as soon as possible. Ignored if this member

@@ -52,7 +52,10 @@
 //!    feed the message that the receiver returns at the end;
 //! 5. run each [`Job`] on any thread, and feed its result;
 //! 6. give each request its own [`Ticket`];
-//! 7. stop the process after a [`Fault`], except for faults of a [`SnapshotReceiver`] that only
+//! 7. let only a process that is the member exchange messages ([`AddressFacts`]), feed
+//!    [`Event::Connected`] before the first message of each connection, and save what
+//!    [`Replica::take_marks`] returns. Otherwise copies and rollbacks of disks go unnoticed;
+//! 8. stop the process after a [`Fault`], except for faults of a [`SnapshotReceiver`] that only
 //!    refuse the snapshot; and use a new seed at each start.
 //!
 //! # Invariants
@@ -120,6 +123,7 @@
 //! References: "contract" in comments is that of [`raft`]; etcd's documentation of leases and of
 //! reconfiguration.
 
+mod address;
 mod clients;
 mod event;
 mod fault;
@@ -132,11 +136,13 @@ mod output;
 mod promise;
 mod proposals;
 mod replica;
+mod rollback;
 mod snapshot_file;
 mod snapshot_store;
 mod status;
 mod verify;
 
+pub use address::AddressFacts;
 pub use event::{Event, Ticket};
 pub use fault::{DamagedSnapshot, Fault};
 pub use job::{ExecutionJob, ExecutionOutcome, Finished, Job};
@@ -144,8 +150,9 @@ pub use message::{ForwardRefusal, LeaseRequestKind, LeaseTtl, MembershipRefusal,
 pub use options::{Bootstrap, EXECUTED_KEYS_MAX, Options};
 pub use output::{Outgoing, Output, Published, Reply, TransferRefusal, Unavailable};
 pub use replica::{Capture, Identity, Replica, SoleMember};
+pub use rollback::{Mark, Report, SaveMarks};
 pub use snapshot_file::{SnapshotJob, SnapshotOutcome, SnapshotReader};
 pub use snapshot_store::{SnapshotReceiver, SnapshotStore};
-pub use status::{Resource, Shortage, Status, Unsynced};
+pub use status::{Behind, Resource, Shortage, Status, Unsynced};
 pub use verify::{VerifiedSnapshot, VerifyReport, verify};
 pub use wal::{UnitWrite, Written};

@@ -6,6 +6,8 @@ use raft::{Message, Term};
 use store::{MembershipContext, RequestId};
 use thiserror::Error;
 
+use crate::rollback::Report;
+
 /// A message between members. The driver sends each once over an ordered connection, so messages
 /// may be lost, but are never delivered twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +66,8 @@ pub enum PeerMessage {
         /// The number from the request.
         nonce: u64,
     },
+    /// Tells how far the disks of both are. Only for peers that send reports themselves.
+    Report(Box<Report>),
 }
 
 /// Why a forwarded command was not proposed.

@@ -59,7 +59,8 @@ pub struct Published {
     pub removed: Arc<BTreeSet<u64>>,
     /// The alarms that are raised.
     pub alarms: Arc<BTreeSet<(u64, AlarmKind)>>,
-    /// The version that all members support, as `X.Y.Z`; empty before the first leader sets it.
+    /// What all members support: a version of etcd as `X.Y.Z`, and perhaps `+` and a level of our
+    /// own. Empty before the first leader sets it.
     pub cluster_version: Arc<str>,
     /// The target version of a downgrade in progress.
     pub downgrade: Option<Arc<str>>,
@@ -76,6 +77,12 @@ pub struct Published {
 }
 
 impl Published {
+    /// Returns the version of etcd that all members support, as `X.Y.Z`.
+    #[must_use]
+    pub fn etcd_version(&self) -> &str {
+        self.cluster_version.split('+').next().unwrap_or_default()
+    }
+
     /// Returns whether clients see this member as a learner. A learner that will be promoted
     /// automatically is a voter to them from the beginning, as in etcd.
     #[must_use]

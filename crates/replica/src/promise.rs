@@ -35,9 +35,12 @@ pub(crate) struct EarlierPromises {
 
 impl EarlierPromises {
     /// Records the promise that this member gives from now on, if it gives any. Returns those that
-    /// it may have given before.
-    pub(crate) fn read(disk: Arc<dyn Disk>, options: &Options) -> Result<EarlierPromises, Fault> {
-        let names = disk.list(&options.dir)?;
+    /// it may have given before. `names` are the files in its directory.
+    pub(crate) fn read(
+        disk: Arc<dyn Disk>,
+        options: &Options,
+        names: &[String],
+    ) -> Result<EarlierPromises, Fault> {
         let mut found: Vec<u64> = names.iter().filter_map(|name| millis_of(name)).collect();
         if let Some(millis) = promised_millis(options) {
             if !found.contains(&millis) {

@@ -8,6 +8,7 @@ mod leases;
 mod propose;
 mod publish;
 mod reads;
+mod reports;
 mod rights;
 mod snapshots;
 mod sole_member;
@@ -32,6 +33,7 @@ use self::change::Changes;
 use self::lead::Lead;
 use self::publish::Publication;
 use self::reads::Reads;
+use self::reports::Reports;
 use self::snapshots::Snapshots;
 pub use self::sole_member::SoleMember;
 use self::turn::{COMPACTED_WHEN_BUSY, COMPACTED_WHEN_IDLE, Campaign, RunState};
@@ -45,6 +47,7 @@ use crate::options::{Bootstrap, Options};
 use crate::output::{Outgoing, Output, Published, Reply};
 use crate::promise::EarlierPromises;
 use crate::proposals::Proposals;
+use crate::rollback::SaveMarks;
 use crate::snapshot_file::SnapshotReader;
 use crate::snapshot_store::{SnapshotReceiver, SnapshotStore};
 use crate::status::{Status, Unsynced};
@@ -98,6 +101,7 @@ pub struct Replica {
     busy_leader: Option<(Term, MemberId)>,
     campaign: Option<Campaign>,
     earlier_promises: EarlierPromises,
+    reports: Reports,
     /// The compacted revision, and the tick from which the history below it is dropped.
     compacted: (Option<Revision>, u64),
     uncompacted: Uncompacted,
@@ -172,6 +176,7 @@ impl Replica {
             Event::Paused => self.on_paused(),
             Event::TicksLate => self.core.feed(Input::Paused),
             Event::Peer { from, message } => self.on_peer(from, message),
+            Event::Connected { peer, sends_reports } => self.on_connected(peer, sends_reports),
             Event::Unreachable(member) => self.on_unreachable(member),
             Event::LeaderGone => self.on_leader_gone(),
             Event::Propose { ticket, command } => self.on_propose(ticket, &command),
@@ -285,8 +290,10 @@ impl Replica {
     /// # Errors
     ///
     /// As [`Replica::flush`].
-    pub fn close(self) -> Result<(), Fault> {
+    pub fn close(mut self) -> Result<(), Fault> {
         self.run_state.check()?;
+        // A full disk must not fail the shutdown: see the module `rollback::files`.
+        let _saved = self.unsaved_marks().map(SaveMarks::run);
         self.journal.close()
     }
 
@@ -343,6 +350,7 @@ impl Replica {
             dropped: self.dropped,
             violations: self.violations,
             retries: self.proposals.retries(),
+            behind: self.behind(),
         }
     }
 
@@ -433,7 +441,9 @@ impl Replica {
     /// Sends messages of the core.
     fn send_all(&mut self, messages: Vec<Message>) {
         for message in messages {
-            self.send(message.to, PeerMessage::Raft(message));
+            if self.may_send(&message) {
+                self.send(message.to, PeerMessage::Raft(message));
+            }
         }
     }
 

@@ -1,9 +1,10 @@
 //! The status of a replica, as plain data.
 
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::sync::Arc;
 
-use raft::{Index, Status as CoreStatus};
+use raft::{Index, MemberId, Status as CoreStatus};
 
 use crate::fault::{Fault, chain_of};
 
@@ -53,6 +54,17 @@ pub struct Status {
     pub violations: u64,
     /// The number of commands that were proposed again because they were certainly lost.
     pub retries: u64,
+    /// What this member does because its disk was put back to an earlier state.
+    pub behind: Option<Behind>,
+}
+
+/// What a member does whose disk was put back to an earlier state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Behind {
+    /// It takes no part until it has heard from these voters.
+    Awaits(BTreeSet<MemberId>),
+    /// It receives what it has lost.
+    CatchesUp,
 }
 
 /// A call to the disk that failed although the disk is sound. It is retried.

@@ -37,6 +37,7 @@ pub(crate) fn message(message: &PeerMessage) -> String {
             format!("LeaseResponse [{}] applied={applied}", leases.join(", "))
         }
         PeerMessage::LeaseRefused { .. } => "LeaseRefused".to_owned(),
+        PeerMessage::Report(report) => format!("{report:?}"),
     }
 }
 

@@ -96,14 +96,32 @@ impl Health for MemberHealth {
     }
 
     fn versions(&self) -> Versions {
-        let cluster = self.handle().map(|handle| handle.published().cluster_version.clone());
+        let cluster = self.handle().map(|handle| handle.published().etcd_version().to_owned());
         Versions {
             server: settings::ETCD_VERSION.to_owned(),
-            cluster: cluster
-                .filter(|version| !version.is_empty())
-                .map(|version| version.to_string()),
+            cluster: cluster.filter(|version| !version.is_empty()),
             storage: Some(STORAGE_VERSION.to_owned()),
         }
+    }
+
+    fn members(&self) -> Option<(u64, Value)> {
+        let handle = self.handle()?;
+        let published = handle.published();
+        let members = published.members.iter().map(|(id, known)| {
+            let mut member = json!({ "id": id, "peerURLs": known.peer_urls });
+            // As in etcd, empty fields are left out.
+            if published.is_learner(*id) {
+                member["isLearner"] = json!(true);
+            }
+            if !known.name.is_empty() {
+                member["name"] = json!(known.name);
+            }
+            if !known.client_urls.is_empty() {
+                member["clientURLs"] = json!(known.client_urls);
+            }
+            member
+        });
+        Some((handle.identity().cluster_id, members.collect()))
     }
 
     fn metrics(&self) -> String {

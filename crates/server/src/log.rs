@@ -34,6 +34,7 @@ const OUR_CRATES: &[&str] = &[
     "disk",
     "etcd_api",
     "follow",
+    "follow_core",
     "holdfast",
     "member",
     "metrics",

@@ -36,7 +36,7 @@ use crate::admission::{Admitted, Decisions};
 use crate::health::MemberHealth;
 use crate::metrics_page::Metrics;
 use crate::parts::Parts;
-use crate::start::{CLOSE_TIMEOUT, known_peers, open};
+use crate::start::{CLOSE_TIMEOUT, known_peers, open, own_address};
 use crate::{layout, log, systemd};
 
 /// Time limit for handing over leadership before this member stops, in addition to two election
@@ -76,14 +76,14 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     let metrics = Arc::new(Metrics::new(&config));
     let tls = TlsFactory::new(&config).context("cannot set up TLS")?;
     let spans = config.spans.as_ref().map(Spans::start).transpose()?.map(Arc::new);
-    let host = Arc::new(Host::default());
+    let health = Arc::new(MemberHealth::new(metrics.clone()));
+    let pages = Pages::new(health.clone(), PROBE_TIMEOUT).restricted(&config.security);
+    let pages = Arc::new(pages);
+    let host = Arc::new(Host::with_pages(pages.clone()));
     for url in &config.urls.listen_peer {
         let listener = peer::bind(url).await?;
         tokio::spawn(peer::accept(listener, tls.peer_server(), host.clone()));
     }
-    let health = Arc::new(MemberHealth::new(metrics.clone()));
-    let pages = Pages::new(health.clone(), PROBE_TIMEOUT).restricted(&config.security);
-    let pages = Arc::new(pages);
 
     // Signals are handled from here on, because joining can take long, and PID 1 of a container
     // ignores signals that have no handler.
@@ -109,7 +109,9 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     // A member that cannot serve clients must fail before it stores backups or follows.
     let listeners = transport::bind(&client_listeners(&config.urls)).await?;
     let shards = Arc::new(shards(&config)?);
-    let authenticator = Arc::new(Authenticator::new(&config.auth, handle.identity().cluster_id)?);
+    let authenticator = Authenticator::new(&config.auth, handle.identity().cluster_id)?;
+    let authenticator = Arc::new(authenticator.in_cluster(&handle));
+    tokio::spawn(services::replace_exposed_secret(handle.clone()));
     let parts = Parts::start(&config, handle.clone())?;
     health.set(parts.clone());
     let server = transport::serve(transport::Plan {
@@ -167,7 +169,7 @@ fn start(
         election_timeout: config.timing.election,
         quota_bytes: config.limits.quota_bytes,
     };
-    let shared = Arc::new(Shared::new(identity, replica.published(), status));
+    let shared = Arc::new(Shared::new(identity, &replica, own_address(config)?));
     let handle = Handle::new(shared.clone());
     let local = Local::new(
         shared.clone(),

@@ -4,6 +4,7 @@ mod join;
 pub(crate) mod restoration;
 mod restored;
 
+use std::env;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +15,7 @@ use disk::{Disk, RealDisk};
 use etcd_api::holdfast::FormResponse;
 use etcd_api::holdfast::admission_server::AdmissionServer;
 use member::peer::{Host, Incarnations};
-use member::random;
+use member::{Address, random};
 use raft::ReadConfirmation;
 use replica::{EXECUTED_KEYS_MAX, Options, Replica};
 use settings::{ClusterStart, Config, Durability, Url};
@@ -47,10 +48,7 @@ pub(crate) async fn open(
     host: &Host,
     backups: &LostBackups,
 ) -> Result<(Replica, Incarnations)> {
-    let disk: Arc<dyn Disk> = Arc::new(match config.storage.durability {
-        Durability::Synced => RealDisk::new(),
-        Durability::Unsafe => RealDisk::unsynced(),
-    });
+    let disk = disk(config);
     force_new_cluster::recover(&layout::member_dir(&config.data_dir))?;
     recovery::carry_out(config, backups, |dir, member_id| options(config, dir, member_id)).await?;
     let dir = layout::prepare(&config.data_dir, config.wal_dir.as_deref())?;
@@ -91,6 +89,24 @@ pub(crate) async fn open(
         drop(order.send(Ok(FormResponse { cluster_id, member_id })));
     }
     Ok((replica, incarnations))
+}
+
+fn disk(config: &Config) -> Arc<dyn Disk> {
+    Arc::new(match config.storage.durability {
+        Durability::Synced => RealDisk::new(),
+        Durability::Unsafe => RealDisk::unsynced(),
+    })
+}
+
+/// Returns what this process knows about its address at its start.
+pub(crate) fn own_address(config: &Config) -> Result<Address> {
+    let advertised = config.urls.advertise_peer.clone();
+    // Kubernetes sets both variables in each container, and the operator uses `--join`.
+    let pod = env::var_os("KUBERNETES_SERVICE_HOST").and(env::var("HOSTNAME").ok());
+    let has_name = |url: &Url| url.host().split('.').next() == pod.as_deref();
+    let is_pod =
+        matches!(config.cluster.start, ClusterStart::Join(_)) && advertised.iter().all(has_name);
+    Ok(Address::read(disk(config), &layout::member_dir(&config.data_dir), advertised, is_pod)?)
 }
 
 /// Determines the identity of a new member. While a joining member waits for admission, it serves

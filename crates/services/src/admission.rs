@@ -86,8 +86,35 @@ impl Admission {
     /// # Errors
     ///
     /// If the member does not serve clients in time, is a learner that refuses this call, or has no
-    /// leader although the client requires one. Also if the client's version is not valid text.
+    /// leader although the client requires one. Also if the client's version is not valid text,
+    /// or the cluster waits for the first copy of another one.
     pub async fn admit(
+        &self,
+        metadata: &MetadataMap,
+        learner: Learner,
+    ) -> Result<Arc<Published>, Status> {
+        if !self.serves(&self.handle.published(), metadata) {
+            Box::pin(self.await_service(metadata)).await?;
+        }
+        let published = self.check(metadata, learner)?;
+        self.check_copy(&published)?;
+        Ok(published)
+    }
+
+    /// Refuses a call about keys, leases or users while those of the followed cluster are unknown.
+    pub(crate) fn check_copy(&self, published: &Published) -> Result<(), Status> {
+        let follows = self.mirror.is_some() || published.follow.is_active();
+        if follows && follow::awaits_first_copy(published) {
+            return Err(Status::unavailable(
+                "holdfast: this cluster follows another one, and serves no clients before its \
+                 first copy is complete: see `holdfast follow status`",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Like [`Admission::admit`], for calls about this cluster itself, which need no copy.
+    pub(crate) async fn admit_own(
         &self,
         metadata: &MetadataMap,
         learner: Learner,
@@ -219,7 +246,7 @@ impl Admission {
         metadata: &MetadataMap,
         learner: Learner,
     ) -> Result<Arc<Published>, Status> {
-        let published = self.admit(metadata, learner).await?;
+        let published = self.admit_own(metadata, learner).await?;
         self.check_admin(&published, sender)?;
         Ok(published)
     }

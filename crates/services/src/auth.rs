@@ -8,16 +8,21 @@ use etcd_api::{Refusal, authpb, etcdserverpb as api, unknown};
 use member::{Feature, refused};
 use prost::Message;
 use replica::Published;
-use store::{AuthChange, Caller, Command, Permission, PermissionKind, ROOT};
+use store::{AlarmKind, AuthChange, Caller, Command, Permission, PermissionKind, ROOT, SecretKind};
 use tonic::{Request, Response, Status};
 
 use crate::admission::{Admission, Learner};
 use crate::audit;
-use crate::authentication::{Sender, new_secret};
+use crate::authentication::Sender;
+use crate::authentication::secret::with_new_secret;
 use crate::call::Method;
 use crate::counters::Metrics;
 
 const NAME: &str = "etcdserverpb.Auth";
+
+/// Size of users and roles, in bytes, up to which they can be added in spite of the alarm `NOSPACE`.
+/// etcd allows that, and an administrator may need it to make space.
+const USERS_BYTES_ALLOWED: usize = 256 << 10;
 
 type Header = Option<api::ResponseHeader>;
 
@@ -58,6 +63,7 @@ impl AuthService {
                  and support them, as Holdfast 0.2.0 does",
             ));
         }
+        check_space(&self.admission.handle().published(), &change)?;
         let done = self.admission.propose(sender, Command::Auth(change)).await?;
         let header = Some(self.admission.header_of(&done).message());
         done.applied.result.map_err(refused)?;
@@ -106,6 +112,20 @@ impl AuthService {
         let header = Some(self.admission.header(&published).message());
         Ok((published, header))
     }
+}
+
+/// Refuses to add users, roles, grants and permissions while the cluster is over its quota.
+fn check_space(published: &Published, change: &AuthChange) -> Result<(), Refusal> {
+    let adds = matches!(
+        change,
+        AuthChange::UserAdd { .. }
+            | AuthChange::UserGrantRole { .. }
+            | AuthChange::RoleAdd { .. }
+            | AuthChange::RoleGrantPermission { .. }
+    );
+    let is_full = published.alarms.iter().any(|(_, kind)| *kind == AlarmKind::NoSpace);
+    let is_refused = adds && is_full && USERS_BYTES_ALLOWED < published.auth.bytes();
+    if is_refused { Err(Refusal::NoSpace) } else { Ok(()) }
 }
 
 /// Returns the change that a request to grant a permission asks for.
@@ -161,8 +181,8 @@ impl Auth for AuthService {
         request: Request<api::AuthEnableRequest>,
     ) -> Result<Response<api::AuthEnableResponse>, Status> {
         let work = async {
-            let secret = new_secret()?;
-            let header = self.change(&request, AuthChange::Enable { secret }).await?;
+            let change = with_new_secret(self.admission.handle(), SecretKind::Enabling)?;
+            let header = self.change(&request, change).await?;
             Ok(api::AuthEnableResponse { header })
         };
         self.method("AuthEnable").answer(work).await
@@ -185,7 +205,7 @@ impl Auth for AuthService {
     ) -> Result<Response<api::AuthStatusResponse>, Status> {
         let work = async {
             let sender = Sender::of(&request);
-            let published = self.admission.admit(request.metadata(), Learner::Refuses).await?;
+            let published = self.admission.admit_own(request.metadata(), Learner::Refuses).await?;
             // Everybody may ask, but not with an invalid token.
             self.admission.caller(&published.auth, &sender)?;
             Ok(api::AuthStatusResponse {
@@ -202,11 +222,12 @@ impl Auth for AuthService {
         request: Request<api::AuthenticateRequest>,
     ) -> Result<Response<api::AuthenticateResponse>, Status> {
         let work = async {
-            self.admission.admit(request.metadata(), Learner::Refuses).await?;
+            self.admission.admit_own(request.metadata(), Learner::Refuses).await?;
             let mut published = self.admission.handle().read_index().await.map_err(refused)?;
             if published.auth.is_enabled() && published.auth.secret().is_empty() {
                 // Users that were imported from etcd have no secret for tokens yet.
-                let change = Command::Auth(AuthChange::Enable { secret: new_secret()? });
+                let change =
+                    Command::Auth(with_new_secret(self.admission.handle(), SecretKind::Replacing)?);
                 let done = self.admission.handle().propose(change.by(Some(Caller::Operator))).await;
                 done.map_err(refused)?.applied.result.map_err(refused)?;
                 published = self.admission.handle().read_index().await.map_err(refused)?;

@@ -20,6 +20,7 @@
 
 mod jwt;
 mod passwords;
+pub(crate) mod secret;
 mod tokens;
 
 use std::collections::HashMap;
@@ -31,10 +32,11 @@ use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use etcd_api::Refusal;
 use jwt::Jwt;
+use member::{Clocks, Handle, TokenUses};
 use parking_lot::Mutex;
 use passwords::Passwords;
 use ring::hmac;
-use ring::rand::{SecureRandom, SystemRandom};
+use ring::rand::SystemRandom;
 use settings::{AuthConfig, TokenKind};
 use store::{Auth, Caller};
 use tokens::Tokens;
@@ -48,8 +50,8 @@ const TOKEN_HEADERS: [&str; 2] = ["token", "authorization"];
 /// Minimum length of the operator's token in bytes.
 const OPERATOR_TOKEN_BYTES_MIN: usize = 16;
 
-/// Length of the secret for tokens in bytes.
-const SECRET_BYTES: usize = 32;
+/// Longest time in which further uses of a token are not passed on to the other members.
+const USES_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Number of parts of the checked tokens, each with its own lock.
 const PARTS: usize = 16;
@@ -67,6 +69,8 @@ pub struct Authenticator {
     operator: Option<OperatorToken>,
     /// Tokens that were checked.
     checked: [Mutex<HashMap<Bytes, Checked>>; PARTS],
+    clocks: Arc<Clocks>,
+    uses: Arc<TokenUses>,
 }
 
 enum Issuer {
@@ -92,6 +96,10 @@ enum Checked {
         claims: Claims,
         /// The secret with which the token was signed; empty for web tokens.
         secret: Bytes,
+        /// The number by which members know the token.
+        id: u64,
+        /// When its use was last passed on to the other members.
+        shared_at: Option<SystemTime>,
     },
     Operator,
 }
@@ -162,7 +170,15 @@ impl Authenticator {
             names_from_certificates: config.names_from_certificates,
             operator: operator.transpose()?,
             checked: Default::default(),
+            clocks: Arc::default(),
+            uses: Arc::default(),
         })
+    }
+
+    /// Makes tokens expire by the clocks of all members, and by their uses at all members.
+    #[must_use]
+    pub fn in_cluster(self, handle: &Handle) -> Authenticator {
+        Authenticator { clocks: handle.clocks(), uses: handle.token_uses(), ..self }
     }
 
     /// Returns who sent a request. `None` if authentication is off, or if nothing says so.
@@ -241,7 +257,7 @@ impl Authenticator {
         if !self.passwords.check(password, hash).await? {
             return Err(Refusal::AuthFailed);
         }
-        let now = SystemTime::now();
+        let now = self.clocks.now();
         match &self.issuer {
             Issuer::Simple(tokens) => Ok(tokens.issue(auth.secret(), name, auth.revision(), now)),
             Issuer::Jwt(jwt) => jwt.issue(name, auth.revision(), now).ok_or(Refusal::VerifyOnly),
@@ -259,7 +275,7 @@ impl Authenticator {
     }
 
     fn check(&self, auth: &Auth, token: &[u8]) -> Option<Caller> {
-        let now = SystemTime::now();
+        let now = self.clocks.now();
         // This character is part of the signature. The last one may have few values.
         let part = usize::from(*token.iter().rev().nth(1)?) % PARTS;
         let mut checked = self.checked[part].lock();
@@ -283,14 +299,19 @@ impl Authenticator {
 
     /// Returns the sender of a valid token, and extends its life.
     fn caller(&self, auth: &Auth, checked: &mut Checked, now: SystemTime) -> Option<Caller> {
-        let claims = match checked {
+        let (claims, id, shared_at) = match checked {
             Checked::Operator => return Some(Caller::Operator),
-            Checked::User { claims, .. } => claims,
+            Checked::User { claims, id, shared_at, .. } => (claims, *id, shared_at),
         };
         if let Issuer::Simple(_) = self.issuer {
             // The token of a user who was deleted or has a new password is invalid at once.
             auth.user(&claims.name).filter(|user| user.since <= claims.revision)?;
             claims.expires = Some(now + self.ttl);
+            let since = shared_at.and_then(|at| now.duration_since(at).ok());
+            if since.is_none_or(|since| USES_INTERVAL < since) {
+                self.uses.record(id, self.ttl);
+                *shared_at = Some(now);
+            }
         }
         Some(Caller::User { name: Arc::clone(&claims.name), revision: claims.revision })
     }
@@ -308,7 +329,9 @@ impl Authenticator {
             Issuer::Jwt(jwt) => (jwt.check(std::str::from_utf8(token).ok()?, now)?, Bytes::new()),
             Issuer::None => return None,
         };
-        Some(Checked::User { claims, secret }).filter(|checked| checked.is_valid(auth, now))
+        let id = tokens::id(token);
+        let checked = Checked::User { claims, secret, id, shared_at: None };
+        (checked.is_valid(auth, now) || self.uses.is_alive(id)).then_some(checked)
     }
 }
 
@@ -328,7 +351,7 @@ impl Checked {
     fn is_valid(&self, auth: &Auth, now: SystemTime) -> bool {
         match self {
             Checked::Operator => true,
-            Checked::User { claims, secret } => {
+            Checked::User { claims, secret, .. } => {
                 claims.expires.is_none_or(|expires| now < expires)
                     && (secret.is_empty() || **secret == *auth.secret())
             }
@@ -357,17 +380,6 @@ impl OperatorToken {
     fn is(&self, token: &[u8]) -> bool {
         hmac::verify(&self.key, token, self.tag.as_ref()).is_ok()
     }
-}
-
-/// Returns a new secret for the tokens of a cluster.
-///
-/// # Errors
-///
-/// If the system has no random numbers.
-pub(crate) fn new_secret() -> Result<Bytes, Refusal> {
-    let mut secret = [0; SECRET_BYTES];
-    SystemRandom::new().fill(&mut secret).map_err(|_| Refusal::Stopped)?;
-    Ok(Bytes::copy_from_slice(&secret))
 }
 
 #[cfg(test)]

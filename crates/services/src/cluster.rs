@@ -100,7 +100,8 @@ impl ClusterService {
         &self,
         request: Request<api::MemberUpdateRequest>,
     ) -> Result<api::MemberUpdateResponse, Status> {
-        let published = self.admission.admit_sized(&request).await?;
+        let published = self.admission.admit_own(request.metadata(), Learner::Refuses).await?;
+        self.admission.check_size(request.get_ref().encoded_len())?;
         self.admission.check_admin(&published, &Sender::of(&request))?;
         drop(published);
         let api::MemberUpdateRequest { id: member, peer_ur_ls } = request.into_inner();
@@ -118,7 +119,7 @@ impl ClusterService {
         request: Request<api::MemberListRequest>,
     ) -> Result<api::MemberListResponse, Status> {
         let sender = Sender::of(&request);
-        let published = self.admission.admit(request.metadata(), Learner::Refuses).await?;
+        let published = self.admission.admit_own(request.metadata(), Learner::Refuses).await?;
         let published = if request.get_ref().linearizable {
             self.admission.handle().read_index().await.map_err(refused)?
         } else {
@@ -155,7 +156,7 @@ impl ClusterService {
         sender: &Sender,
         metadata: &MetadataMap,
     ) -> Result<Arc<Published>, Status> {
-        self.admission.admit(metadata, Learner::Refuses).await?;
+        self.admission.admit_own(metadata, Learner::Refuses).await?;
         let published = self.admission.handle().read_index().await.map_err(refused)?;
         self.admission.check_admin(&published, sender)?;
         Ok(published)

@@ -59,11 +59,11 @@ impl FollowingService {
 
 /// Runs work to its end, even if the caller disconnects: a promotion must not stop halfway.
 async fn complete<T: Send + 'static>(
-    work: impl Future<Output = anyhow::Result<T>> + Send + 'static,
+    work: impl Future<Output = Result<T, follow::Error>> + Send + 'static,
 ) -> Result<T, Status> {
     match tokio::spawn(work).await {
         Ok(Ok(done)) => Ok(done),
-        Ok(Err(error)) => Err(Status::failed_precondition(format!("holdfast: {error:#}"))),
+        Ok(Err(error)) => Err(Status::failed_precondition(format!("holdfast: {error}"))),
         Err(_) => Err(Status::aborted("holdfast: the member is stopping")),
     }
 }
@@ -111,9 +111,10 @@ impl Following for FollowingService {
             let api::PromoteRequest { dry_run, source_lost } = *request.get_ref();
             let promoted = complete(async move {
                 match (dry_run, source_lost) {
-                    (true, _) => mirror.check_promotion().await,
-                    (false, true) => mirror.promote_without_source().await,
-                    (false, false) => mirror.promote().await,
+                    (true, true) => mirror.follower().check_promotion_without_source().await,
+                    (true, false) => mirror.follower().check_promotion().await,
+                    (false, true) => mirror.follower().promote_without_source().await,
+                    (false, false) => mirror.follower().promote().await,
                 }
             });
             let promoted = promoted.await?;
@@ -131,7 +132,7 @@ impl Following for FollowingService {
     ) -> Result<Response<api::CancelPromotionResponse>, Status> {
         let work = async {
             let mirror = self.mirror(&request).await?;
-            complete(async move { mirror.cancel_promotion().await }).await?;
+            complete(async move { mirror.follower().cancel_promotion().await }).await?;
             Ok(api::CancelPromotionResponse {})
         };
         self.methods.cancel_promotion.answer(work).await
@@ -143,7 +144,7 @@ impl Following for FollowingService {
     ) -> Result<Response<api::RestartResponse>, Status> {
         let work = async {
             let mirror = self.mirror(&request).await?;
-            complete(async move { mirror.restart().await }).await?;
+            complete(async move { mirror.follower().restart().await }).await?;
             Ok(api::RestartResponse {})
         };
         self.methods.restart.answer(work).await

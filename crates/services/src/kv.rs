@@ -12,6 +12,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use etcd_api::etcdserverpb::kv_server::Kv;
 use etcd_api::{Encoded, Undecoded, etcdserverpb as api};
 use member::{Feature, refused};
@@ -34,6 +35,10 @@ const NAME: &str = "etcdserverpb.KV";
 
 /// Polling interval while a client waits for a compaction.
 const COMPACTION_POLL: Duration = Duration::from_millis(20);
+
+/// Maximum length of a transaction that is decoded on the connection's own thread, in bytes. It can
+/// have an operation in every few bytes.
+const DECODED_HERE_BYTES_MAX: usize = 64 << 10;
 
 /// Reads and writes keys.
 #[derive(Clone, Debug)]
@@ -107,7 +112,10 @@ impl KvService {
         let Undecoded(request) = request.into_inner();
         let len = request.len();
         let forwarded = self.admission.forwarder().map(|mirror| (mirror, request.clone()));
-        let TxnRequest { txn, is_serializable } = convert::txn(request)?;
+        let TxnRequest { txn, is_serializable } = match len {
+            ..=DECODED_HERE_BYTES_MAX => convert::txn(request)?,
+            _ => Box::pin(decode_long(request, self.limits.txn_operations_max)).await?,
+        };
         audit::note_txn(&txn);
         let consistency = Consistency::of(is_serializable);
         store::check_txn(&txn, self.limits.txn_operations_max).map_err(refused)?;
@@ -181,9 +189,9 @@ impl KvService {
         &self,
         request: Request<api::CompactionRequest>,
     ) -> Result<Encoded, Status> {
-        self.admission
-            .admit_admin(&Sender::of(&request), request.metadata(), Learner::Refuses)
-            .await?;
+        let sender = Sender::of(&request);
+        let admitted = self.admission.admit_admin(&sender, request.metadata(), Learner::Refuses);
+        self.admission.check_copy(&*admitted.await?)?;
         if let Some(mirror) = self.admission.forwarder()
             && let Some(done) = forward::compact(mirror, request.get_ref()).await?
         {
@@ -210,6 +218,16 @@ impl KvService {
             tokio::time::sleep(COMPACTION_POLL).await;
         }
     }
+}
+
+/// Decodes and checks a long transaction on another thread, which also frees one that is refused.
+async fn decode_long(request: Bytes, operations_max: usize) -> Result<TxnRequest, Status> {
+    let work = move || {
+        let decoded = convert::txn(request)?;
+        store::check_txn(&decoded.txn, operations_max).map_err(refused)?;
+        Ok(decoded)
+    };
+    transport::elsewhere::run(work).await
 }
 
 /// The consistency of a read.

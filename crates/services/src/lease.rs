@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use etcd_api::etcdserverpb::lease_server::Lease;
 use etcd_api::{Refusal, etcdserverpb as api};
-use follow::Upstream;
+use follow::{Repeat, Upstream};
 use member::{random, refused};
 use store::{Access, Caller, Command, LeaseKeys, LeaseTable, Response as Executed};
 use tokio_stream::{Stream, StreamExt};
@@ -48,7 +48,7 @@ impl LeaseService {
         let request = request.into_inner();
         if let Some(mirror) = self.admission.forwarder() {
             let call = |source: Upstream| async move { source.lease().lease_grant(request).await };
-            if let Some(granted) = mirror.forward(call).await? {
+            if let Some(granted) = mirror.forward(Repeat::Never, call).await? {
                 mirror.take_lease(granted.id, granted.ttl).await?;
                 return Ok(granted);
             }
@@ -72,7 +72,7 @@ impl LeaseService {
         let request = request.into_inner();
         if let Some(mirror) = self.admission.forwarder() {
             let call = |source: Upstream| async move { source.lease().lease_revoke(request).await };
-            if let Some(revoked) = mirror.forward(call).await? {
+            if let Some(revoked) = mirror.forward(Repeat::Never, call).await? {
                 return Ok(revoked);
             }
         }
@@ -114,7 +114,7 @@ impl LeaseService {
         if let Some(mirror) = self.admission.forwarder() {
             let call =
                 |source: Upstream| async move { source.lease().lease_time_to_live(request).await };
-            if let Some(answer) = mirror.forward(call).await? {
+            if let Some(answer) = mirror.forward(Repeat::Allowed, call).await? {
                 return Ok(answer);
             }
         }

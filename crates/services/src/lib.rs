@@ -65,10 +65,12 @@ use etcd_api::v3electionpb::election_server::ElectionServer;
 use etcd_api::v3lockpb::lock_server::LockServer;
 use settings::Config;
 use transport::Routes;
+use transport::addresses::GRPC_OVERHEAD_BYTES;
 
 pub use admission::{Admission, Learner};
 pub use audit::AUDIT_TARGET;
 pub use auth::grant;
+pub use authentication::secret::replace_exposed_secret;
 pub use authentication::{Authenticator, Sender};
 pub use counters::{Metrics, Outcome, RequestKind};
 
@@ -83,10 +85,6 @@ use lease::LeaseService;
 use lock::LockService;
 use maintenance::MaintenanceService;
 use watch::WatchService;
-
-/// Number of bytes by which a request may exceed the limit in gRPC, so that the service can refuse
-/// it with etcd's text.
-const GRPC_OVERHEAD_BYTES: usize = 512 * 1024;
 
 /// Maximum length of a response in bytes, as in etcd.
 const ANSWER_BYTES_MAX: usize = i32::MAX as usize;

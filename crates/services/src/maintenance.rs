@@ -49,7 +49,7 @@ impl MaintenanceService {
         request: Request<api::AlarmRequest>,
     ) -> Result<api::AlarmResponse, Status> {
         let sender = Sender::of(&request);
-        let published = self.admission.admit(request.metadata(), Learner::Refuses).await?;
+        let published = self.admission.admit_own(request.metadata(), Learner::Refuses).await?;
         let api::AlarmRequest { action, member_id: member, alarm } = request.into_inner();
         let kind = convert::alarm_kind(alarm)?;
         if action == i32::from(Action::Get) {
@@ -98,7 +98,7 @@ impl MaintenanceService {
         &self,
         request: Request<api::StatusRequest>,
     ) -> Result<api::StatusResponse, Status> {
-        let published = self.admission.admit(request.metadata(), Learner::Serves).await?;
+        let published = self.admission.admit_own(request.metadata(), Learner::Serves).await?;
         self.admission.check_identity(&published, &Sender::of(&request))?;
         let handle = self.admission.handle();
         let status = handle.status();

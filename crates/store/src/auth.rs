@@ -19,23 +19,32 @@
 //!   identities are refused.
 //! - **The ranges of a role are merged at the first check after a change**, and all its users share
 //!   them. A check is one search for each role of the user.
+//! - **The maps are persistent.** Each published state keeps its own users and roles, so a change
+//!   copies one path of a tree, not all of them.
 //!
 //! Reference: etcd 3.7.1, `server/auth`.
 
 mod access;
 mod change;
 mod encoding;
+mod permissions;
 mod ranges;
+mod secret;
 #[cfg(test)]
 mod tests;
+mod update;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use rpds::RedBlackTreeMapSync;
 
 pub use self::access::Access;
+pub use self::permissions::Permissions;
 use self::ranges::Ranges;
+pub use self::secret::{SECRET_BYTES, SecretKind};
+pub use self::update::{Listing, UsersUpdate};
 use crate::command::{Caller, Permission, PermissionKind};
 
 /// A user that was read from a file of etcd: name, hash of the password, and roles.
@@ -46,6 +55,9 @@ pub const ROOT: &str = "root";
 
 /// The auth revision of a new cluster.
 const FIRST_REVISION: u64 = 1;
+
+/// Size that a user, a role, a grant or a permission counts in addition to its texts, in bytes.
+const ENTRY_BYTES: usize = 64;
 
 /// Users, roles, and whether authentication is on. Clones share their data until one changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,8 +70,10 @@ struct State {
     revision: u64,
     /// With which members sign and check the tokens of users. Empty while authentication is off.
     secret: Bytes,
-    users: Arc<BTreeMap<Arc<str>, Arc<User>>>,
-    roles: Arc<BTreeMap<Arc<str>, Arc<Role>>>,
+    users: RedBlackTreeMapSync<Arc<str>, Arc<User>>,
+    roles: RedBlackTreeMapSync<Arc<str>, Arc<Role>>,
+    /// Size of all users and roles, in bytes.
+    bytes: usize,
 }
 
 /// A user.
@@ -78,22 +92,50 @@ pub struct User {
 /// A role.
 #[derive(Clone, Debug, Default, Eq)]
 pub struct Role {
-    /// The permissions, sorted by key.
-    pub permissions: Vec<Permission>,
+    /// What it allows.
+    pub permissions: Permissions,
     readable: OnceLock<Ranges>,
     writable: OnceLock<Ranges>,
 }
 
 impl Default for Auth {
     fn default() -> Auth {
-        Auth(Arc::new(State {
-            is_enabled: false,
-            revision: FIRST_REVISION,
-            secret: Bytes::new(),
-            users: Arc::default(),
-            roles: Arc::default(),
-        }))
+        Auth(Arc::new(State::new(false, FIRST_REVISION, Bytes::new())))
     }
+}
+
+impl State {
+    fn new(is_enabled: bool, revision: u64, secret: Bytes) -> State {
+        let (users, roles) = (RedBlackTreeMapSync::new_sync(), RedBlackTreeMapSync::new_sync());
+        State { is_enabled, revision, secret, users, roles, bytes: 0 }
+    }
+
+    /// Adds, replaces or removes a user. Returns whether there was one.
+    fn set_user(&mut self, name: &str, user: Option<Arc<User>>) -> bool {
+        set(&mut self.users, &mut self.bytes, (name, user), User::bytes)
+    }
+
+    /// Adds, replaces or removes a role. Returns whether there was one.
+    fn set_role(&mut self, name: &str, role: Option<Arc<Role>>) -> bool {
+        set(&mut self.roles, &mut self.bytes, (name, role), |role| role.permissions.bytes())
+    }
+}
+
+/// Changes an entry of a map, and keeps count of the bytes. Returns whether there was one.
+fn set<T>(
+    map: &mut RedBlackTreeMapSync<Arc<str>, Arc<T>>,
+    bytes: &mut usize,
+    (name, value): (&str, Option<Arc<T>>),
+    bytes_of: impl Fn(&T) -> usize,
+) -> bool {
+    let size = |value: &Arc<T>| ENTRY_BYTES + name.len() + bytes_of(value);
+    let before = map.get(name).map(size);
+    *bytes = *bytes + value.as_ref().map_or(0, size) - before.unwrap_or(0);
+    match value {
+        Some(value) => map.insert_mut(Arc::from(name), value),
+        None => drop(map.remove_mut(name)),
+    }
+    before.is_some()
 }
 
 impl Auth {
@@ -110,6 +152,11 @@ impl Auth {
     /// Returns the auth revision, which counts the changes.
     pub fn revision(&self) -> u64 {
         self.0.revision
+    }
+
+    /// Returns the size of all users and roles in bytes, which counts for the quota.
+    pub fn bytes(&self) -> usize {
+        self.0.bytes
     }
 
     /// Returns the secret with which tokens are signed.
@@ -181,13 +228,15 @@ impl Auth {
         roles: Vec<(Arc<str>, Vec<Permission>)>,
     ) -> Auth {
         let revision = revision.unwrap_or(FIRST_REVISION).max(FIRST_REVISION);
-        let role = |(name, permissions)| (name, Arc::new(Role::new(permissions)));
-        let user = |(name, password_hash, roles): ImportedUser| {
-            (name, Arc::new(User::new(password_hash, roles.into_iter().collect(), revision)))
-        };
-        let users = Arc::new(users.into_iter().map(user).collect());
-        let roles = Arc::new(roles.into_iter().map(role).collect());
-        Auth(Arc::new(State { is_enabled, revision, secret, users, roles }))
+        let mut state = State::new(is_enabled, revision, secret);
+        for (name, password_hash, roles) in users {
+            let user = User::new(password_hash, roles.into_iter().collect(), revision);
+            state.set_user(&name, Some(Arc::new(user)));
+        }
+        for (name, permissions) in roles {
+            state.set_role(&name, Some(Arc::new(Role::new(permissions.into_iter().collect()))));
+        }
+        Auth(Arc::new(state))
     }
 
     /// Returns this state with the secret of another one, unless it has its own.
@@ -207,7 +256,8 @@ impl Auth {
         let state = Arc::make_mut(&mut self.0);
         state.revision = state.revision.saturating_add(passed_over.max(1));
         state.secret = Bytes::new();
-        for user in Arc::make_mut(&mut state.users).values_mut() {
+        for name in state.users.clone().keys() {
+            let user = state.users.get_mut(name).expect("it was listed");
             Arc::make_mut(user).since = state.revision;
         }
     }
@@ -216,6 +266,11 @@ impl Auth {
 impl User {
     fn new(password_hash: Option<Arc<str>>, roles: BTreeSet<Arc<str>>, since: u64) -> User {
         User { password_hash, roles, since, created: since }
+    }
+
+    fn bytes(&self) -> usize {
+        let grants: usize = self.roles.iter().map(|role| ENTRY_BYTES + role.len()).sum();
+        self.password_hash.as_ref().map_or(0, |hash| hash.len()) + grants
     }
 
     /// Returns whether the user may do everything.
@@ -233,7 +288,7 @@ impl PartialEq for User {
 }
 
 impl Role {
-    fn new(permissions: Vec<Permission>) -> Role {
+    fn new(permissions: Permissions) -> Role {
         Role { permissions, ..Role::default() }
     }
 

@@ -161,6 +161,8 @@ mod follow_change {
     pub(super) const ATTEMPT: u8 = 8;
     pub(super) const PROMOTE: u8 = 9;
     pub(super) const REPLAY_PIECES: u8 = 10;
+    pub(super) const USERS: u8 = 11;
+    pub(super) const RELOAD: u8 = 12;
 }
 
 /// Numbers of the kinds of operations in a transaction.
@@ -349,8 +351,14 @@ pub fn decode_if_of_users(bytes: &Bytes) -> Option<Command> {
         kind = reader.byte().ok()?;
     }
     let command = matches!(kind, kind::AUTH | kind::FOLLOW).then(|| reader.command(kind))?.ok()?;
-    matches!(command, Command::Auth(_) | Command::Follow(FollowChange::Load { .. }))
-        .then_some(command)
+    matches!(
+        command,
+        Command::Auth(_)
+            | Command::Follow(
+                FollowChange::Load { .. } | FollowChange::Reload { .. } | FollowChange::Users(_)
+            )
+    )
+    .then_some(command)
 }
 
 /// A put that borrows its bytes, with its request ID and its caller.

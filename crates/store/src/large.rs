@@ -86,9 +86,11 @@ impl StateMachine {
                 (leases.len() + records.len()).max(1)
             }
             // Reading a copy of a whole cluster takes long.
-            Command::Follow(FollowChange::Load { .. } | FollowChange::ReplayPieces { .. }) => {
-                usize::MAX
-            }
+            Command::Follow(
+                FollowChange::Load { .. }
+                | FollowChange::Reload { .. }
+                | FollowChange::ReplayPieces { .. },
+            ) => usize::MAX,
             Command::Follow(_) => 1,
             Command::By(_, command) => self.keys_of(command),
         }

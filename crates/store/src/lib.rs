@@ -113,7 +113,9 @@ mod state_machine;
 mod tally;
 mod txn;
 
-pub use auth::{Access, Auth, ROOT, Role, User};
+pub use auth::{
+    Access, Auth, Listing, Permissions, ROOT, Role, SECRET_BYTES, SecretKind, User, UsersUpdate,
+};
 pub use backup::History;
 pub use change_file::{CaughtUp, ChangeFile, ChangeFileError, Moment, Until};
 pub use check::{check_delete_range, check_put, check_range, check_txn};
@@ -136,7 +138,7 @@ pub use response::{
     Applied, DeletedRange, OperationResponse, RangeAnswer, Rejection, Response, TxnResponse,
 };
 pub use snapshot::{CHUNK_HEADER_BYTES, Chunks, LoadError, Snapshot, SnapshotLoader, chunk_bytes};
-pub use space::SpaceVerdict;
+pub use space::{SpaceVerdict, counted_bytes};
 pub use state_machine::StateMachine;
 pub use tally::Tally;
 pub use txn::read_txn;

@@ -25,12 +25,17 @@ pub enum SpaceVerdict {
     Lower,
 }
 
+/// Computes [`StateMachine::counted_bytes`] from the live size and that of the history.
+pub fn counted_bytes(live: u64, past: u64) -> u64 {
+    live.max((live + past) / 2)
+}
+
 impl StateMachine {
-    /// Returns the size of the latest versions of all keys and of the leases, in bytes. It is equal
-    /// on all members.
+    /// Returns the size of the latest versions of all keys, the leases, and users and roles, in
+    /// bytes. It is equal on all members.
     pub fn live_bytes(&self) -> u64 {
         let leases = self.leases().len() * LEASE_BYTES;
-        (self.view_now().sizes().live_bytes + leases) as u64
+        (self.view_now().sizes().live_bytes + leases + self.auth().bytes()) as u64
     }
 
     /// Returns the size that is compared with the quota, in bytes: the live size, or half of the
@@ -38,8 +43,7 @@ impl StateMachine {
     /// Clients that compact regularly do not notice this, and without any compaction the memory
     /// still has a limit.
     pub fn counted_bytes(&self) -> u64 {
-        let live = self.live_bytes();
-        live.max((live + self.view_now().sizes().past_bytes as u64) / 2)
+        counted_bytes(self.live_bytes(), self.view_now().sizes().past_bytes as u64)
     }
 
     /// Returns what a member should do about its alarm. `quota` is in bytes; `None` for no quota.

@@ -26,7 +26,13 @@ const JSON_BYTES: usize = 64 << 10;
 pub fn options(config: &Config) -> Options {
     let limits = &config.limits;
     let defaults = Options::default();
+    let message_bytes_max = limits.request_bytes + GRPC_OVERHEAD_BYTES;
+    // A request to the gateway is in memory as JSON and as a message.
+    let connection_bytes_max = defaults.connection_bytes_max.max(8 * message_bytes_max);
     Options {
+        message_bytes_max,
+        connection_bytes_max,
+        total_bytes_max: defaults.total_bytes_max.max(4 * connection_bytes_max),
         concurrent_streams_max: limits.concurrent_streams,
         keepalive_interval: limits.keepalive_interval,
         keepalive_timeout: limits.keepalive_timeout.unwrap_or(defaults.keepalive_timeout),
@@ -38,6 +44,10 @@ pub fn options(config: &Config) -> Options {
         ..defaults
     }
 }
+
+/// Number of bytes by which a request may exceed its limit in gRPC, so that the service can refuse it
+/// with etcd's text.
+pub const GRPC_OVERHEAD_BYTES: usize = 512 * 1024;
 
 /// Returns the maximum number of client connections for a process with at most `limit` descriptors,
 /// of which `open` are in use before the first client connects.

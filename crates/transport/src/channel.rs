@@ -12,7 +12,7 @@ use etcd_api::Refusal;
 use etcd_api::etcdserverpb::AuthenticateRequest;
 use etcd_api::etcdserverpb::auth_client::AuthClient;
 use http::header::{AUTHORIZATION, HeaderValue};
-use http::{Request, Response, Uri};
+use http::{HeaderName, Request, Response, Uri};
 use hyper::body::Incoming;
 use hyper::client::conn::http2::{SendRequest, handshake};
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -57,8 +57,8 @@ pub struct Endpoint {
 #[derive(Clone, Debug)]
 pub struct Channel {
     requests: SendRequest<Body>,
-    /// The token that is sent with every request.
-    token: Option<HeaderValue>,
+    /// The header that is sent with every request to say who calls.
+    caller: Option<(HeaderName, HeaderValue)>,
     /// Time limit for the beginning of each response.
     limit: Option<Duration>,
 }
@@ -103,8 +103,8 @@ impl Channel {
             .path_and_query("/")
             .build()
             .with_context(failed)?;
-        let mut channel = Channel { requests, token: None, limit: None };
-        channel.token = match credentials {
+        let channel = Channel { requests, caller: None, limit: None };
+        let token = match credentials {
             Credentials::None => None,
             Credentials::Token(token) => Some(token.clone()),
             Credentials::User { name, password } => {
@@ -113,7 +113,25 @@ impl Channel {
         }
         .map(|token| HeaderValue::try_from(token).context("the token is not valid text"))
         .transpose()?;
-        Ok((channel, origin))
+        Ok((channel.with_token(token), origin))
+    }
+
+    /// Returns a channel on the same connection that sends another token, or none.
+    #[must_use]
+    pub fn with_token(&self, token: Option<HeaderValue>) -> Channel {
+        Channel { caller: token.map(|token| (AUTHORIZATION, token)), ..self.clone() }
+    }
+
+    /// Returns a channel on the same connection that sends this header instead of a token.
+    #[must_use]
+    pub fn with_header(&self, name: HeaderName, value: HeaderValue) -> Channel {
+        Channel { caller: Some((name, value)), ..self.clone() }
+    }
+
+    /// Returns whether the connection has ended.
+    #[must_use]
+    pub fn is_closed(&self) -> bool {
+        self.requests.is_closed()
     }
 
     /// Makes each call fail whose response does not begin within a time.
@@ -168,8 +186,8 @@ impl Service<Request<Body>> for Channel {
     }
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
-        if let Some(token) = &self.token {
-            request.headers_mut().insert(AUTHORIZATION, token.clone());
+        if let Some((name, value)) = &self.caller {
+            request.headers_mut().insert(name.clone(), value.clone());
         }
         let (response, limit) = (self.requests.send_request(request), self.limit);
         Box::pin(async move {

@@ -26,6 +26,10 @@ const TURN_BYTES_MAX: usize = 256 * 1024;
 /// Number of bytes that make a turn long, read or written.
 const LONG_TURN_BYTES: usize = 64 * 1024;
 
+/// Number of bytes that are read from a client that takes none of what is written. Otherwise the
+/// answers without a body, which flow control does not hold back, would fill the memory.
+const UNANSWERED_BYTES_MAX: usize = 1 << 20;
+
 /// Size in bytes above which a spare buffer is freed.
 const SPARE_BYTES_MAX: usize = 256 * 1024;
 
@@ -57,7 +61,9 @@ struct Shared<S> {
     turn_bytes: usize,
     /// Number of bytes read since the turn began.
     read_bytes: usize,
-    /// Whether a write waits for room in the buffer.
+    /// Number of bytes read while others have waited for the stream.
+    unanswered_bytes: usize,
+    /// Whether a read or a write waits for room in the buffer.
     is_write_waiting: bool,
 }
 
@@ -70,6 +76,7 @@ pub(crate) fn coalesce<S>(stream: S) -> (Coalesce<S>, Pump<S>) {
         is_unflushed: false,
         turn_bytes: 0,
         read_bytes: 0,
+        unanswered_bytes: 0,
         is_write_waiting: false,
     }));
     (Coalesce { shared: Arc::clone(&shared) }, Pump { shared })
@@ -107,11 +114,13 @@ impl<S: AsyncWrite + Unpin> Pump<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> Shared<S> {
+impl<S> Shared<S> {
     fn pending_len(&self) -> usize {
         self.pending.len() - self.taken
     }
+}
 
+impl<S: AsyncWrite + Unpin> Shared<S> {
     fn push(&mut self, bytes: &[u8]) {
         if self.pending.capacity() == 0 {
             self.pending = SPARE.take();
@@ -128,6 +137,7 @@ impl<S: AsyncWrite + Unpin> Shared<S> {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
             }
             self.taken += len;
+            self.unanswered_bytes = 0;
             assert!(
                 self.taken <= self.pending.len(),
                 "the stream accepted more bytes than it was given"
@@ -175,8 +185,16 @@ impl<S: AsyncRead + Unpin> AsyncRead for Coalesce<S> {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
+        if shared.unanswered_bytes >= UNANSWERED_BYTES_MAX {
+            shared.is_write_waiting = true;
+            return Poll::Pending;
+        }
         let read = Pin::new(&mut shared.stream).poll_read(cx, buffer);
-        shared.read_bytes += buffer.filled().len() - before;
+        let len = buffer.filled().len() - before;
+        shared.read_bytes += len;
+        if shared.pending_len() != 0 {
+            shared.unanswered_bytes += len;
+        }
         read
     }
 }

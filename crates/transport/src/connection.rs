@@ -14,6 +14,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
+use crate::authority::Authorities;
 use crate::clock::TurnClock;
 use crate::coalesce::{Coalesce, coalesce};
 use crate::counters::ClientMetrics;
@@ -21,12 +22,13 @@ use crate::dispatch::Dispatch;
 use crate::driver::{Closable, Driver};
 use crate::executor::Eager;
 use crate::listener::{Address, Security, Serves};
+use crate::memory::Memory;
 use crate::opening::{Opening, recognize};
 use crate::options::Options;
 use crate::pages::{Channel, Pages};
 use crate::peer::{Peer, Remote};
 use crate::refusals::Refusals;
-use crate::request::RequestMemory;
+use crate::request::STREAM_WINDOW_BYTES;
 use crate::routes::Routes;
 use crate::socket::{Counted, DetachedSocket, Prefixed, Socket};
 use crate::spans::Spans;
@@ -51,13 +53,9 @@ const PENDING_RESETS_MAX: usize = 4096;
 /// the client.
 const ERROR_RESETS_MAX: usize = 1024;
 
-/// Flow-control window of each stream, in bytes. A request that waits for memory occupies this much
-/// of the connection's window, which short requests need too.
-const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
-
-/// Flow-control window of a connection, for all its streams together, in bytes. If waiting requests
-/// filled it, those that have memory could never be completed.
-const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
+/// By how much the flow-control window of a connection exceeds its memory, in bytes. If waiting
+/// requests could fill the window, those that have their turn could never be completed.
+const WINDOW_SPARE_BYTES: usize = 16 << 20;
 
 /// Maximum size of a request's headers in bytes, as in Go's HTTP server.
 const HEADERS_BYTES_MAX: u32 = 1024 * 1024;
@@ -71,7 +69,7 @@ pub(crate) struct Common {
     pub(crate) pages: Arc<Pages>,
     pub(crate) metrics: Arc<ClientMetrics>,
     pub(crate) options: Options,
-    pub(crate) memory: RequestMemory,
+    pub(crate) memory: Arc<Memory>,
     pub(crate) phase: watch::Receiver<Phase>,
     pub(crate) spans: Option<Arc<Spans>>,
     /// The address of the listener.
@@ -120,6 +118,9 @@ pub(crate) enum ConnectionError {
     /// The TLS handshake failed.
     #[error("{}", handshake_failure(.0))]
     Handshake(io::Error),
+    /// The client does not read its answers.
+    #[error("the client has stopped reading large answers")]
+    Stalled,
     /// The connection broke.
     #[error("connection broke")]
     Io(#[from] io::Error),
@@ -135,9 +136,10 @@ impl ConnectionError {
             ConnectionError::TlsOnPlain
             | ConnectionError::PlainOnTls
             | ConnectionError::Handshake(_) => true,
-            ConnectionError::Silent(_) | ConnectionError::Io(_) | ConnectionError::Http1(_) => {
-                false
-            }
+            ConnectionError::Silent(_)
+            | ConnectionError::Stalled
+            | ConnectionError::Io(_)
+            | ConnectionError::Http1(_) => false,
         }
     }
 }
@@ -149,9 +151,10 @@ pub(crate) async fn serve(
     common: &Common,
 ) -> Result<(), ConnectionError> {
     let mut phase = common.phase.clone();
+    let account = common.memory.account();
     let serving = async {
         let limit = common.options.opening_timeout;
-        let client = Counted::new(socket.attach()?, Arc::clone(&common.metrics));
+        let client = Counted::new(socket.attach()?, Arc::clone(&common.metrics), account.clone());
         // The boxes keep handshakes and HTTP/1 out of the memory of an idle gRPC connection.
         let opened = tokio::select! {
             opened = timeout(limit, Box::pin(open(client, common))) => opened,
@@ -168,7 +171,9 @@ pub(crate) async fn serve(
             serves: common.serves,
             channel: opened.channel,
             peer,
-            memory: common.memory.clone(),
+            account: account.clone(),
+            message_bytes_max: common.options.message_bytes_max,
+            session: None,
             gateway: common.options.gateway,
             spans: common.spans.clone(),
         };
@@ -182,6 +187,7 @@ pub(crate) async fn serve(
         biased;
         result = serving => result,
         _ = phase.wait_for(|phase| *phase == Phase::Closed) => Ok(()),
+        () = Box::pin(account.stalled()) => Err(ConnectionError::Stalled),
     }
 }
 
@@ -246,24 +252,36 @@ async fn secure(
 async fn http1(stream: Stream, dispatch: Dispatch, common: &Common) -> Result<(), ConnectionError> {
     let mut builder = http1::Builder::new();
     builder.timer(TokioTimer::new()).header_read_timeout(common.options.opening_timeout);
-    let mut connection = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), dispatch));
+    let session = Arc::default();
+    let dispatch = Dispatch { session: Some(Arc::clone(&session)), ..dispatch };
+    let connection = builder.serve_connection(TokioIo::new(stream), dispatch).with_upgrades();
+    let mut connection = std::pin::pin!(connection);
     tokio::select! {
-        result = connection.as_mut() => return Ok(result?),
-        () = closing(common.phase.clone()) => connection.as_mut().graceful_shutdown(),
+        result = connection.as_mut() => result?,
+        () = closing(common.phase.clone()) => {
+            connection.as_mut().graceful_shutdown();
+            return Ok(connection.await?);
+        }
     }
-    Ok(connection.await?)
+    let session = session.lock().take();
+    if let Some(session) = session {
+        session.await;
+    }
+    Ok(())
 }
 
 type Http2<S> = http2::Connection<TokioIo<Coalesce<S>>, Dispatch, Eager>;
 
 async fn http2(stream: Stream, dispatch: Dispatch, common: &Common) -> io::Result<()> {
     let options = &common.options;
-    let (written, pump) = coalesce(stream);
-    let connection: Http2<Stream> = http2::Builder::new(Eager)
+    let (written, pump) = coalesce(Authorities::new(stream));
+    let window =
+        i32::try_from(options.connection_bytes_max + WINDOW_SPARE_BYTES).unwrap_or(i32::MAX);
+    let connection: Http2<Authorities<Stream>> = http2::Builder::new(Eager)
         .timer(TurnClock::new())
         .auto_date_header(false)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
-        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .initial_connection_window_size(window.cast_unsigned())
         .max_concurrent_streams(options.concurrent_streams_max)
         .max_header_list_size(HEADERS_BYTES_MAX)
         .max_pending_accept_reset_streams(PENDING_RESETS_MAX)

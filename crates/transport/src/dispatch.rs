@@ -1,5 +1,6 @@
 //! Dispatches requests to gRPC services and HTTP pages.
 
+mod body;
 mod traced;
 
 use std::convert::Infallible;
@@ -8,23 +9,29 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{Request, Response, Uri, Version};
-use http_body::{Body, Frame, SizeHint};
-use http_body_util::Full;
 use hyper::body::Incoming;
+use parking_lot::Mutex;
 use tonic::Status;
 
-use self::traced::{TracedBody, TracedCall};
-use crate::gateway::{self, Gateway};
+use self::body::{AnswerBody, Content};
+use self::traced::TracedCall;
+use crate::gateway::{self, Gateway, websocket};
 use crate::listener::Serves;
+use crate::memory::{Account, Charge};
 use crate::pages::{Channel, PageFuture, Pages};
 use crate::peer::Peer;
-use crate::request::{Held, MessageSource, RequestBody, RequestMemory, take_held};
+use crate::request::{Held, MessageSource, RequestBody, take_held};
 use crate::routes::{Call, Routes};
 use crate::spans::{CallSpan, Spans};
-use crate::{oversize, piecewise};
+use crate::{gzip, oversize, piecewise};
+
+/// Memory that a call counts as, without its headers and messages, in bytes.
+const CALL_BYTES: usize = 4096;
+
+/// Memory that a header counts as, without its name and value, in bytes.
+const HEADER_BYTES: usize = 96;
 
 /// Dispatches the requests of one connection.
 #[derive(Clone)]
@@ -34,7 +41,11 @@ pub(crate) struct Dispatch {
     pub(crate) serves: Serves,
     pub(crate) channel: Channel,
     pub(crate) peer: Arc<Peer>,
-    pub(crate) memory: RequestMemory,
+    pub(crate) account: Arc<Account>,
+    /// Maximum length of a message that was compressed, in bytes.
+    pub(crate) message_bytes_max: usize,
+    /// What the connection does after an upgrade to WebSocket. `None` for HTTP/2, which has none.
+    pub(crate) session: Option<Arc<Mutex<Option<websocket::Session>>>>,
     /// `None` if it is off.
     pub(crate) gateway: Option<Gateway>,
     /// `None` if tracing is off.
@@ -42,29 +53,25 @@ pub(crate) struct Dispatch {
 }
 
 /// A pending response.
-pub(crate) enum Answer {
-    /// A gRPC call, with the memory reserved for its request.
-    Call(Call, Option<Held>),
-    /// A gRPC call with a span, with the memory reserved for its request.
-    Traced(Box<TracedCall>, Option<Held>),
-    /// A request to the JSON gateway, with the memory reserved for it.
-    Json(gateway::Pending, Option<Held>),
+pub(crate) struct Answer {
+    pending: Pending,
+    /// The memory of the call. `None` if there was none for it, and once the body has it.
+    call: Option<Charge>,
+    /// The memory of the request.
+    held: Option<Box<Held>>,
+}
+
+enum Pending {
+    /// A gRPC call.
+    Call(Call),
+    /// A gRPC call with a span.
+    Traced(Box<TracedCall>),
+    /// A request to the JSON gateway.
+    Json(gateway::Pending),
     /// An HTTP page.
     Page(PageFuture),
     /// A response that was known at once. `None` after it was returned.
     Known(Option<Response<Status>>),
-}
-
-/// The body of a response.
-pub(crate) enum AnswerBody {
-    /// The body of a gRPC call.
-    Call(tonic::body::Body),
-    /// The body of a gRPC call with a span.
-    Traced(Box<TracedBody>),
-    /// The body of a page.
-    Page(Full<Bytes>),
-    /// The empty body of a refused call. The status is in the headers.
-    Empty,
 }
 
 impl hyper::service::Service<Request<Incoming>> for Dispatch {
@@ -72,11 +79,31 @@ impl hyper::service::Service<Request<Incoming>> for Dispatch {
     type Error = Infallible;
     type Future = Answer;
 
-    fn call(&self, mut request: Request<Incoming>) -> Answer {
+    fn call(&self, request: Request<Incoming>) -> Answer {
+        let header_bytes: usize = (request.headers().iter())
+            .map(|(name, value)| HEADER_BYTES + name.as_str().len() + value.len())
+            .sum();
+        let path_bytes = request.uri().path_and_query().map_or(0, |path| path.as_str().len());
+        let mut call = self.account.charge();
+        match call.grow(CALL_BYTES + header_bytes + path_bytes) {
+            Ok(()) => Answer { pending: self.begin(request), call: Some(call), held: None },
+            Err(refusal) => {
+                let pending = match is_grpc(&request) {
+                    true => refuse(refusal.into()),
+                    false => known(gateway::refusal(&refusal.into())),
+                };
+                Answer { pending, call: None, held: None }
+            }
+        }
+    }
+}
+
+impl Dispatch {
+    fn begin(&self, mut request: Request<Incoming>) -> Pending {
         let is_call = is_grpc(&request);
         match self.serves {
-            Serves::Calls if !is_call => return Answer::Page(Pages::nothing()),
-            Serves::Metrics if !is_call => return Answer::Page(self.pages.answer(&request)),
+            Serves::Calls if !is_call => return Pending::Page(Pages::nothing()),
+            Serves::Metrics if !is_call => return Pending::Page(self.pages.answer(&request)),
             Serves::Pages | Serves::Metrics if is_call => {
                 return refuse(Status::unimplemented("this address serves HTTP pages only"));
             }
@@ -88,7 +115,7 @@ impl hyper::service::Service<Request<Incoming>> for Dispatch {
                 Some(gateway) if gateway::has(request.uri().path()) => {
                     self.answer_json(request, gateway)
                 }
-                Some(_) | None => Answer::Page(self.pages.answer_client(&request, self.channel)),
+                Some(_) | None => Pending::Page(self.pages.answer_client(&request, self.channel)),
             };
         }
         request.extensions_mut().insert(Arc::clone(&self.peer));
@@ -98,32 +125,40 @@ impl hyper::service::Service<Request<Incoming>> for Dispatch {
             return self.trace(request, span);
         }
         match self.routes.answer(self.metered(request)) {
-            Ok(call) => Answer::Call(call, None),
+            Ok(call) => Pending::Call(call),
             Err(status) => refuse(status),
         }
     }
-}
 
-impl Dispatch {
-    /// Wraps the body of a request, so that it waits for memory.
+    /// Wraps the body of a request, so that it is counted, and expanded if it is compressed.
     fn metered(&self, request: Request<Incoming>) -> Request<RequestBody> {
-        request.map(|body| RequestBody::new(MessageSource::Client(body), self.memory.clone()))
+        let (mut parts, body) = request.into_parts();
+        let counted =
+            |source| RequestBody::new(source, parts.uri.path(), Arc::clone(&self.account));
+        let mut body = counted(MessageSource::Client(body));
+        if gzip::take_encoding(&mut parts.headers) {
+            let expanded = gzip::Expanded::new(body, self.message_bytes_max);
+            body = counted(MessageSource::Converted(tonic::body::Body::new(expanded)));
+        }
+        Request::from_parts(parts, body)
     }
 
     /// Answers a request to the JSON gateway.
     #[cold]
-    fn answer_json(&self, request: Request<Incoming>, gateway: Gateway) -> Answer {
-        if let Some(answer) = self.pages.refuse(&request, self.channel) {
-            return Answer::Page(Box::pin(std::future::ready(answer)));
+    fn answer_json(&self, request: Request<Incoming>, gateway: Gateway) -> Pending {
+        let session = self.session.as_ref().filter(|_| websocket::is_wanted(request.headers()));
+        let foreign = || session.and_then(|_| self.pages.refuse_origin(&request));
+        if let Some(answer) = self.pages.refuse(&request, self.channel).or_else(foreign) {
+            return Pending::Page(Box::pin(std::future::ready(answer)));
         }
         let headers = self.pages.headers(&request);
         let (routes, peer) = (Arc::clone(&self.routes), Arc::clone(&self.peer));
-        let memory = self.memory.clone();
-        let call = move |mut request: Request<tonic::body::Body>| -> gateway::Pending {
-            request.extensions_mut().insert(peer);
-            let request =
-                request.map(|body| RequestBody::new(MessageSource::Gateway(body), memory));
-            let call = routes.answer(request);
+        let account = Arc::clone(&self.account);
+        let call = move |request: Request<tonic::body::Body>| -> gateway::Pending {
+            let (mut parts, body) = request.into_parts();
+            parts.extensions.insert(peer);
+            let body = RequestBody::new(MessageSource::Converted(body), parts.uri.path(), account);
+            let call = routes.answer(Request::from_parts(parts, body));
             Box::pin(async move {
                 match call {
                     Err(status) => status.into_http(),
@@ -134,20 +169,24 @@ impl Dispatch {
                 }
             })
         };
-        let answer = gateway.answer(request, call);
-        let answer = async move {
+        if let Some(session) = session {
+            let (response, begun) = gateway.upgrade(request, Arc::clone(&self.account), call);
+            *session.lock() = begun;
+            return known(response);
+        }
+        let answer = gateway.answer(request.map(tonic::body::Body::new), &self.account, call);
+        Pending::Json(Box::pin(async move {
             let mut response = answer.await;
             response.headers_mut().extend(headers);
             response
-        };
-        Answer::Json(Box::pin(answer), None)
+        }))
     }
 
     /// Starts a call that has a span.
     #[cold]
-    fn trace(&self, request: Request<Incoming>, span: CallSpan) -> Answer {
+    fn trace(&self, request: Request<Incoming>, span: CallSpan) -> Pending {
         match self.routes.answer(self.metered(request)) {
-            Ok(call) => Answer::Traced(Box::new(TracedCall::new(call, span)), None),
+            Ok(call) => Pending::Traced(Box::new(TracedCall::new(call, span))),
             Err(status) => {
                 span.end(&status);
                 refuse(status)
@@ -162,8 +201,12 @@ fn completed(mut response: Response<tonic::body::Body>) -> Response<tonic::body:
     piecewise::unwrap(response)
 }
 
-fn refuse(status: Status) -> Answer {
-    Answer::Known(Some(Response::new(status)))
+fn refuse(status: Status) -> Pending {
+    Pending::Known(Some(Response::new(status)))
+}
+
+fn known(response: Response<tonic::body::Body>) -> Pending {
+    Pending::Json(Box::pin(std::future::ready(response)))
 }
 
 /// Replaces doubled slashes in a path by single ones. Go's server redirects to that path.
@@ -190,10 +233,21 @@ fn is_grpc(request: &Request<Incoming>) -> bool {
             .is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
-/// Stores the memory that the call reserved while it was polled.
-fn keep(held: &mut Option<Held>) {
-    if let Some(reserved) = take_held() {
-        *held = Some(reserved);
+impl Pending {
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Response<Content>> {
+        match self {
+            Pending::Call(call) => {
+                let Ok(response) = ready!(call.as_mut().poll(cx));
+                Poll::Ready(completed(response).map(Content::Call))
+            }
+            Pending::Traced(call) => call.poll(cx),
+            Pending::Json(answer) => answer.as_mut().poll(cx).map(|json| json.map(Content::Call)),
+            Pending::Page(page) => page.as_mut().poll(cx).map(|page| page.map(Content::Page)),
+            Pending::Known(response) => {
+                let status = response.take().expect("no poll after the response").into_body();
+                Poll::Ready(status.into_http::<()>().map(|()| Content::Empty))
+            }
+        }
     }
 }
 
@@ -201,74 +255,13 @@ impl Future for Answer {
     type Output = Result<Response<AnswerBody>, Infallible>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        match self.get_mut() {
-            Answer::Call(call, held) => {
-                let polled = call.as_mut().poll(cx);
-                keep(held);
-                let Ok(response) = ready!(polled);
-                Poll::Ready(Ok(completed(response).map(AnswerBody::Call)))
-            }
-            Answer::Traced(call, held) => {
-                let polled = call.poll(cx);
-                keep(held);
-                polled.map(Ok)
-            }
-            Answer::Json(answer, held) => {
-                let polled = answer.as_mut().poll(cx);
-                keep(held);
-                polled.map(|response| Ok(response.map(AnswerBody::Call)))
-            }
-            Answer::Page(page) => page.as_mut().poll(cx).map(|page| Ok(page.map(AnswerBody::Page))),
-            Answer::Known(response) => {
-                let status = response.take().expect("no poll after the response").into_body();
-                Poll::Ready(Ok(status.into_http::<()>().map(|()| AnswerBody::Empty)))
-            }
+        let me = self.get_mut();
+        let polled = me.pending.poll(cx);
+        if let Some(held) = take_held() {
+            me.held = Some(held);
         }
-    }
-}
-
-impl Body for AnswerBody {
-    type Data = Bytes;
-    type Error = Status;
-
-    fn poll_frame(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        match self.get_mut() {
-            AnswerBody::Call(body) => {
-                let frame = Pin::new(body).poll_frame(cx);
-                // Memory for the messages of a request stream is released at once.
-                drop(take_held());
-                frame
-            }
-            AnswerBody::Traced(body) => {
-                let frame = Pin::new(body.as_mut()).poll_frame(cx);
-                drop(take_held());
-                frame
-            }
-            AnswerBody::Page(body) => Pin::new(body)
-                .poll_frame(cx)
-                .map(|frame| frame.map(|frame| frame.map_err(|never| match never {}))),
-            AnswerBody::Empty => Poll::Ready(None),
-        }
-    }
-
-    fn is_end_stream(&self) -> bool {
-        match self {
-            AnswerBody::Call(body) => body.is_end_stream(),
-            AnswerBody::Traced(body) => body.is_end_stream(),
-            AnswerBody::Page(body) => body.is_end_stream(),
-            AnswerBody::Empty => true,
-        }
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        match self {
-            AnswerBody::Call(body) => body.size_hint(),
-            AnswerBody::Traced(body) => body.size_hint(),
-            AnswerBody::Page(body) => body.size_hint(),
-            AnswerBody::Empty => SizeHint::with_exact(0),
-        }
+        let response = ready!(polled);
+        me.held = None;
+        Poll::Ready(Ok(response.map(|content| AnswerBody::new(content, me.call.take()))))
     }
 }

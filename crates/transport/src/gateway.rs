@@ -16,6 +16,7 @@
 //!
 //! # Differences from etcd
 //!
+//! - A WebSocket takes no token from a cookie, and none is opened for an origin that `--cors` lacks.
 //! - Errors have the fields of etcd 3.5 too, which some clients still read.
 //!
 //! References: grpc-gateway's `runtime` at 2.29, protobuf's JSON mapping.
@@ -24,9 +25,11 @@ mod documents;
 mod errors;
 mod messages;
 mod methods;
+pub(crate) mod websocket;
 
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
@@ -34,13 +37,14 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue, TE};
 use http::{HeaderMap, Request, Response, Uri, Version};
 use http_body::Frame;
 use http_body_util::Full;
-use hyper::body::Incoming;
 use tonic::Status;
 use tonic::body::Body;
 
 use self::documents::Documents;
 use self::messages::Messages;
 use self::methods::{Method, Shape};
+use crate::memory::Account;
+use crate::request::HEAD_BYTES;
 
 /// Prefix of headers that clients send as metadata of the call.
 const METADATA_PREFIX: &str = "grpc-metadata-";
@@ -60,11 +64,29 @@ pub(crate) fn has(path: &str) -> bool {
     path.starts_with("/v3/") || path.starts_with("/v3beta/")
 }
 
+/// Returns the response to a request that is refused before it is looked at.
+pub(crate) fn refusal(status: &Status) -> Response<Body> {
+    errors::response(status, Shape::One)
+}
+
+/// Converts JSON to a request of some method, for fuzzing. Returns whether it is accepted, and
+/// asserts that it then survives another conversion.
+pub(crate) fn convert_twice(method: u8, text: &[u8]) -> bool {
+    let input = &methods::nth(method.into()).input;
+    let Ok((Some(first), _)) = documents::take(input, text.into(), false) else { return false };
+    // The decoder has a limit for nesting, like the services.
+    let Ok(again) = messages::convert(input, first.slice(HEAD_BYTES..)) else { return true };
+    let (second, _) = documents::take(input, again[..].into(), false).expect("it is our own JSON");
+    assert_eq!(second, Some(first), "the request has changed");
+    true
+}
+
 impl Gateway {
     /// Answers a request. `call` calls a service like a gRPC request.
-    pub fn answer(
+    pub(crate) fn answer(
         self,
-        request: Request<Incoming>,
+        request: Request<Body>,
+        account: &Arc<Account>,
         call: impl FnOnce(Request<Body>) -> Pending,
     ) -> Pending {
         let method = match methods::find(request.method(), request.uri().path()) {
@@ -74,18 +96,19 @@ impl Gateway {
             }
         };
         let (parts, body) = request.into_parts();
-        let documents = Documents::new(method, body, self.document_bytes_max);
+        let documents = Documents::new(method, body, self.document_bytes_max, account);
         let mut request = Request::new(Body::new(documents));
         *request.method_mut() = http::Method::POST;
         *request.uri_mut() = Uri::from_static(method.path);
         *request.version_mut() = Version::HTTP_2;
         *request.headers_mut() = metadata(&parts.headers);
         let response = call(request);
+        let account = (method.answers == Shape::One).then(|| Arc::clone(account));
         Box::pin(async move {
             let response = response.await;
             // A call that failed before its first message has the status in its headers.
             let refusal = Status::from_header_map(response.headers());
-            let messages = Messages::new(response.into_body());
+            let messages = Messages::new(response.into_body(), account);
             match (refusal, method.answers) {
                 (Some(status), answers) => errors::response(&status, answers),
                 (None, Shape::One) => one(method, messages).await,

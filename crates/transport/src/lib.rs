@@ -20,7 +20,9 @@
 //!   sent with one system call (`coalesce`, `driver`).
 //! - A large response is encoded while its client reads it (`piecewise`), and no connection sends
 //!   more than a few hundred kilobytes in one turn. After a long turn it gives way to all others.
-//! - A long request is read only when there is memory for it (`request`).
+//! - The memory of calls is limited for each connection and for all (`memory`). Long requests are
+//!   read a few at a time (`request`), and one that stalls is ended (`arrival`).
+//! - What etcd's libraries forgive is forgiven here too (`authority`, `gzip`).
 //! - A call is polled at once, in the turn that read it. It becomes a task only if it must wait
 //!   (`executor`).
 //!
@@ -55,6 +57,8 @@
 //! protocols that share an address.
 
 pub mod addresses;
+mod arrival;
+mod authority;
 pub mod channel;
 mod clock;
 mod coalesce;
@@ -63,16 +67,22 @@ mod counters;
 pub mod descriptors;
 mod dispatch;
 mod driver;
+pub mod elsewhere;
 mod executor;
 pub mod expiring;
+pub mod fuzz;
 mod gateway;
+mod gzip;
 mod listener;
+mod memory;
 mod opening;
 mod options;
 mod oversize;
 pub mod pages;
 mod peer;
+mod peer_pages;
 mod piecewise;
+mod queue;
 mod refusals;
 mod request;
 mod routes;
@@ -90,6 +100,7 @@ pub use listener::{Address, BindError, Listen, Listener, Security, Serves, bind}
 pub use options::Options;
 pub use oversize::too_large;
 pub use peer::{Peer, Remote};
+pub use peer_pages::serve_peer_pages;
 pub use piecewise::Piecewise;
 pub use refusals::Refusals;
 pub use request::RequestBody;

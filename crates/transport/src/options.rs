@@ -19,8 +19,14 @@ pub struct Options {
     pub opening_timeout: Duration,
     /// Maximum number of connections. Further ones are closed at once. `None` for no limit.
     pub connections_max: Option<usize>,
-    /// Total memory for long requests in progress, in bytes. Further ones wait.
+    /// Total length of the long requests in progress, in bytes. Further ones wait.
     pub request_bytes_max: usize,
+    /// Maximum length of a compressed message, and of what it expands to, in bytes.
+    pub message_bytes_max: usize,
+    /// Maximum memory for the calls of one connection, in bytes.
+    pub connection_bytes_max: usize,
+    /// Maximum memory for the calls of all connections, in bytes.
+    pub total_bytes_max: usize,
     /// The JSON gateway. `None` if it is off.
     pub gateway: Option<Gateway>,
 }
@@ -34,6 +40,9 @@ impl Default for Options {
             opening_timeout: Duration::from_secs(20),
             connections_max: None,
             request_bytes_max: 64 << 20,
+            message_bytes_max: 2 << 20,
+            connection_bytes_max: 128 << 20,
+            total_bytes_max: 1 << 30,
             gateway: None,
         }
     }

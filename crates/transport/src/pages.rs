@@ -6,6 +6,7 @@
 //! | `/livez`, `/readyz` | Kubernetes' checks; `?verbose` lists them, `?exclude=CHECK` skips one |
 //! | `/livez/CHECK`, `/readyz/CHECK` | a single check |
 //! | `/version` | version of the server and of the cluster |
+//! | `/members` | the member list; only at the addresses for peers, which also have `/version` |
 //! | `/metrics` | metrics for Prometheus |
 //! | `/debug/vars` | variables of the process, as JSON |
 //!
@@ -30,7 +31,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{HeaderMap, Method, Request, Response};
+use http::header::ORIGIN;
+use http::{HeaderMap, Method, Request, Response, StatusCode};
 use http_body_util::Full;
 
 pub use access::Channel;
@@ -73,6 +75,9 @@ pub trait Health: Send + Sync + 'static {
 
     /// Returns the versions of the server and of the cluster.
     fn versions(&self) -> Versions;
+
+    /// Returns the cluster's ID, and its members as JSON; `None` before this member has started.
+    fn members(&self) -> Option<(u64, serde_json::Value)>;
 
     /// Returns all metrics in Prometheus' text format.
     fn metrics(&self) -> String;
@@ -184,6 +189,23 @@ impl Pages {
             answer.headers_mut().extend(self.headers(request));
         }
         Some(answer)
+    }
+
+    /// Returns the refusal of a request for a WebSocket from a page that may not read answers.
+    /// Browsers leave that check to the server.
+    pub(crate) fn refuse_origin<B>(&self, request: &Request<B>) -> Option<Response<Full<Bytes>>> {
+        let is_foreign = request.headers().contains_key(ORIGIN) && self.headers(request).is_empty();
+        is_foreign.then(|| page::error(StatusCode::FORBIDDEN, "The origin is not in --cors."))
+    }
+
+    /// Answers a request at an address for peers.
+    pub(crate) fn answer_peer<B>(&self, request: &Request<B>) -> Response<Full<Bytes>> {
+        match request.uri().path() {
+            "/version" | "/members" if !is_get(request) => page::method_not_allowed(),
+            "/version" => page::versions(&self.health.versions()),
+            "/members" => page::members(self.health.members()),
+            _ => page::not_found(),
+        }
     }
 
     /// Returns the headers that answers on client URLs have in addition.

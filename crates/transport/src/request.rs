@@ -1,20 +1,19 @@
-//! The body of a request, which waits for memory if it is long.
+//! The body of a gRPC request, whose messages are counted as they arrive.
 //!
-//! The first bytes of a gRPC message contain its length. The rest of a long message is read only
-//! when there is memory for all of it. Until then, HTTP/2 flow control slows the client down. The
-//! memory is reserved until the call is answered, because the command stays in queues and logs
-//! until then:
+//! The first bytes of a message contain its length. The rest of a long message is read only when it
+//! has its turn. Until then, HTTP/2 flow control slows the client down. A message that is slow to
+//! arrive gives up its turn, so that a client that stalls delays others only for a moment. Memory
+//! and turn are kept until the call is answered, because the command stays in queues and logs until
+//! then:
 //!
 //! ```text
-//! Answer::poll ─► service ─► RequestBody::poll_frame ─► memory reserved ─► HELD
-//!      └──────────────────── takes the memory from HELD ◄────────────────────┘
+//! Answer::poll ─► service ─► RequestBody::poll_frame ─► message complete ─► HELD
+//!      └──────────────────── takes the memory from HELD ◄─────────────────────┘
 //! ```
 
 use std::cell::Cell;
-use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -22,99 +21,200 @@ use bytes::Bytes;
 use etcd_api::Refusal;
 use http_body::{Body, Frame, SizeHint};
 use hyper::body::Incoming;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::timeout;
+use tokio::time::{Sleep, sleep};
 use tonic::Status;
 
-/// Maximum length of messages that are read without reserving memory, in bytes.
+use crate::arrival::Arrival;
+use crate::memory::{Account, Charge};
+use crate::queue::Turn;
+
+/// Maximum length of a message that is counted as part of its call, in bytes.
+const TINY_BYTES_MAX: usize = 2 * 1024;
+
+/// Maximum length of messages that need no turn, in bytes.
 const SMALL_BYTES_MAX: usize = 32 * 1024;
+
+/// Flow-control window of each stream, in bytes. A message that waits for its turn can have sent
+/// this much.
+pub(crate) const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
 
 /// Length of the head before each message, in bytes: a flag, and the message's length (big-endian).
 pub(crate) const HEAD_BYTES: usize = 5;
 
-/// Time in which no request has got memory, after which a waiting one is refused.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Time after which a message that is still incomplete gives up its turn.
+const TURN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Memory reserved for one request. Dropping it releases the memory.
-pub(crate) type Held = OwnedSemaphorePermit;
+/// What a complete request holds until it is answered.
+pub(crate) struct Held {
+    pub(crate) charge: Charge,
+    _turns: Option<[Turn; 2]>,
+}
 
 thread_local! {
-    /// Memory that the current call has reserved since it was last polled.
-    static HELD: Cell<Option<Held>> = const { Cell::new(None) };
+    /// What the current call has begun to hold since it was last polled.
+    static HELD: Cell<Option<Box<Held>>> = const { Cell::new(None) };
 }
 
-/// Returns the memory that a call reserved while it was polled.
-pub(crate) fn take_held() -> Option<Held> {
+/// Returns what a call has begun to hold while it was polled.
+pub(crate) fn take_held() -> Option<Box<Held>> {
     HELD.take()
 }
-
-/// Memory for all long requests in progress.
-#[derive(Clone, Debug)]
-pub(crate) struct RequestMemory {
-    bytes: Arc<Semaphore>,
-    bytes_max: usize,
-    /// Number of requests that have got memory.
-    served: Arc<AtomicU64>,
-}
-
-impl RequestMemory {
-    pub(crate) fn new(bytes_max: usize) -> RequestMemory {
-        RequestMemory {
-            bytes: Arc::new(Semaphore::new(bytes_max)),
-            bytes_max,
-            served: Arc::default(),
-        }
-    }
-
-    /// Waits for memory for a message of `len` bytes. A message longer than the limit waits until
-    /// it is the only one. `None` if the queue does not move.
-    pub(crate) fn reserve(&self, len: usize) -> Reserving {
-        let len = u32::try_from(len.min(self.bytes_max)).unwrap_or(u32::MAX);
-        let RequestMemory { bytes, served, .. } = self.clone();
-        Box::pin(async move {
-            let mut acquiring = std::pin::pin!(bytes.acquire_many_owned(len));
-            loop {
-                let before = served.load(Ordering::Relaxed);
-                if let Ok(held) = timeout(PATIENCE, &mut acquiring).await {
-                    served.fetch_add(1, Ordering::Relaxed);
-                    return held.ok();
-                }
-                if served.load(Ordering::Relaxed) == before {
-                    return None;
-                }
-            }
-        })
-    }
-}
-
-type Reserving = Pin<Box<dyn Future<Output = Option<Held>> + Send>>;
 
 /// The body of a request.
 pub struct RequestBody {
     body: MessageSource,
-    memory: RequestMemory,
-    state: State,
+    account: Arc<Account>,
+    kind: Kind,
+    framing: Framing,
+    /// `None` between messages, and for tiny ones.
+    reading: Option<Box<Reading>>,
 }
 
 /// Where the messages of a request come from.
 pub(crate) enum MessageSource {
     /// The client.
     Client(Incoming),
-    /// The JSON gateway, which has made them.
-    Gateway(tonic::body::Body),
+    /// Code that has made them from what the client sent, and that notices if the client stalls.
+    Converted(tonic::body::Body),
 }
 
-enum State {
-    /// The length of the first message is unknown.
-    Beginning,
-    /// The message that begins with these bytes waits for memory.
-    Waiting(Bytes, Reserving),
-    Reading,
+/// How a method uses its requests.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    /// It takes one, and answers soon.
+    Prompt,
+    /// It takes one, and may wait for other clients: locks and elections.
+    Waiting,
+    /// It takes any number, at any time.
+    Stream,
+}
+
+/// Finds the ends of messages in a stream of bytes.
+#[derive(Default)]
+struct Framing {
+    head: [u8; HEAD_BYTES],
+    /// Number of bytes of the current message's head that have arrived.
+    head_len: usize,
+    /// Number of bytes that the current message lacks after its head.
+    missing: usize,
+}
+
+/// What some bytes did to a [`Framing`].
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Advance {
+    /// Whether a message ended.
+    has_ended: bool,
+    /// Length of the longest message whose head was completed.
+    longest: usize,
+}
+
+type Waiting = Pin<Box<dyn Future<Output = Result<[Turn; 2], Refusal>> + Send>>;
+
+/// A message that is counted.
+struct Reading {
+    arrival: Arrival,
+    /// The bytes with which a long message begins, while it waits for its turn.
+    waiting: Option<(Bytes, Waiting)>,
+    turns: Option<[Turn; 2]>,
+    turn_ends: Option<Pin<Box<Sleep>>>,
 }
 
 impl RequestBody {
-    pub(crate) fn new(body: MessageSource, memory: RequestMemory) -> RequestBody {
-        RequestBody { body, memory, state: State::Beginning }
+    /// Wraps the body of a call of the method at `path`.
+    pub(crate) fn new(body: MessageSource, path: &str, account: Arc<Account>) -> RequestBody {
+        let kind = match path {
+            "/etcdserverpb.Watch/Watch" | "/etcdserverpb.Lease/LeaseKeepAlive" => Kind::Stream,
+            _ if path.starts_with("/v3") => Kind::Waiting,
+            _ => Kind::Prompt,
+        };
+        RequestBody { body, account, kind, framing: Framing::default(), reading: None }
+    }
+
+    fn reading(&mut self) -> &mut Reading {
+        self.reading.get_or_insert_with(|| {
+            let arrival = Arrival::new(&self.account);
+            Box::new(Reading { arrival, waiting: None, turns: None, turn_ends: None })
+        })
+    }
+
+    /// Takes bytes that have arrived. Returns them, unless they must wait for their turn.
+    fn on_data(&mut self, data: Bytes) -> Result<Option<Bytes>, Status> {
+        let Advance { has_ended, longest } = self.framing.advance(&data);
+        if self.framing.is_between() && self.reading.is_none() && data.len() <= TINY_BYTES_MAX {
+            return Ok(Some(data));
+        }
+        if has_ended && self.kind == Kind::Stream {
+            self.reading = None;
+        }
+        self.reading().arrival.on_data(data.len())?;
+        if longest <= SMALL_BYTES_MAX {
+            self.hold_if_complete();
+            return Ok(Some(data));
+        }
+        // What the client sends meanwhile stays in the buffers of HTTP/2.
+        let mut unseen = self.account.charge();
+        unseen.grow(self.framing.missing.min(STREAM_WINDOW_BYTES as usize))?;
+        let [own, all] = self.account.queues();
+        let waiting = async move {
+            let _unseen = unseen;
+            Ok([own.wait(longest).await?, all.wait(longest).await?])
+        };
+        let reading = self.reading();
+        reading.turns = None;
+        reading.waiting = Some((data, Box::pin(waiting)));
+        Ok(None)
+    }
+
+    fn hold_if_complete(&mut self) {
+        if !self.framing.is_between() {
+            return;
+        }
+        let Some(reading) = self.reading.take().filter(|_| self.kind != Kind::Stream) else {
+            return;
+        };
+        let turns = reading.turns.filter(|_| self.kind == Kind::Prompt);
+        HELD.set(Some(Box::new(Held { charge: reading.arrival.charge, _turns: turns })));
+    }
+
+    /// Call this while there are no bytes. Ready if they should have come.
+    fn poll_stalled(&mut self, cx: &mut Context<'_>) -> Poll<Status> {
+        let may_be_silent = self.kind == Kind::Stream && self.framing.is_between();
+        if may_be_silent || matches!(self.body, MessageSource::Converted(_)) {
+            return Poll::Pending;
+        }
+        let reading = self.reading();
+        if reading.turns.is_some() {
+            let ends = reading.turn_ends.get_or_insert_with(|| Box::pin(sleep(TURN_TIMEOUT)));
+            if ends.as_mut().poll(cx).is_ready() {
+                reading.turns = None;
+            }
+        }
+        reading.arrival.poll_stalled(cx)
+    }
+}
+
+impl Framing {
+    fn is_between(&self) -> bool {
+        self.head_len == 0
+    }
+
+    fn advance(&mut self, mut bytes: &[u8]) -> Advance {
+        let mut advance = Advance::default();
+        while !bytes.is_empty() {
+            if self.head_len < HEAD_BYTES {
+                let (head, rest) = bytes.split_at(bytes.len().min(HEAD_BYTES - self.head_len));
+                self.head[self.head_len..][..head.len()].copy_from_slice(head);
+                (self.head_len, bytes) = (self.head_len + head.len(), rest);
+                let Some(len) = message_len(&self.head[..self.head_len]) else { break };
+                (self.missing, advance.longest) = (len, advance.longest.max(len));
+            }
+            let len = self.missing.min(bytes.len());
+            (self.missing, bytes) = (self.missing - len, &bytes[len..]);
+            if self.missing == 0 {
+                (self.head_len, advance.has_ended) = (0, true);
+            }
+        }
+        advance
     }
 }
 
@@ -124,7 +224,7 @@ impl MessageSource {
             MessageSource::Client(body) => {
                 Pin::new(body).poll_frame(cx).map_err(|error| Status::from_error(Box::new(error)))
             }
-            MessageSource::Gateway(body) => Pin::new(body).poll_frame(cx),
+            MessageSource::Converted(body) => Pin::new(body).poll_frame(cx),
         }
     }
 }
@@ -144,36 +244,38 @@ impl Body for RequestBody {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let me = self.get_mut();
-        if let State::Waiting(bytes, reserving) = &mut me.state {
-            let Some(held) = ready!(reserving.as_mut().poll(cx)) else {
-                return Poll::Ready(Some(Err(Refusal::TooManyRequests.into())));
+        loop {
+            if let Some(reading) = &mut me.reading
+                && let Some((data, waiting)) = &mut reading.waiting
+            {
+                let (turns, data) = (ready!(waiting.as_mut().poll(cx)), std::mem::take(data));
+                reading.waiting = None;
+                reading.turns = Some(turns.map_err(Status::from)?);
+                me.hold_if_complete();
+                return Poll::Ready(Some(Ok(Frame::data(data))));
+            }
+            let Poll::Ready(frame) = me.body.poll_frame(cx) else {
+                return me.poll_stalled(cx).map(|status| Some(Err(status)));
             };
-            let bytes = std::mem::take(bytes);
-            HELD.set(Some(held));
-            me.state = State::Reading;
-            return Poll::Ready(Some(Ok(Frame::data(bytes))));
+            let Some(frame) = frame.transpose()? else { return Poll::Ready(None) };
+            match frame.into_data() {
+                Ok(data) => {
+                    if let Some(data) = me.on_data(data)? {
+                        return Poll::Ready(Some(Ok(Frame::data(data))));
+                    }
+                }
+                Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
+            }
         }
-        let frame = ready!(me.body.poll_frame(cx));
-        let State::Beginning = me.state else { return Poll::Ready(frame) };
-        me.state = State::Reading;
-        let data = frame.as_ref().and_then(|frame| frame.as_ref().ok()).and_then(Frame::data_ref);
-        if let Some(data) = data
-            && let Some(len) = message_len(data).filter(|len| *len > SMALL_BYTES_MAX)
-        {
-            me.state = State::Waiting(data.clone(), me.memory.reserve(len));
-            return Pin::new(me).poll_frame(cx);
-        }
-        Poll::Ready(frame)
     }
 
     fn is_end_stream(&self) -> bool {
-        match self.state {
-            State::Waiting(..) => false,
-            State::Beginning | State::Reading => match &self.body {
+        let waits = self.reading.as_ref().is_some_and(|reading| reading.waiting.is_some());
+        !waits
+            && match &self.body {
                 MessageSource::Client(body) => body.is_end_stream(),
-                MessageSource::Gateway(body) => body.is_end_stream(),
-            },
-        }
+                MessageSource::Converted(body) => body.is_end_stream(),
+            }
     }
 
     fn size_hint(&self) -> SizeHint {
@@ -185,22 +287,21 @@ impl Body for RequestBody {
 mod tests {
     use super::*;
 
-    #[tokio::test(start_paused = true)]
-    async fn request_waits_as_long_as_the_queue_moves() {
-        let memory = RequestMemory::new(1);
-        let request = |_| async {
-            let held = memory.reserve(1).await;
-            tokio::time::sleep(PATIENCE / 3).await;
-            held.is_some()
-        };
-        assert_eq!(futures_util::future::join_all((0..10).map(request)).await, [true; 10]);
-        let _stuck = memory.reserve(1).await;
-        assert!(memory.reserve(1).await.is_none());
-    }
-
     #[test]
     fn length_of_a_message_is_in_its_first_bytes() {
         assert_eq!(message_len(&[0, 0, 1, 0, 2, 9]), Some(65_538));
         assert_eq!(message_len(&[0, 0, 1, 0]), None);
+    }
+
+    #[test]
+    fn ends_of_messages_are_found_wherever_the_bytes_are_split() {
+        let bytes = [0, 0, 0, 0, 2, 7, 7, 0, 0, 0, 0, 0];
+        for at in 1..bytes.len() {
+            let mut framing = Framing::default();
+            let longest = if at < HEAD_BYTES { 0 } else { 2 };
+            assert_eq!(framing.advance(&bytes[..at]), Advance { has_ended: 7 <= at, longest });
+            assert_eq!(framing.is_between(), at == 7, "split at {at}");
+            assert!(framing.advance(&bytes[at..]).has_ended && framing.is_between());
+        }
     }
 }

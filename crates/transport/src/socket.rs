@@ -9,6 +9,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpStream, UnixStream};
 
 use crate::counters::ClientMetrics;
+use crate::memory::Account;
 
 /// Length of the HTTP/2 preface, in bytes. No more is read to recognize the protocol.
 pub(crate) const OPENING_BYTES_MAX: usize = 24;
@@ -56,13 +57,14 @@ impl DetachedSocket {
 pub(crate) struct Counted<S> {
     stream: S,
     metrics: Arc<ClientMetrics>,
+    account: Arc<Account>,
 }
 
 impl<S> Counted<S> {
     /// Counts `stream` as a client connection until it is dropped.
-    pub(crate) fn new(stream: S, metrics: Arc<ClientMetrics>) -> Counted<S> {
+    pub(crate) fn new(stream: S, metrics: Arc<ClientMetrics>, account: Arc<Account>) -> Counted<S> {
         metrics.connections.increment();
-        Counted { stream, metrics }
+        Counted { stream, metrics, account }
     }
 }
 
@@ -96,6 +98,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Counted<S> {
         let written = Pin::new(&mut me.stream).poll_write(cx, bytes);
         if let Poll::Ready(Ok(len)) = &written {
             me.metrics.sent_bytes.add(*len as u64);
+            me.account.on_sent(*len);
         }
         written
     }

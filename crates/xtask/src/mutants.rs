@@ -116,7 +116,10 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
         ensure!(status.success(), "with no bug active, the simulation fails; fix that first");
     }
     let hunt = Hunt::new(simulator, workspace.target.join("mutants").join("log"))?;
-    for hunter in [Hunter::Core, Hunter::Whole, Hunter::Backups].into_iter().filter(|_| !check) {
+    for hunter in [Hunter::Core, Hunter::Whole, Hunter::Backups, Hunter::Disks, Hunter::Follower]
+        .into_iter()
+        .filter(|_| !check)
+    {
         let sound = hunt.run(hunter, 0, START_STRIDE, SEEDS_SOUND)?;
         ensure!(
             sound == Outcome::Survived,

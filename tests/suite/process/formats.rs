@@ -189,6 +189,10 @@ fn users_and_following_of_version_2_are_opened_whole() {
         copy(&stored_in(2, "member"), &member)?;
         copy(&stored_in(2, "member/wal"), &member.join("wal"))?;
         cluster.start_member(0)?;
+        // Snapshots of that version hold the secret.
+        cluster
+            .process_mut(0)?
+            .wait_for("replaced the secret for tokens", Duration::from_secs(30))?;
         let client = cluster.client(0)?;
         check_users(&client).await?;
         let login = pb::AuthenticateRequest { name: "root".into(), password: "secret".into() };

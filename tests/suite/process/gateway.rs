@@ -24,6 +24,15 @@ fn post(cluster: &Cluster, path: &str, document: &str) -> Result<(String, BufRea
     Ok((status.trim_end().to_owned(), reader))
 }
 
+/// Returns the response for a page, with its headers.
+pub(super) fn get(url: &str, path: &str) -> Result<String> {
+    let address = url.strip_prefix("http://").context("the URL has another scheme")?;
+    let (mut stream, mut response) = (TcpStream::connect(address)?, String::new());
+    write!(stream, "GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n")?;
+    stream.read_to_string(&mut response)?;
+    Ok(response)
+}
+
 /// Reads the headers, and returns the length of the body if there is one.
 fn content_len(reader: &mut impl BufRead) -> Result<Option<usize>> {
     let mut found = None;
@@ -115,5 +124,19 @@ fn gateway_can_be_turned_off() -> Result<()> {
         (status.as_str(), text.trim_end()),
         ("HTTP/1.1 404 Not Found", "404 page not found")
     );
+    Ok(())
+}
+
+#[test]
+fn peer_port_tells_members_and_version_and_no_keys() -> Result<()> {
+    let cluster = Cluster::start(Options::new(Server::Holdfast, 1))?;
+    let page = |path| get(&cluster.peer_url(0), path);
+    let members = page("/members")?;
+    assert!(
+        members.contains(&format!(r#""clientURLs":["{}"]"#, cluster.client_url(0))),
+        "{members}"
+    );
+    assert!(page("/version")?.contains(r#""etcdserver":"3.7."#));
+    assert!(page("/v3/kv/range")?.starts_with("HTTP/1.1 404"));
     Ok(())
 }

@@ -1,12 +1,13 @@
 //! Users of a whole cluster: logins, restarts, snapshots.
 
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
 use etcd_api::v3lockpb::LockRequest;
 use etcd_api::v3lockpb::lock_client::LockClient;
+use tests::programs::or_skip;
 use tests::{Client, Cluster, Options, Server, programs, wait};
 use tonic::transport::Endpoint;
 use tonic::{Code, Request, Status};
@@ -221,5 +222,45 @@ fn token_file_may_be_saved_by_windows() {
         let cluster = Cluster::start(Options::new(Server::Holdfast, 1).flags(&[FLAGS[0], &flag]))?;
         enable(&cluster.client(0)?).await?;
         Ok(put(&cluster.client(0)?, TOKEN).await?)
+    });
+}
+
+#[test]
+fn token_in_use_stays_valid_on_a_member_that_it_never_called() {
+    run(async {
+        let options = Options::new(Server::Holdfast, 3).flags(&[FLAGS[0], "--auth-token-ttl=6"]);
+        let cluster = Cluster::start(options)?;
+        cluster.leader().await?;
+        enable(&cluster.client(0)?).await?;
+        let (token, begun) = (log_in(&cluster.client(0)?).await?, Instant::now());
+        while begun.elapsed() < Duration::from_secs(8) {
+            put(&cluster.client(0)?, &token).await?;
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        Ok(put(&cluster.client(1)?, &token).await?)
+    });
+}
+
+#[test]
+fn member_whose_clock_is_ahead_takes_tokens_and_tells_the_difference() {
+    let Some(library) = or_skip("a clock that is ahead", super::clock::library()) else { return };
+    run(async {
+        let mut cluster = Cluster::prepare(Options::new(Server::Holdfast, 3).flags(&FLAGS))?;
+        let library = library.display().to_string();
+        let ahead =
+            [("LD_PRELOAD", &*library), ("FAKETIME", "+1h"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")];
+        cluster.launch_with(0, &[], &ahead.map(|(name, value)| (name.into(), value.into())))?;
+        cluster.start_all()?;
+        let knows_both = || {
+            let log = cluster.process_mut(0).ok()?.said();
+            (log.matches("the clock of a peer differs").count() >= 2).then_some(())
+        };
+        wait::until("both differences", 3 * ELECTION_MAX, knows_both)?;
+        let page = super::gateway::get(&cluster.client_url(0), "/metrics")?;
+        let skew =
+            page.lines().find_map(|line| line.strip_prefix("holdfast_peer_clock_skew_seconds "));
+        ensure!(skew.context("no metric")?.parse::<f64>()? > 3500.0, "the difference is {skew:?}");
+        enable(&cluster.client(0)?).await?;
+        Ok(put(&cluster.client(0)?, &log_in(&cluster.client(1)?).await?).await?)
     });
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use metrics::{Counter, Gauge, Histogram, Page, Type, Unit};
 use parking_lot::RwLock;
@@ -29,6 +30,8 @@ pub struct PeerMetrics {
     pub received_failures: Counter,
     /// Time from sending a message to its acknowledgement.
     pub round_trip: Histogram,
+    /// By how many milliseconds the member's clock differs from this one's.
+    pub clock_skew_millis: Gauge,
     /// Snapshots sent completely.
     pub snapshots_sent: Counter,
     /// Snapshots that could not be sent.
@@ -57,6 +60,7 @@ impl PeerMetrics {
             sent_failures: Counter::default(),
             received_failures: Counter::default(),
             round_trip: Histogram::doubling(Unit::Seconds, 0.0001, 16),
+            clock_skew_millis: Gauge::default(),
             snapshots_sent: Counter::default(),
             snapshots_send_failures: Counter::default(),
             snapshots_sending: Gauge::default(),
@@ -105,6 +109,13 @@ impl NetworkMetrics {
         };
         series.describe_traffic(page);
         series.describe_snapshots(page);
+        let skews = series.peers.iter().map(|(_, peer)| peer.clock_skew_millis.value());
+        page.fraction(
+            "holdfast_peer_clock_skew_seconds",
+            Type::Gauge,
+            "Largest difference between the clock of this member and that of a peer.",
+            Duration::from_millis(skews.max().unwrap_or(0)).as_secs_f64(),
+        );
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -14,9 +14,11 @@ use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tracing::{debug, info, warn};
+use transport::pages::Pages;
 
 use super::frame::{
-    PeerFrame, SUPPORTS_HISTORIES, SUPPORTS_USERS, put_introduction, put_pong, read_frame,
+    PeerFrame, SUPPORTS_HISTORIES, SUPPORTS_REPORTS, SUPPORTS_REPORTS_TOO, SUPPORTS_USERS,
+    put_introduction, put_pong, put_timed_pong, read_frame,
 };
 use super::hello::{self, Hello, ListedMember, MemberList, Purpose, Verdict};
 use super::net::{Frames, HELLO_TIMEOUT, HelloError, Silence, Stream, read_hello};
@@ -24,6 +26,7 @@ use super::outbox::Outbox;
 use super::wire::put_frame;
 use super::{Dismissal, Local, snapshot};
 use crate::counters::PeerMetrics;
+use crate::handle::unix_millis;
 use crate::random::jitter;
 use crate::{Feature, Handle};
 
@@ -37,11 +40,13 @@ const SILENT_SECONDS_MAX: u32 = 10;
 
 /// Answers at the peer addresses. It runs as soon as the member listens on them, even if the member
 /// must still find out its ID.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub struct Host {
     local: OnceLock<Arc<Local>>,
     is_new: AtomicBool,
     question: Mutex<Option<Question>>,
+    /// Answers HTTP requests at the peer addresses.
+    pages: Option<Arc<Pages>>,
 }
 
 /// A question of a member without data to the next member that calls it.
@@ -52,6 +57,11 @@ struct Question {
 }
 
 impl Host {
+    /// Creates a host that also serves the pages for peer addresses.
+    pub fn with_pages(pages: Arc<Pages>) -> Host {
+        Host { pages: Some(pages), ..Host::default() }
+    }
+
     /// Marks the member as one without data, which has met no other member.
     pub fn set_new(&self) {
         self.is_new.store(true, Ordering::Relaxed);
@@ -75,7 +85,11 @@ impl Host {
     }
 
     /// Serves one connection from a peer, until it ends.
-    pub(crate) async fn serve(&self, mut stream: Stream) {
+    pub(crate) async fn serve(&self, stream: Stream) {
+        let served =
+            timeout(HELLO_TIMEOUT, transport::serve_peer_pages(stream, self.pages.clone()));
+        let Ok(Ok(Some(stream))) = served.await else { return };
+        let mut stream: Stream = Box::new(stream);
         let hello = match timeout(HELLO_TIMEOUT, open(self, &mut stream)).await {
             Ok(Ok(Some(hello))) => hello,
             Ok(Ok(None)) => return,
@@ -86,9 +100,6 @@ impl Host {
         let ended = match hello.purpose {
             Purpose::Messages => {
                 local.introduce(hello.from, &hello.urls);
-                let feature =
-                    if hello.is_duplex() { Feature::DeepTransactions } else { Feature::Base };
-                local.shared.on_feature(hello.from, feature);
                 messages(local, stream, &hello).await
             }
             Purpose::Snapshot => snapshot::receive(local, stream, hello.from).await,
@@ -96,7 +107,7 @@ impl Host {
                 local.hand_over(hello.from, stream);
                 Ok(())
             }
-            Purpose::Members | Purpose::Claim | Purpose::Founding => Ok(()),
+            Purpose::Members | Purpose::Claim | Purpose::Founding | Purpose::CallBack => Ok(()),
         };
         if let Err(error) = ended {
             let (peer, error) = (format!("{:x}", hello.from), format!("{error:#}"));
@@ -175,7 +186,8 @@ async fn judge(local: &Arc<Local>, hello: &Hello) -> Verdict {
         | Purpose::Founding
         | Purpose::Messages
         | Purpose::Snapshot
-        | Purpose::Fetch => {}
+        | Purpose::Fetch
+        | Purpose::CallBack => {}
     }
     if hello.cluster_id != cluster_id {
         return Verdict::OtherCluster { cluster_id };
@@ -189,6 +201,12 @@ async fn judge(local: &Arc<Local>, hello: &Hello) -> Verdict {
     }
     if hello.to != member_id {
         return Verdict::OtherMember { member_id };
+    }
+    local.shared.address.on_called();
+    if hello.purpose == Purpose::CallBack {
+        local.call_wanted.notify_waiters();
+        let is_removed = local.shared.published().removed.contains(&hello.from);
+        return if is_removed { Verdict::Removed } else { Verdict::NotReady };
     }
     check_peer(local, hello.from, hello.incarnation).await
 }
@@ -270,7 +288,9 @@ async fn messages(local: &Arc<Local>, stream: Stream, hello: &Hello) -> anyhow::
     }
     local.connected(from);
     let metrics = local.metrics.network.peer(from);
-    let caller = Caller { local, from, outbox: &outbox, metrics };
+    let supports = if hello.is_duplex() { Feature::DeepTransactions } else { Feature::Base };
+    let mut caller =
+        Caller { local, from, outbox: &outbox, metrics, supports, has_told_support: false };
     let outcome = tokio::select! {
         outcome = caller.listen(listening) => outcome,
         () = outbox.drain() => Ok(()),
@@ -290,10 +310,13 @@ struct Caller<'a> {
     from: u64,
     outbox: &'a Arc<Outbox>,
     metrics: Arc<PeerMetrics>,
+    /// The newest feature that the peer has said it supports.
+    supports: Feature,
+    has_told_support: bool,
 }
 
 impl Caller<'_> {
-    async fn listen(&self, mut listening: impl AsyncRead + Unpin) -> anyhow::Result<()> {
+    async fn listen(&mut self, mut listening: impl AsyncRead + Unpin) -> anyhow::Result<()> {
         let mut frames = Frames::default();
         let mut silence = Silence::default();
         let mut clock = interval(Duration::from_secs(1));
@@ -313,29 +336,61 @@ impl Caller<'_> {
         }
     }
 
-    fn on_frames(&self, bodies: Vec<Bytes>) -> anyhow::Result<()> {
+    /// Notes what the first pings say that the peer supports. Any other frame ends them.
+    fn note_support(&mut self, frame: &PeerFrame) {
+        if self.has_told_support {
+            return;
+        }
+        match frame {
+            PeerFrame::Ping(SUPPORTS_USERS) => return self.supports = Feature::Users,
+            PeerFrame::Ping(SUPPORTS_HISTORIES) => return self.supports = Feature::Histories,
+            PeerFrame::Ping(SUPPORTS_REPORTS) => {
+                self.supports = Feature::Reports;
+                self.outbox.allow_reports();
+            }
+            PeerFrame::Ping(_)
+            | PeerFrame::Message(_)
+            | PeerFrame::Pong(_)
+            | PeerFrame::Introduction { .. }
+            | PeerFrame::Verdict(_)
+            | PeerFrame::SnapshotWaits
+            | PeerFrame::TimedPong(..)
+            | PeerFrame::Tokens(_) => {}
+        }
+        self.has_told_support = true;
+        self.local.shared.features.set(self.from, self.supports);
+        self.local.on_connection(self.from, self.supports == Feature::Reports);
+    }
+
+    fn on_ping(&self, number: u64) {
+        self.outbox.post_frame(|out| match number {
+            SUPPORTS_REPORTS => put_pong(out, SUPPORTS_REPORTS_TOO),
+            _ if self.supports < Feature::Reports => put_pong(out, number),
+            _ => put_timed_pong(out, number, unix_millis(SystemTime::now())),
+        });
+        self.outbox.flush();
+    }
+
+    fn on_frames(&mut self, bodies: Vec<Bytes>) -> anyhow::Result<()> {
         let (local, from) = (self.local, MemberId(self.from));
         let mut events = Vec::with_capacity(bodies.len());
         for body in bodies {
             self.metrics.received_bytes.add(body.len() as u64);
-            match read_frame(body)? {
-                PeerFrame::Ping(number) => {
-                    match number {
-                        SUPPORTS_USERS => local.shared.on_feature(self.from, Feature::Users),
-                        SUPPORTS_HISTORIES => {
-                            local.shared.on_feature(self.from, Feature::Histories)
-                        }
-                        _ => {}
-                    }
-                    self.outbox.post_frame(|out| put_pong(out, number));
-                    self.outbox.flush();
-                }
+            let frame = read_frame(body)?;
+            self.note_support(&frame);
+            match frame {
+                PeerFrame::Ping(number) => self.on_ping(number),
+                PeerFrame::Tokens(tokens) => local.shared.token_uses.merge(&tokens),
                 PeerFrame::Message(message) => {
                     check_message(&message, self.from)?;
                     events.push(Event::Peer { from, message });
                 }
                 PeerFrame::Verdict(verdict) => match verdict {
-                    Verdict::Welcome => local.reverse.open(self.from, self.outbox.clone()),
+                    Verdict::Welcome => {
+                        local.reverse.open(self.from, self.outbox.clone());
+                        // The first report may have found no connection.
+                        local.on_connection(self.from, self.supports == Feature::Reports);
+                    }
                     Verdict::Removed => local.dismiss(from, Dismissal::Removed),
                     Verdict::NotYours => local.dismiss(from, Dismissal::DataLost),
                     // The caller cannot decide now. The next connection brings a new verdict.
@@ -348,7 +403,10 @@ impl Caller<'_> {
                         anyhow::bail!("the peer sent a verdict that does not fit an introduction")
                     }
                 },
-                PeerFrame::Pong(_) | PeerFrame::Introduction { .. } | PeerFrame::SnapshotWaits => {
+                PeerFrame::Pong(_)
+                | PeerFrame::TimedPong(..)
+                | PeerFrame::Introduction { .. }
+                | PeerFrame::SnapshotWaits => {
                     anyhow::bail!("the caller sent a frame that only the called peer may send")
                 }
             }

@@ -6,20 +6,24 @@
 //!                                    ◄───      welcome
 //!                                    ◄───      202 introduction: its incarnation 8
 //!   203 verdict on that              ───►
-//!   messages 1…7, 200 ping 8         ───►     the first ping tells what the caller supports
-//!                                    ◄───      201 pong 8
-//!                                    ◄───      messages 1…7, 204 a snapshot is ready to be fetched
+//!   messages 1…8, 200 ping 8         ───►     the first pings tell what the caller supports
+//!                                    ◄───      201 pong 8; 205 pong 8 and the time 8
+//!   206 tokens in use                ───►
+//!                                    ◄───      messages 1…8, 204 a snapshot is ready to be fetched
 //! ```
 //!
 //! The called member sends messages on this connection only while it has no connection of its own
 //! to the caller. A name that does not resolve or a firewall can prevent that for long. Before the
 //! caller accepts these messages, it checks the called member's incarnation. If the greeting does
-//! not offer "duplex", the called member only answers pings.
+//! not offer "duplex", the called member only answers pings. Message 8 and the frames 205 and 206
+//! are sent only to peers that support reports.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use replica::PeerMessage;
 
-use super::bytes::{Reader, WireError, put_u8, put_u64};
+use super::bytes::{Reader, WireError, put_i64, put_list, put_u8, put_u64};
 use super::hello::{self, Verdict};
 use super::wire::{message, put_frame};
 
@@ -29,6 +33,12 @@ pub(crate) const SUPPORTS_USERS: u64 = u64::from_le_bytes(*b"users\0\0\xff");
 
 /// The same for the command that gives the history an ID. Sent after [`SUPPORTS_USERS`].
 pub(crate) const SUPPORTS_HISTORIES: u64 = u64::from_le_bytes(*b"history\xff");
+
+/// The same for [`Feature::Reports`](crate::Feature::Reports). Sent last.
+pub(crate) const SUPPORTS_REPORTS: u64 = u64::from_le_bytes(*b"reports\xff");
+
+/// The number in the answer to that ping, if the called member supports reports too.
+pub(crate) const SUPPORTS_REPORTS_TOO: u64 = u64::from_le_bytes(*b"reports\xfe");
 
 /// A frame on a connection for messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,6 +58,10 @@ pub(crate) enum PeerFrame {
     Verdict(Verdict),
     /// The called member has a snapshot for the caller to fetch.
     SnapshotWaits,
+    /// The answer to a ping, with the called member's time in milliseconds since 1970.
+    TimedPong(u64, i64),
+    /// Tokens of users, each with the time that it has left.
+    Tokens(Vec<(u64, Duration)>),
 }
 
 const PING: u8 = 200;
@@ -55,6 +69,8 @@ const PONG: u8 = 201;
 const INTRODUCTION: u8 = 202;
 const VERDICT: u8 = 203;
 const SNAPSHOT_WAITS: u8 = 204;
+const TIMED_PONG: u8 = 205;
+const TOKENS: u8 = 206;
 
 /// Reads the body of a frame on a connection for messages.
 pub(crate) fn read_frame(body: Bytes) -> Result<PeerFrame, WireError> {
@@ -66,6 +82,13 @@ pub(crate) fn read_frame(body: Bytes) -> Result<PeerFrame, WireError> {
         }
         Some(&VERDICT) => hello::verdict(body.slice(1..)).map(PeerFrame::Verdict),
         Some(&SNAPSHOT_WAITS) if body.len() == 1 => Ok(PeerFrame::SnapshotWaits),
+        Some(&TIMED_PONG) => {
+            fields(body, |from| Ok(PeerFrame::TimedPong(from.u64()?, from.i64()?)))
+        }
+        Some(&TOKENS) => {
+            let token = |from: &mut Reader| Ok((from.u64()?, Duration::from_millis(from.u64()?)));
+            fields(body, |from| from.list(token)).map(PeerFrame::Tokens)
+        }
         Some(_) | None => message(body).map(PeerFrame::Message),
     }
 }
@@ -78,6 +101,26 @@ pub(crate) fn put_ping(out: &mut Vec<u8>, number: u64) {
 /// Appends the answer to a ping, as a frame.
 pub(crate) fn put_pong(out: &mut Vec<u8>, number: u64) {
     put_numbered(out, PONG, number);
+}
+
+/// Appends the answer to a ping with this member's time, as a frame.
+pub(crate) fn put_timed_pong(out: &mut Vec<u8>, number: u64, unix_millis: i64) {
+    put_frame(out, |out| {
+        put_u8(out, TIMED_PONG);
+        put_u64(out, number);
+        put_i64(out, unix_millis);
+    });
+}
+
+/// Appends tokens that are in use, as a frame.
+pub(crate) fn put_tokens(out: &mut Vec<u8>, tokens: &[(u64, Duration)]) {
+    put_frame(out, |out| {
+        put_u8(out, TOKENS);
+        put_list(out, tokens.iter(), |out, (token, left)| {
+            put_u64(out, *token);
+            put_u64(out, u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
+        });
+    });
 }
 
 /// Appends the incarnation of this member, as a frame.
@@ -106,11 +149,19 @@ fn put_numbered(out: &mut Vec<u8>, kind: u8, number: u64) {
 }
 
 fn numbered(body: Bytes) -> Result<u64, WireError> {
+    fields(body, Reader::u64)
+}
+
+/// Reads all that follows the kind of a frame.
+fn fields<T>(
+    body: Bytes,
+    read: impl FnOnce(&mut Reader) -> Result<T, WireError>,
+) -> Result<T, WireError> {
     let mut from = Reader::new(body);
     from.u8()?;
-    let number = from.u64()?;
+    let fields = read(&mut from)?;
     from.finish()?;
-    Ok(number)
+    Ok(fields)
 }
 
 #[cfg(test)]
@@ -133,11 +184,14 @@ mod tests {
         let verdict = Verdict::NotYours;
         assert_eq!(read_back(|out| put_verdict(out, &verdict)), Ok(PeerFrame::Verdict(verdict)));
         assert_eq!(read_back(put_snapshot_waits), Ok(PeerFrame::SnapshotWaits));
+        assert_eq!(read_back(|out| put_timed_pong(out, 4, -2)), Ok(PeerFrame::TimedPong(4, -2)));
+        let tokens = vec![(4, Duration::from_millis(2))];
+        assert_eq!(read_back(|out| put_tokens(out, &tokens)), Ok(PeerFrame::Tokens(tokens)));
     }
 
     #[test]
     fn numbers_of_frames_are_spoken_between_versions() {
-        let kinds = [PING, PONG, INTRODUCTION, VERDICT, SNAPSHOT_WAITS];
-        assert_eq!(kinds, [200, 201, 202, 203, 204]);
+        let kinds = [PING, PONG, INTRODUCTION, VERDICT, SNAPSHOT_WAITS, TIMED_PONG, TOKENS];
+        assert_eq!(kinds, [200, 201, 202, 203, 204, 205, 206]);
     }
 }

@@ -46,13 +46,16 @@ pub enum Purpose {
     /// The caller fetches a snapshot from the called member, which could not connect to it. Sent
     /// only to members that asked for it.
     Fetch,
+    /// The caller has started, and asks to be called at its listed address. 0.1.0 closes the
+    /// connection, and calls within a second anyway.
+    CallBack,
 }
 
 impl Purpose {
     /// Returns whether this greeting may be sent to two addresses of the same member at once.
     pub(crate) fn is_repeatable(self) -> bool {
         match self {
-            Purpose::Messages | Purpose::Members | Purpose::Founding => true,
+            Purpose::Messages | Purpose::Members | Purpose::Founding | Purpose::CallBack => true,
             // A second claim would find the ID in use, and a snapshot is delivered only once.
             Purpose::Claim | Purpose::Snapshot | Purpose::Fetch => false,
         }
@@ -187,6 +190,7 @@ pub(crate) fn put_hello(out: &mut Vec<u8>, hello: &Hello) {
             Purpose::Claim => 4,
             Purpose::Founding => 5,
             Purpose::Fetch => 6,
+            Purpose::CallBack => 7,
         },
     );
     put_u64(out, hello.cluster_id);
@@ -221,6 +225,7 @@ fn read_hello(from: &mut Reader) -> Result<Hello, WireError> {
         4 => Purpose::Claim,
         5 => Purpose::Founding,
         6 => Purpose::Fetch,
+        7 => Purpose::CallBack,
         found => {
             return Err(WireError::Unknown {
                 what: "the purpose of a connection",
@@ -330,6 +335,7 @@ mod tests {
             Purpose::Claim,
             Purpose::Founding,
             Purpose::Fetch,
+            Purpose::CallBack,
         ] {
             let mut said = Hello::to_member(purpose, 7, 1, 2);
             said.incarnation = 3;

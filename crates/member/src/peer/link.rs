@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Result, bail};
 use bytes::Bytes;
@@ -18,13 +18,16 @@ use tracing::{info, warn};
 use super::accept::{answer, check_message, check_peer, on_disconnected};
 use super::dial::Answer;
 use super::frame::{
-    PeerFrame, SUPPORTS_HISTORIES, SUPPORTS_USERS, put_ping, put_verdict, read_frame,
+    PeerFrame, SUPPORTS_HISTORIES, SUPPORTS_REPORTS, SUPPORTS_REPORTS_TOO, SUPPORTS_USERS,
+    put_ping, put_tokens, put_verdict, read_frame,
 };
 use super::hello::{Purpose, Verdict};
 use super::net::{Frames, Silence, Stream};
 use super::outbox::{Outbox, Posted};
 use super::{Dismissal, Local, snapshot};
+use crate::clocks::SKEW_MILLIS_MIN;
 use crate::counters::PeerMetrics;
+use crate::handle::unix_millis;
 use crate::random::jitter;
 
 /// Shortest and longest pause between two attempts to connect.
@@ -39,6 +42,21 @@ const PING_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Number of unanswered pings in a row after which the peer is considered gone.
 const SILENT_PINGS_MAX: u32 = 5;
+
+/// Longest round trip after which the time in an answer is still compared.
+const TIMED_ROUND_TRIP_MAX: Duration = Duration::from_millis(500);
+
+/// What is known about the peer on one connection.
+#[derive(Debug, Default)]
+struct Session {
+    /// Whether messages of the peer are accepted on it.
+    is_introduced: bool,
+    takes_reports: bool,
+    /// How far the peer knows the tokens in use.
+    tokens_told: Option<u64>,
+    /// Whether the peer's clock differs from this member's.
+    is_skewed: bool,
+}
 
 /// The connection to one peer.
 #[derive(Debug)]
@@ -96,7 +114,7 @@ impl Link {
         if posted == Posted::Dropped && !self.outbox.is_connected() {
             posted = self.local.reverse.post(self.id.0, message);
         }
-        if posted == Posted::Dropped {
+        if posted == Posted::Dropped && !matches!(message, PeerMessage::Report(_)) {
             self.metrics.sent_failures.increment();
         }
         posted
@@ -130,6 +148,16 @@ impl Link {
                 continue;
             }
             let began = Instant::now();
+            let call_wanted = self.local.call_wanted.notified();
+            let address = &self.local.shared.address;
+            if !address.facts().is_member() {
+                tokio::select! {
+                    biased;
+                    () = address.confirmed() => pause = PAUSES.0,
+                    () = self.ask_for_call(&known, pause) => pause = (pause * 2).min(PAUSES.1),
+                }
+                continue;
+            }
             let wait = self.attempt(&known, &mut urls).await;
             if Duration::from_secs(1) < began.elapsed() {
                 // The connection lasted for some time, so the pauses start from the shortest again.
@@ -138,9 +166,23 @@ impl Link {
             tokio::select! {
                 () = sleep(wait.unwrap_or(jitter(pause))) => {}
                 _ = urls.changed() => {}
+                () = call_wanted => {}
             }
             pause = (pause * 2).min(PAUSES.1);
         }
+    }
+
+    /// Asks the peer to call this member, and pauses.
+    async fn ask_for_call(&self, known: &[Url], pause: Duration) {
+        let hello = self.local.hello(Purpose::CallBack, self.id.0);
+        match self.local.dialer.call(known, &hello).await {
+            Ok(Answer { verdict: Verdict::Removed, .. }) => {
+                self.local.dismiss(self.id, Dismissal::Removed);
+            }
+            Ok(Answer { verdict, url, .. }) => self.report_refusal(&url, &verdict),
+            Err(error) => self.report(&joined(known), &error.to_string()),
+        }
+        sleep(jitter(pause)).await;
     }
 
     /// Connects once, and serves the connection while it lasts. Returns how long to wait before the
@@ -178,24 +220,33 @@ impl Link {
                 None
             }
             Verdict::NotReady => None,
-            Verdict::OtherCluster { cluster_id } => {
-                let reason = format!("{url} belongs to another cluster, {cluster_id:x}");
-                self.report(url.as_str(), &reason);
-                Some(PAUSE_AFTER_REFUSAL)
-            }
-            Verdict::OtherMember { member_id } => {
-                let reason = format!("{url} is another member, {member_id:x}");
-                self.report(url.as_str(), &reason);
-                Some(PAUSE_AFTER_REFUSAL)
-            }
-            Verdict::Members(_) | Verdict::Stranger => {
-                self.report(
-                    url.as_str(),
-                    &format!("{url} sent an answer that does not fit the greeting"),
-                );
+            Verdict::OtherCluster { .. }
+            | Verdict::OtherMember { .. }
+            | Verdict::Members(_)
+            | Verdict::Stranger => {
+                self.report_refusal(&url, &verdict);
                 Some(PAUSE_AFTER_REFUSAL)
             }
         }
+    }
+
+    /// Logs a verdict that says that the peer is not at this URL.
+    fn report_refusal(&self, url: &Url, verdict: &Verdict) {
+        let reason = match verdict {
+            Verdict::OtherCluster { cluster_id } => {
+                format!("{url} belongs to another cluster, {cluster_id:x}")
+            }
+            Verdict::OtherMember { member_id } => format!("{url} is another member, {member_id:x}"),
+            Verdict::Members(_) | Verdict::Stranger => {
+                format!("{url} sent an answer that does not fit the greeting")
+            }
+            Verdict::Welcome
+            | Verdict::Removed
+            | Verdict::NotReady
+            | Verdict::NotYours
+            | Verdict::Ask(_) => return,
+        };
+        self.report(url.as_str(), &reason);
     }
 
     /// Logs why the peer cannot be reached.
@@ -216,11 +267,12 @@ impl Link {
         self.outbox.connect(Box::new(speaking));
         self.outbox.post_frame(|out| put_ping(out, SUPPORTS_USERS));
         self.outbox.post_frame(|out| put_ping(out, SUPPORTS_HISTORIES));
+        self.outbox.post_frame(|out| put_ping(out, SUPPORTS_REPORTS));
         self.outbox.flush();
-        let mut is_introduced = false;
+        let mut session = Session::default();
         tokio::select! {
             () = self.outbox.drain() => {}
-            ended = self.listen(listening, &mut is_introduced) => {
+            ended = self.listen(listening, &mut session) => {
                 if let Err(error) = ended {
                     warn!(peer, error = format!("{error:#}"), "closed the connection to a peer");
                 }
@@ -232,7 +284,8 @@ impl Link {
         self.metrics.disconnected.increment();
         info!(peer, "lost the connection to a peer");
         self.local.shared.inbox.push(Event::Unreachable(self.id));
-        if is_introduced {
+        self.local.shared.clocks.set(self.id.0, None);
+        if session.is_introduced {
             on_disconnected(&self.local, self.id.0);
         }
     }
@@ -242,7 +295,7 @@ impl Link {
     async fn listen(
         &self,
         mut listening: impl AsyncRead + Unpin,
-        is_introduced: &mut bool,
+        session: &mut Session,
     ) -> Result<()> {
         let mut frames = Frames::default();
         let mut silence = Silence::default();
@@ -255,48 +308,56 @@ impl Link {
                         return Ok(());
                     }
                     self.outbox.post_frame(|out| put_ping(out, self.now_micros()));
+                    self.tell_tokens(session);
                     self.outbox.flush();
                 }
                 read = frames.read(&mut listening) => {
                     // A broken connection is not an error. The caller reports it to the replica.
                     let Ok(Some(bodies)) = read else { return Ok(()) };
-                    self.on_frames(bodies, is_introduced).await?;
+                    self.on_frames(bodies, session).await?;
                 }
             }
         }
     }
 
-    async fn on_frames(&self, bodies: Vec<Bytes>, is_introduced: &mut bool) -> Result<()> {
+    async fn on_frames(&self, bodies: Vec<Bytes>, session: &mut Session) -> Result<()> {
         let (local, peer) = (&self.local, self.id.0);
         let mut events = Vec::new();
         for body in bodies {
             let len = body.len() as u64;
             match read_frame(body)? {
                 PeerFrame::Pong(SUPPORTS_USERS | SUPPORTS_HISTORIES) => {}
-                PeerFrame::Pong(sent) => {
-                    let micros = self.now_micros().saturating_sub(sent);
-                    self.metrics.round_trip.observe(Duration::from_micros(micros));
+                PeerFrame::Pong(SUPPORTS_REPORTS) => local.on_connection(peer, false),
+                PeerFrame::Pong(SUPPORTS_REPORTS_TOO) => {
+                    session.takes_reports = true;
+                    self.outbox.allow_reports();
+                    self.tell_tokens(session);
+                    self.outbox.flush();
+                    local.on_connection(peer, true);
                 }
+                PeerFrame::Pong(sent) => self.metrics.round_trip.observe(self.since(sent)),
+                PeerFrame::TimedPong(sent, theirs) => self.on_timed_pong(sent, theirs, session),
                 PeerFrame::Introduction { incarnation } => {
                     let verdict = check_peer(local, peer, incarnation).await;
-                    if verdict == Verdict::Welcome && !*is_introduced {
-                        *is_introduced = true;
+                    if verdict == Verdict::Welcome && !session.is_introduced {
+                        session.is_introduced = true;
                         local.connected(peer);
                     }
                     self.outbox.post_frame(|out| put_verdict(out, &verdict));
                     self.outbox.flush();
                 }
-                PeerFrame::Message(message) if *is_introduced => {
+                PeerFrame::Message(message) if session.is_introduced => {
                     check_message(&message, peer)?;
                     self.metrics.received_bytes.add(len);
                     events.push(Event::Peer { from: self.id, message });
                 }
-                PeerFrame::SnapshotWaits if *is_introduced => {
+                PeerFrame::SnapshotWaits if session.is_introduced => {
                     snapshot::fetch(local, self.urls(), self.id)
                 }
                 PeerFrame::Message(_)
                 | PeerFrame::SnapshotWaits
                 | PeerFrame::Ping(_)
+                | PeerFrame::Tokens(_)
                 | PeerFrame::Verdict(_) => {
                     bail!(
                         "the peer sent a frame that is not allowed here or before its introduction"
@@ -308,6 +369,40 @@ impl Link {
             local.shared.inbox.extend(events);
         }
         Ok(())
+    }
+
+    fn tell_tokens(&self, session: &mut Session) {
+        if session.takes_reports {
+            let tokens = self.local.shared.token_uses.news(&mut session.tokens_told);
+            if !tokens.is_empty() {
+                self.outbox.post_frame(|out| put_tokens(out, &tokens));
+            }
+        }
+    }
+
+    /// Compares the peer's clock with this member's. `theirs` is in milliseconds since 1970.
+    fn on_timed_pong(&self, sent: u64, theirs: i64, session: &mut Session) {
+        let round_trip = self.since(sent);
+        self.metrics.round_trip.observe(round_trip);
+        if TIMED_ROUND_TRIP_MAX < round_trip {
+            return;
+        }
+        let ahead_millis = theirs.saturating_sub(unix_millis(SystemTime::now() - round_trip / 2));
+        self.local.shared.clocks.set(self.id.0, Some(ahead_millis));
+        self.metrics.clock_skew_millis.set(ahead_millis.unsigned_abs());
+        let is_skewed = SKEW_MILLIS_MIN <= ahead_millis.unsigned_abs();
+        if is_skewed && !session.is_skewed {
+            let peer = format!("{:x}", self.id.0);
+            warn!(peer, ahead_millis, "the clock of a peer differs from this member's: check NTP");
+        }
+        // The gap keeps a difference near the limit from being logged again and again.
+        session.is_skewed =
+            is_skewed || (session.is_skewed && SKEW_MILLIS_MIN / 2 < ahead_millis.unsigned_abs());
+    }
+
+    /// Returns the time since a ping with this number was sent.
+    fn since(&self, sent: u64) -> Duration {
+        Duration::from_micros(self.now_micros().saturating_sub(sent))
     }
 
     fn now_micros(&self) -> u64 {

@@ -40,6 +40,8 @@ struct State {
     counted: usize,
     /// Whether a write to the connection has failed.
     broken: bool,
+    /// Whether the peer on this connection understands reports.
+    takes_reports: bool,
 }
 
 /// What happened to a message.
@@ -58,8 +60,16 @@ impl Outbox {
         if state.sink.is_none() || state.broken || state.waiting.len() > WAITING_BYTES_MAX {
             return Posted::Dropped;
         }
+        if !state.takes_reports && matches!(message, PeerMessage::Report(_)) {
+            return Posted::Dropped;
+        }
         put_message(&mut state.waiting, message);
         Posted::Waiting
+    }
+
+    /// Records that the peer on this connection understands reports.
+    pub(crate) fn allow_reports(&self) {
+        self.state.lock().takes_reports = true;
     }
 
     /// Adds bytes that are already framed.

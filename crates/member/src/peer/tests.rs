@@ -51,6 +51,8 @@ fn member(id: u64, urls: [&str; 2], host: &Host) -> Member {
         learners_max: 1,
     };
     let incarnations = Incarnations::begin(disk.clone(), &options.dir).unwrap();
+    let advertised = vec![Url::parse(urls[usize::from(id == 2)]).unwrap()];
+    let address = crate::Address::read(disk.clone(), &options.dir, advertised, false).unwrap();
     let replica = Replica::create(disk, options, bootstrap).unwrap();
     let Loaded::Member(config, _) = settings::load(&[], &BTreeMap::new()).unwrap() else {
         panic!("no arguments were given");
@@ -61,7 +63,7 @@ fn member(id: u64, urls: [&str; 2], host: &Host) -> Member {
         election_timeout: Duration::from_secs(1),
         quota_bytes: 0,
     };
-    let shared = Arc::new(Shared::new(identity, replica.published(), replica.status()));
+    let shared = Arc::new(Shared::new(identity, &replica, address));
     let metrics = Arc::new(Metrics::new(&config));
     let local = Local::new(shared.clone(), replica.snapshot_store(), incarnations, None, metrics);
     host.set(local.clone());
@@ -108,6 +110,7 @@ impl Member {
             let filled = self.local.shared.inbox.filled();
             timeout(Duration::from_secs(10), filled).await.expect("something arrives");
             self.local.shared.inbox.take(&mut events);
+            events.retain(|event| !matches!(event, Event::Connected { .. }));
         }
         events
     }
@@ -176,11 +179,11 @@ async fn member_of_the_first_release_is_called_as_before() {
     caller.reaches(1).await;
     assert!(caller.peers.send(vec![message(2, 1)]).is_empty(), "nothing is refused");
     let mut kinds = Vec::new();
-    while kinds.len() < 4 {
+    while kinds.len() < 5 {
         kinds.push(net::read_hello(&mut stream).await.unwrap()[0]);
     }
     kinds.sort();
-    assert_eq!(kinds, [1, 200, 200, 200], "a Raft message and three pings, which it answers");
+    assert_eq!(kinds, [1, 200, 200, 200, 200], "a Raft message and four pings, which it answers");
 }
 
 #[tokio::test]

@@ -18,7 +18,9 @@ use raft::{
     AppendOutcome, Ballot, Body, Campaign, Entry, EntryId, Index, MemberId, Membership,
     MembershipChange, Message, Payload, Round, Snapshot, SnapshotMeta, Term,
 };
-use replica::{ForwardRefusal, LeaseRequestKind, LeaseTtl, MembershipRefusal, PeerMessage};
+use replica::{
+    ForwardRefusal, LeaseRequestKind, LeaseTtl, Mark, MembershipRefusal, PeerMessage, Report,
+};
 use store::{MembershipContext, RequestId};
 
 use super::bytes::{Reader, WireError, put_bytes, put_i64, put_list, put_u8, put_u64};
@@ -111,6 +113,10 @@ pub(crate) fn put_message(out: &mut Vec<u8>, message: &PeerMessage) {
             put_u8(out, 7);
             put_u64(out, *nonce);
         }
+        PeerMessage::Report(report) => {
+            put_u8(out, 8);
+            put_report(out, report);
+        }
     });
 }
 
@@ -151,6 +157,7 @@ pub(crate) fn message(body: Bytes) -> Result<PeerMessage, WireError> {
             applied: Index(from.u64()?),
         },
         7 => PeerMessage::LeaseRefused { nonce: from.u64()? },
+        8 => PeerMessage::Report(Box::new(report(&mut from)?)),
         found => return Err(unknown("a kind of message", found)),
     };
     from.finish()?;
@@ -159,6 +166,31 @@ pub(crate) fn message(body: Bytes) -> Result<PeerMessage, WireError> {
 
 pub(super) fn unknown(what: &'static str, found: u8) -> WireError {
     WireError::Unknown { what, found: u64::from(found) }
+}
+
+// === Reports ===
+
+fn put_report(out: &mut Vec<u8>, report: &Report) {
+    let Report { term, last, kept, voters, is_behind, mark } = report;
+    put_u64(out, term.0);
+    put_id(out, *last);
+    put_id(out, *kept);
+    put_list(out, voters.iter(), |out, voter| put_u64(out, voter.0));
+    put_u8(out, u8::from(*is_behind));
+    put_u64(out, mark.term.0);
+    put_u64(out, mark.accepted.0);
+    put_id(out, mark.kept);
+}
+
+fn report(from: &mut Reader) -> Result<Report, WireError> {
+    Ok(Report {
+        term: Term(from.u64()?),
+        last: id(from)?,
+        kept: id(from)?,
+        voters: from.list(|from| from.u64().map(MemberId))?,
+        is_behind: from.u8()? != 0,
+        mark: Mark { term: Term(from.u64()?), accepted: Index(from.u64()?), kept: id(from)? },
+    })
 }
 
 // === Forwarded requests ===

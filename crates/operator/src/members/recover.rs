@@ -74,6 +74,8 @@ pub(crate) fn log_report(state: &StateResponse) -> Option<LogReport> {
         voters: state.voters.iter().map(|id| MemberId(*id)).collect(),
         has_leader: state.has_leader,
         leader_heard_at: heard.and_then(|millis| Timestamp::from_millisecond(millis).ok()),
+        copy_of: Some(one_line(&state.copy_of)).filter(|address| !address.is_empty()),
+        is_rolled_back: state.is_rolled_back,
     })
 }
 

@@ -13,6 +13,9 @@
 //! If the backups reach further than that survivor, it begins the new cluster with them. Without
 //! any survivor, a pod with an empty volume does (`restore`). In all cases `guard` makes sure that
 //! only one cluster takes writes.
+//!
+//! Copies of the volumes of another RaftCluster take no part in that one, and never have a leader.
+//! They become a cluster of their own in the same way, without waiting and without the backups.
 
 mod guard;
 mod restore;
@@ -48,6 +51,10 @@ struct LostCluster<'a> {
     guard: Guard,
     /// What the survivor reports about the backups.
     backup: Option<&'a BackupEnd>,
+    /// The survivors that can vote.
+    voting: Vec<MemberId>,
+    /// The address of the original, if the survivors are copies.
+    original: Option<&'a str>,
 }
 
 impl<'a> LostCluster<'a> {
@@ -65,23 +72,25 @@ impl<'a> LostCluster<'a> {
             })
             .collect();
         survivors.sort_by_key(|(survivor, report)| (Reverse(report.last), survivor.ordinal));
+        let voting = survivors.iter().filter(|(_, report)| report.can_vote());
+        let voting = voting.map(|(survivor, _)| survivor.member_id).collect();
         let is_chosen = |(survivor, _): &(Survivor, &LogReport)| {
             chosen.is_none_or(|chosen| survivor.member_id == chosen)
         };
         let (chosen, report) = survivors.remove(survivors.iter().position(is_chosen)?);
         let ids = survivors.iter().map(|(other, _)| other.member_id).chain([chosen.member_id]);
         let guard = Guard::of(view, report.voters.clone(), &ids.collect::<Vec<MemberId>>());
-        let backup = view.observed.recover.backups.get(&chosen.ordinal);
+        let original = report.copy_of.as_deref().filter(|_| view.observed.recover.is_copy());
+        let backup =
+            view.observed.recover.backups.get(&chosen.ordinal).filter(|_| original.is_none());
         let others = survivors.iter().map(|(other, report)| (*other, report.last)).collect();
-        Some(LostCluster { chosen, report, others, guard, backup })
+        Some(LostCluster { chosen, report, others, guard, backup, voting, original })
     }
 
     /// Returns whether the survivors are a majority, so that they only need to reach each other.
     fn is_majority(&self) -> bool {
         let voters = &self.report.voters;
-        let others = self.others.iter().map(|(other, _)| other.member_id);
-        let alive = others.chain([self.chosen.member_id]).filter(|id| voters.contains(id)).count();
-        quorum(voters.len()) <= alive
+        quorum(voters.len()) <= self.voting.iter().filter(|id| voters.contains(id)).count()
     }
 
     /// Returns whether another survivor has newer entries than the chosen one.
@@ -106,7 +115,13 @@ impl<'a> LostCluster<'a> {
 
     fn text(&self, view: &View<'_>, id: &str) -> String {
         let (name, own) = (view.pod_name(self.chosen.ordinal), self.report.revision);
-        let text = if let Some((revision, until)) = self.newer_backup() {
+        let text = if let Some(original) = self.original {
+            format!(
+                "The volumes are copies: {name} has the data of the member at {original}, and takes \
+                 no part in that cluster. It can begin a separate cluster with the same keys, up to \
+                 revision {own}. The original is not changed."
+            )
+        } else if let Some((revision, until)) = self.newer_backup() {
             let text = restore::text(view, self.chosen.ordinal, revision, until);
             format!("{text} Its own data ends at revision {own}.")
         } else {
@@ -158,7 +173,8 @@ pub(crate) fn assess(view: &View<'_>) -> Assessment {
     if view.leader_report().is_some()
         || view.spec.replicas == 0
         || status.recovery.is_some()
-        || !is_recovery_due(view.spec, status, view.observed.now)
+        || !(view.observed.recover.is_copy()
+            || is_recovery_due(view.spec, status, view.observed.now))
     {
         return Assessment::None;
     }
@@ -175,7 +191,7 @@ pub(crate) fn assess(view: &View<'_>) -> Assessment {
     if lost.guard.could_return() {
         return Assessment::Uncertain(lost.uncertainty(view));
     }
-    if view.spec.backup.is_some() && lost.backup.is_none() {
+    if view.spec.backup.is_some() && lost.backup.is_none() && lost.original.is_none() {
         // The next observation asks about the backups.
         return Assessment::None;
     }

@@ -20,6 +20,13 @@ pub struct ObservedRecovery {
     pub backups: BTreeMap<Ordinal, BackupEnd>,
 }
 
+impl ObservedRecovery {
+    /// Returns whether all members that answer run on copies of another cluster's volumes.
+    pub(crate) fn is_copy(&self) -> bool {
+        !self.reports.is_empty() && self.reports.values().all(|report| report.copy_of.is_some())
+    }
+}
+
 /// How far the backups of a lost cluster reach.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BackupEnd {
@@ -60,6 +67,16 @@ pub struct LogReport {
     pub has_leader: bool,
     /// When the member last heard from a leader. `None` if it has not since it started.
     pub leader_heard_at: Option<Timestamp>,
+    /// The address of the member whose data the process has, if it runs on a copy elsewhere.
+    pub copy_of: Option<String>,
+    /// Whether its disk was put back, and it takes no part until all other voters have answered.
+    pub is_rolled_back: bool,
+}
+
+impl LogReport {
+    pub(crate) fn can_vote(&self) -> bool {
+        !self.is_rolled_back && self.copy_of.is_none()
+    }
 }
 
 /// State of a node.

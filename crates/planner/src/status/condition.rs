@@ -13,7 +13,8 @@ use crate::crd::{
 use crate::decide::refuse::Refusal;
 use crate::decide::{self, Decision};
 use crate::observed::{
-    Audience, Domain, ExternalCertificate, Identity, Ordinal, View, first_to_expire, quorum,
+    Audience, Domain, ExternalCertificate, Identity, LogReport, Ordinal, View, first_to_expire,
+    quorum,
 };
 
 /// Remaining lifetime at which a certificate counts as expiring.
@@ -225,7 +226,8 @@ fn available(view: &View<'_>) -> State {
         return no(Reason::QuorumLost, &text);
     }
     let serving = pods().filter(|pod| pod.ready_since.is_some() && !pod.is_deleting).count();
-    if quorum(voters) <= serving {
+    if quorum(voters) <= serving && view.observed.recover.reports.values().all(LogReport::can_vote)
+    {
         let text = "the members are ready, but none answers the operator: check whether a \
                     NetworkPolicy blocks it";
         let text = format!("{text}{}", pod_problems(view));

@@ -144,6 +144,8 @@ impl World {
                 voters: self.loss.voters.get(volume).cloned().unwrap_or_default(),
                 has_leader: raft.leader.is_some(),
                 leader_heard_at: None,
+                copy_of: None,
+                is_rolled_back: false,
             };
             observed.reports.insert(*ordinal, report);
         }

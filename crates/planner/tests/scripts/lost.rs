@@ -16,11 +16,15 @@ impl ScriptRunner {
             voters: voters.filter_map(MemberId::parse).collect(),
             has_leader: false,
             leader_heard_at: Some(Timestamp::from_second(99_990).unwrap()),
+            copy_of: None,
+            is_rolled_back: false,
         };
         for (key, value) in words {
             match key {
                 Some("last") => report.last.1 = value.parse().unwrap(),
                 Some("revision") => report.revision = value.parse().unwrap(),
+                Some("copy-of") => report.copy_of = Some(format!("http://{value}:2380")),
+                None if *value == "rolled-back" => report.is_rolled_back = true,
                 other => panic!("no such word about a log: {other:?}"),
             }
         }

@@ -54,6 +54,9 @@ impl Raft {
     }
 
     pub(super) fn may_campaign(&self) -> bool {
+        if !self.core.campaigns {
+            return false;
+        }
         self.core.log.may_campaign(self.core.id()) && !self.core.is_disk_stalled()
     }
 

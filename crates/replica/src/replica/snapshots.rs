@@ -350,7 +350,9 @@ impl Replica {
         match self.snapshot_store.take(&snapshot.data) {
             Some(received) => {
                 self.snapshots.incoming.push(received);
-                self.core.feed(Input::Message(message));
+                if self.reports.rollback.admit(&message) {
+                    self.core.feed(Input::Message(message));
+                }
             }
             None => {
                 self.dropped += 1;

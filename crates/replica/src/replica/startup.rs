@@ -24,6 +24,7 @@ use super::apply::Backlog;
 use super::change::Changes;
 use super::publish::Publication;
 use super::reads::Reads;
+use super::reports::Reports;
 use super::snapshots::Snapshots;
 use super::turn::RunState;
 use super::{Identity, Replica};
@@ -35,6 +36,7 @@ use crate::options::{Bootstrap, Options};
 use crate::output::Output;
 use crate::promise::EarlierPromises;
 use crate::proposals::{Proposals, spread};
+use crate::rollback::Files;
 use crate::snapshot_file::{
     self, Damage, Head, Loaded, SnapshotJob, list, load, name_of, read_head, remove_unfinished,
 };
@@ -301,7 +303,9 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         return Err(Fault::Incomplete { dir: options.dir, found });
     }
     assert!(status.role == RoleKind::Follower, "a member starts as a {}", status.role);
-    let earlier_promises = EarlierPromises::read(disk.clone(), &options)?;
+    let names = disk.list(&options.dir)?;
+    let earlier_promises = EarlierPromises::read(disk.clone(), &options, &names)?;
+    let reports = Reports::read(Files { disk: disk.clone(), dir: options.dir.clone() }, &names);
     core.set_tick_length(Duration::from_millis(options.tick_millis.into()));
     core.refuse_votes(earlier_promises.ticks());
     let seed = options.core.seed;
@@ -334,6 +338,7 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         busy_leader: None,
         campaign: None,
         earlier_promises,
+        reports,
         compacted: (None, 0),
         uncompacted: super::Uncompacted::default(),
         has_yielded_leadership: false,
@@ -343,6 +348,7 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         violations: 0,
         options,
     };
+    replica.set_campaigning(true);
     replica.run_state.mark_dirty();
     Ok(replica)
 }

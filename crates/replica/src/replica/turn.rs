@@ -94,7 +94,7 @@ impl Replica {
             self.try_changes();
             let effects = self.core.flush();
             self.follow_role();
-            if effects.is_empty() {
+            if effects.is_empty() && !self.recover_from_rollback() {
                 break;
             }
             self.carry_out(effects)?;
@@ -186,6 +186,7 @@ impl Replica {
         self.lease_requests.follow(leader, term, self.now);
         self.expire_leases();
         self.promote_ready();
+        self.send_reports();
     }
 
     pub(super) fn on_paused(&mut self) {
@@ -255,6 +256,7 @@ impl Replica {
         self.unreachable.remove(&from);
         match message {
             PeerMessage::Raft(message) => self.on_raft(from, message),
+            PeerMessage::Report(report) => self.on_report(from, *report),
             PeerMessage::Forward { term, commands } => self.on_forward(from, term, commands),
             PeerMessage::ForwardChange { term, id, changes, context } => {
                 self.on_forward_change(from, term, id, changes, context);
@@ -282,6 +284,10 @@ impl Replica {
     fn on_raft(&mut self, from: MemberId, message: Message) {
         if message.from != from {
             self.violations += 1;
+            return;
+        }
+        if !self.reports.rollback.admit(&message) {
+            self.dropped += 1;
             return;
         }
         if let Body::InstallSnapshot { snapshot } = &message.body

@@ -11,7 +11,7 @@ use etcd_api::holdfast::{
 };
 use member::Identity;
 use mvcc::Revision;
-use replica::Published;
+use replica::{Behind, Published};
 use services::Sender;
 use settings::{ClusterStart, Config};
 use tokio::sync::{Mutex, Notify};
@@ -137,6 +137,8 @@ impl Admission for Admitted {
             leader_heard_at: handle.leader_heard_at(),
             is_restoring: false,
             history: published.lineage.id.map_or(0, |history| history.0),
+            copy_of: handle.copy_of().unwrap_or_default(),
+            is_rolled_back: matches!(handle.status().behind, Some(Behind::Awaits(_))),
         }))
     }
 

@@ -107,7 +107,8 @@ fn status(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
     let revision = state_machine.view().revision().0;
     let keys = state_machine.view().sizes().keys;
     let digest = format!("{:016x}", state_machine.digest());
-    let version = state_machine.cluster_version().map_or("", |version| version).to_owned();
+    let version = state_machine.cluster_version().and_then(|version| version.split('+').next());
+    let version = version.unwrap_or_default().to_owned();
     match options.output(Output::Simple) {
         Output::Json => {
             let described = json!({

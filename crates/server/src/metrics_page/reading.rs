@@ -75,7 +75,7 @@ impl Reading {
             dropped: status.dropped,
             violations: status.violations,
             retries: status.retries,
-            cluster_version: published.cluster_version.to_string(),
+            cluster_version: published.etcd_version().to_owned(),
             tally: published.tally,
         }
     }

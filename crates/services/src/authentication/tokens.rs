@@ -8,14 +8,14 @@
 //! is valid on every member, also after a restart, and a login writes nothing to the log. The
 //! signature includes the cluster's ID: tokens from before a restore are invalid.
 //!
-//! A token is valid for `--auth-token-ttl` after the login or its last use. The clocks of members
-//! may therefore differ by less than that.
+//! A token is valid for `--auth-token-ttl` after the login, by the median of the members' clocks, or
+//! after its last use at any member.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
-use ring::hmac;
+use ring::{digest, hmac};
 
 use super::Claims;
 
@@ -70,6 +70,12 @@ impl Tokens {
         let bytes = [secret, &self.cluster_id.to_le_bytes()].concat();
         hmac::Key::new(hmac::HMAC_SHA256, &bytes)
     }
+}
+
+/// Returns the number by which members tell each other that a token is in use.
+pub(super) fn id(token: &[u8]) -> u64 {
+    let hash = digest::digest(&digest::SHA256, token);
+    u64::from_le_bytes(*hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes"))
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use etcd_api::{Encoded, etcdserverpb as api};
-use follow::{Mirror, Upstream};
+use follow::{Mirror, Repeat, Upstream};
 use prost::Message;
 use tonic::Status;
 
@@ -17,7 +17,7 @@ pub(super) async fn put(
         let request = request.clone();
         async move { source.kv().put(request).await }
     };
-    Ok(mirror.forward(call).await?.map(whole))
+    Ok(mirror.forward(Repeat::Never, call).await?.map(whole))
 }
 
 pub(super) async fn delete_range(
@@ -28,7 +28,7 @@ pub(super) async fn delete_range(
         let request = request.clone();
         async move { source.kv().delete_range(request).await }
     };
-    Ok(mirror.forward(call).await?.map(whole))
+    Ok(mirror.forward(Repeat::Never, call).await?.map(whole))
 }
 
 pub(super) async fn txn(mirror: &Mirror, request: &Bytes) -> Result<Option<Answer>, Status> {
@@ -38,7 +38,7 @@ pub(super) async fn txn(mirror: &Mirror, request: &Bytes) -> Result<Option<Answe
         let request = request.clone();
         async move { source.kv().txn(request).await }
     };
-    Ok(mirror.forward(call).await?.map(whole))
+    Ok(mirror.forward(Repeat::Never, call).await?.map(whole))
 }
 
 pub(super) async fn compact(
@@ -49,7 +49,7 @@ pub(super) async fn compact(
         let request = *request;
         async move { source.kv().compact(request).await }
     };
-    Ok(mirror.forward(call).await?.map(Encoded::of))
+    Ok(mirror.forward(Repeat::Never, call).await?.map(Encoded::of))
 }
 
 fn whole(answer: impl Message + 'static) -> Answer {

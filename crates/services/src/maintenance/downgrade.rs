@@ -104,7 +104,7 @@ impl MaintenanceService {
 }
 
 fn version_of(published: &Published) -> Result<ClusterVersion, Status> {
-    let version = ClusterVersion::parse(&published.cluster_version);
+    let version = ClusterVersion::parse(published.etcd_version());
     version.ok_or_else(|| Refusal::ClusterVersionUnavailable.into())
 }
 

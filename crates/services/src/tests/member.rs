@@ -98,6 +98,8 @@ impl Member {
         let options = options(quota_bytes);
         disk.create_dir(&options.dir).unwrap();
         let incarnations = Incarnations::begin(disk.clone(), &options.dir).unwrap();
+        let advertised = vec![settings::Url::parse(&format!("http://127.0.0.1:{MEMBER}")).unwrap()];
+        let address = member::Address::read(disk.clone(), &options.dir, advertised, false).unwrap();
         let replica = Replica::create(disk, options, bootstrap).unwrap();
         let identity = Identity {
             cluster_id: CLUSTER,
@@ -106,7 +108,7 @@ impl Member {
             quota_bytes,
         };
         let metrics = Arc::new(member::Metrics::new(&config));
-        let shared = Arc::new(Shared::new(identity, replica.published(), replica.status()));
+        let shared = Arc::new(Shared::new(identity, &replica, address));
         let local = Local::new(
             shared.clone(),
             replica.snapshot_store(),

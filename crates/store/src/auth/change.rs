@@ -6,14 +6,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use mvcc::KeyRange;
 
-use super::{Auth, ROOT, Role, State, User};
+use super::{Auth, ROOT, Role, SecretKind, State, User};
 use crate::command::{AuthChange, Permission};
 use crate::response::Rejection;
 
 impl Auth {
     /// Makes a change. A refused change has no effect.
     pub(crate) fn change(&mut self, change: &AuthChange) -> Result<(), Rejection> {
-        // A map is copied if it changes. The copy shares the users or roles in it.
         let mut state = State::clone(&self.0);
         if state.change(change)? == Effect::Counted {
             state.revision += 1;
@@ -44,7 +43,7 @@ impl State {
             }
             AuthChange::UserDelete { name } => {
                 self.protect(name == ROOT)?;
-                Arc::make_mut(&mut self.users).remove(&**name).ok_or(Rejection::UserNotFound)?;
+                self.set_user(name, None).then_some(()).ok_or(Rejection::UserNotFound)?;
             }
             AuthChange::UserChangePassword { name, password_hash } => {
                 let since = self.revision + 1;
@@ -71,7 +70,7 @@ impl State {
                 if self.roles.contains_key(&**name) {
                     return Err(Rejection::RoleExists);
                 }
-                Arc::make_mut(&mut self.roles).insert(Arc::from(&**name), Arc::default());
+                self.set_role(name, Some(Arc::default()));
             }
             AuthChange::RoleDelete { name } => self.delete_role(name)?,
             AuthChange::RoleGrantPermission { role, permission } => {
@@ -80,12 +79,15 @@ impl State {
                     return Err(Rejection::InvalidAuthManagement);
                 }
                 self.change_role(role, |role| {
-                    role.grant(permission);
+                    role.permissions.grant(permission);
                     Ok(())
                 })?;
             }
             AuthChange::RoleRevokePermission { role, key, range_end } => {
-                self.change_role(role, |role| role.revoke(key, range_end))?;
+                self.change_role(role, |role| {
+                    let was_granted = role.permissions.revoke(key, range_end);
+                    if was_granted { Ok(()) } else { Err(Rejection::PermissionNotGranted) }
+                })?;
             }
         }
         Ok(Effect::Counted)
@@ -100,6 +102,14 @@ impl State {
     }
 
     fn enable(&mut self, secret: &Bytes) -> Result<Effect, Rejection> {
+        if SecretKind::of(secret) == Some(SecretKind::Replacing) {
+            if !self.is_enabled {
+                return Ok(Effect::NotCounted);
+            }
+            if SecretKind::of(&self.secret) == Some(SecretKind::Exposed) {
+                self.secret = Bytes::new();
+            }
+        }
         if !self.is_enabled {
             let root = self.users.get(ROOT).ok_or(Rejection::RootUserNotFound)?;
             if !root.is_root() {
@@ -124,7 +134,7 @@ impl State {
             return Err(Rejection::UserExists);
         }
         let user = User::new(password_hash.map(Arc::from), BTreeSet::new(), self.revision + 1);
-        Arc::make_mut(&mut self.users).insert(Arc::from(name), Arc::new(user));
+        self.set_user(name, Some(Arc::new(user)));
         Ok(())
     }
 
@@ -145,10 +155,12 @@ impl State {
 
     fn delete_role(&mut self, name: &str) -> Result<(), Rejection> {
         self.protect(name == ROOT)?;
-        Arc::make_mut(&mut self.roles).remove(name).ok_or(Rejection::RoleNotFound)?;
-        let users = Arc::make_mut(&mut self.users);
-        for user in users.values_mut().filter(|user| user.roles.contains(name)) {
-            Arc::make_mut(user).roles.remove(name);
+        self.set_role(name, None).then_some(()).ok_or(Rejection::RoleNotFound)?;
+        for (holder, _) in self.users.clone().iter().filter(|(_, user)| user.roles.contains(name)) {
+            self.change_user(holder, |user| {
+                user.roles.remove(name);
+                Ok(())
+            })?;
         }
         Ok(())
     }
@@ -158,8 +170,10 @@ impl State {
         name: &str,
         change: impl FnOnce(&mut User) -> Result<(), Rejection>,
     ) -> Result<(), Rejection> {
-        let user = Arc::make_mut(&mut self.users).get_mut(name).ok_or(Rejection::UserNotFound)?;
-        change(Arc::make_mut(user))
+        let mut user = User::clone(self.users.get(name).ok_or(Rejection::UserNotFound)?);
+        change(&mut user)?;
+        self.set_user(name, Some(Arc::new(user)));
+        Ok(())
     }
 
     fn change_role(
@@ -167,45 +181,12 @@ impl State {
         name: &str,
         change: impl FnOnce(&mut Role) -> Result<(), Rejection>,
     ) -> Result<(), Rejection> {
-        let role = Arc::make_mut(&mut self.roles).get_mut(name).ok_or(Rejection::RoleNotFound)?;
+        let role = self.roles.get(name).ok_or(Rejection::RoleNotFound)?;
         let mut changed = Role::new(role.permissions.clone());
         change(&mut changed)?;
-        *role = Arc::new(changed);
+        self.set_role(name, Some(Arc::new(changed)));
         Ok(())
     }
-}
-
-impl Role {
-    /// Adds a permission. As in etcd, it replaces only the first one with the same key, and only if
-    /// that has the same end.
-    fn grant(&mut self, permission: &Permission) {
-        // The bytes must not keep the whole log entry in memory.
-        let permission = Permission {
-            kind: permission.kind,
-            key: Bytes::copy_from_slice(&permission.key),
-            range_end: Bytes::copy_from_slice(&permission.range_end),
-        };
-        let at = self.permissions.partition_point(|other| other.key < permission.key);
-        match self.permissions.get_mut(at) {
-            Some(first) if is_same(first, &permission.key, &permission.range_end) => {
-                first.kind = permission.kind;
-            }
-            Some(_) | None => {
-                let behind = self.permissions.partition_point(|other| other.key <= permission.key);
-                self.permissions.insert(behind, permission);
-            }
-        }
-    }
-
-    fn revoke(&mut self, key: &[u8], range_end: &[u8]) -> Result<(), Rejection> {
-        let len = self.permissions.len();
-        self.permissions.retain(|permission| !is_same(permission, key, range_end));
-        if len == self.permissions.len() { Err(Rejection::PermissionNotGranted) } else { Ok(()) }
-    }
-}
-
-fn is_same(permission: &Permission, key: &[u8], range_end: &[u8]) -> bool {
-    *permission.key == *key && *permission.range_end == *range_end
 }
 
 /// Returns whether a permission has a key, and its range is not empty.

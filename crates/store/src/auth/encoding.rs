@@ -16,11 +16,11 @@ use crate::codec::{DecodeError, Reader, bytes, length, permission};
 
 impl Auth {
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        let State { is_enabled, revision, secret, users, roles } = &*self.0;
+        let State { is_enabled, revision, secret, users, roles, .. } = &*self.0;
         out.push(u8::from(*is_enabled));
         out.extend_from_slice(&revision.to_le_bytes());
         bytes(out, secret);
-        length(out, users.len());
+        length(out, users.size());
         for (name, user) in users.iter() {
             bytes(out, name.as_bytes());
             out.push(u8::from(user.password_hash.is_some()));
@@ -33,11 +33,11 @@ impl Auth {
                 bytes(out, role.as_bytes());
             }
         }
-        length(out, roles.len());
+        length(out, roles.size());
         for (name, role) in roles.iter() {
             bytes(out, name.as_bytes());
-            length(out, role.permissions.len());
-            for granted in &role.permissions {
+            length(out, role.permissions.iter().count());
+            for granted in role.permissions.iter() {
                 permission(out, granted);
             }
         }
@@ -58,10 +58,15 @@ impl Auth {
         let roles = reader.list(8, |reader| {
             let name: Arc<str> = Arc::from(reader.text()?);
             let permissions = reader.list(9, Reader::permission)?;
-            Ok((name, Arc::new(Role::new(permissions))))
+            Ok((name, Arc::new(Role::new(permissions.into_iter().collect()))))
         })?;
-        let users = Arc::new(users.into_iter().collect());
-        let roles = Arc::new(roles.into_iter().collect());
-        Ok(Auth(Arc::new(State { is_enabled, revision, secret, users, roles })))
+        let mut state = State::new(is_enabled, revision, secret);
+        for (name, user) in users {
+            state.set_user(&name, Some(user));
+        }
+        for (name, role) in roles {
+            state.set_role(&name, Some(role));
+        }
+        Ok(Auth(Arc::new(state)))
     }
 }

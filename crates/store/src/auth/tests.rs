@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{Access, Auth, ROOT};
+use super::{Access, Auth, ROOT, SecretKind};
 use crate::{
-    AuthChange, Caller, Command, Compare, CompareResult, CompareWith, DeleteRange, History,
-    Operation, Permission, PermissionKind, Put, Range, Rejection, Response, SnapshotLoader,
-    StateMachine, Txn,
+    AuthChange, Caller, Command, Compare, CompareResult, CompareWith, DeleteRange, FollowChange,
+    History, Operation, Permission, PermissionKind, Put, Range, Rejection, Response,
+    SnapshotLoader, StateMachine, Txn,
 };
 
 fn user_add(name: &str) -> AuthChange {
@@ -160,7 +160,8 @@ fn permission_is_replaced_only_if_it_is_the_first_with_its_key() {
     let grants = [(Read, "b", ""), (Read, "a", "c"), (Read, "a", "b"), (Write, "a", "c")];
     let grants = grants.map(|(kind, key, end)| grant("r", kind, key.as_bytes(), end.as_bytes()));
     let mut auth = after(&[&[role_add("r")], &grants[..]].concat());
-    let permissions = |auth: &Auth| auth.role("r").unwrap().permissions.clone();
+    let permissions =
+        |auth: &Auth| auth.role("r").unwrap().permissions.iter().cloned().collect::<Vec<_>>();
     let expected = [(Write, "a", "c"), (Read, "a", "b"), (Read, "b", "")]
         .map(|(kind, key, end)| permission(kind, key.as_bytes(), end.as_bytes()));
     assert_eq!(permissions(&auth), expected);
@@ -487,4 +488,47 @@ fn snapshot_without_users_has_format_1() {
     assert_eq!(format(&state_machine), 1);
     state_machine.apply(&Command::Auth(role_add("r"))).result.unwrap();
     assert_eq!(format(&state_machine), 2);
+}
+
+#[test]
+fn only_a_secret_that_may_be_in_files_is_replaced() {
+    let with = |kind: SecretKind, byte| AuthChange::Enable { secret: kind.mark([byte; 32]).into() };
+    let root = [user_add(ROOT), grant_role(ROOT, ROOT)];
+    let result = |more: &[AuthChange]| {
+        let auth = after(&[&root, more].concat());
+        (auth.is_enabled(), auth.secret().first().copied())
+    };
+    let replacing = with(SecretKind::Replacing, 2);
+    assert_eq!(result(&[with(SecretKind::Exposed, 1), replacing.clone()]), (true, Some(2)));
+    assert_eq!(result(&[with(SecretKind::Enabling, 1), replacing.clone()]), (true, Some(1)));
+    assert_eq!(result(&[replacing]), (false, None), "it comes after `auth disable`");
+}
+
+#[test]
+fn update_survives_the_log_and_fits_only_the_state_that_it_was_made_for() {
+    let first = [user_add("stays"), user_add("goes"), role_add("old")];
+    let second = [user_delete("goes"), role_delete("old"), role_add("r"), grant_role("stays", "r")];
+    let (mut ours, theirs) = (after(&first), after(&[&first[..], &second].concat()));
+    let update = ours.update_to(&theirs).unwrap();
+    let change = FollowChange::Users(Box::new(update.clone()));
+    assert_eq!(FollowChange::decode(&change.encode()), Ok(change));
+    ours.update(&update).unwrap();
+    assert_eq!((ours.listing(), ours.update_to(&theirs)), (theirs.listing(), None));
+    assert_eq!(ours.update(&update), Err(Rejection::OutOfStep));
+}
+
+/// Each change leaves the earlier state to a reader, as in a member.
+#[test]
+fn ten_thousand_users_and_permissions_take_space_in_proportion() {
+    let (mut auth, mut readers) = (after(&[role_add("r")]), Vec::new());
+    for at in 0..10_000 {
+        let name = format!("{at:05}");
+        let permission = grant("r", PermissionKind::Read, name.as_bytes(), b"");
+        for change in [permission, user_add(&name), grant_role(&name, "r")] {
+            readers.push(auth.clone());
+            auth.change(&change).unwrap();
+        }
+    }
+    assert!((1_000_000..4_000_000).contains(&auth.bytes()), "{} bytes", auth.bytes());
+    assert_eq!(readers[15_000].users().count(), 5000);
 }

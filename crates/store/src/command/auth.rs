@@ -47,7 +47,7 @@ impl Caller {
 pub enum AuthChange {
     /// Turns authentication on.
     Enable {
-        /// The secret for tokens, if there is none yet.
+        /// The secret for tokens, if there is none yet. See [`SecretKind`](crate::SecretKind).
         secret: Bytes,
     },
     /// Turns authentication off.

@@ -177,6 +177,15 @@ impl<'f> EtcdDatabase<'f> {
         Ok(leases)
     }
 
+    /// Reads only the users and roles.
+    ///
+    /// # Errors
+    ///
+    /// They are damaged.
+    pub fn users(&self) -> Result<Auth, DatabaseError> {
+        self.auth(&mut Reached::default())
+    }
+
     fn auth(&self, reached: &mut Reached) -> Result<Auth, DatabaseError> {
         let (mut is_enabled, mut revision, mut secret) = (false, None, Bytes::new());
         self.tree.records(AUTH, reached, |name, value| {

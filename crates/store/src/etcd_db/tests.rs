@@ -1,7 +1,5 @@
 //! Files that are written and read again. The process tests give them to etcd's own tools.
 
-use std::io;
-
 use bytes::Bytes;
 use mvcc::Revision;
 
@@ -12,15 +10,6 @@ use super::*;
 use crate::{
     AuthChange, Command, DeleteRange, Imported, Permission, PermissionKind, Put, StateMachine,
 };
-
-impl ReadAt for Vec<u8> {
-    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        let from = usize::try_from(offset).ok().and_then(|offset| self.get(offset..));
-        let bytes = from.and_then(|from| from.get(..buffer.len()));
-        buffer.copy_from_slice(bytes.ok_or(io::ErrorKind::UnexpectedEof)?);
-        Ok(())
-    }
-}
 
 fn put(key: &str, value: &[u8], lease: i64) -> Command {
     let key = Bytes::copy_from_slice(key.as_bytes());

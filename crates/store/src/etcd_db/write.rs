@@ -437,7 +437,7 @@ fn role_records(auth: &Auth) -> Vec<(Vec<u8>, Vec<u8>)> {
     let record = |name: &str| {
         let mut message = Vec::new();
         put_bytes(&mut message, 1, name.as_bytes());
-        for permission in &auth.role(name).expect("it was listed").permissions {
+        for permission in auth.role(name).expect("it was listed").permissions.iter() {
             let mut granted = Vec::new();
             put_number(&mut granted, 1, permission_kind(permission.kind).into());
             put_bytes(&mut granted, 2, &permission.key);

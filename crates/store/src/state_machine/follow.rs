@@ -56,6 +56,14 @@ impl StateMachine {
                 }
             }
             FollowChange::Load { bytes } => self.load_copy(*bytes)?,
+            FollowChange::Reload { bytes } => {
+                let before = self.auth.clone();
+                self.load_copy(*bytes)?;
+                if let Some(auth) = before.continued_by(&self.auth).filter(|_| is_following) {
+                    self.auth = auth;
+                }
+            }
+            FollowChange::Users(update) if self.follow.is_active() => self.auth.update(update)?,
             FollowChange::Part { why } if self.follow.is_active() => self.follow.part(why),
             FollowChange::Attempt if self.follow.is_active() => self.follow.attempt += 1,
             FollowChange::Replay { leases, records } if is_following => {
@@ -92,6 +100,7 @@ impl StateMachine {
             }
             FollowChange::Part { .. }
             | FollowChange::Attempt
+            | FollowChange::Users(_)
             | FollowChange::Replay { .. }
             | FollowChange::ReplayPieces { .. }
             | FollowChange::Leases { .. }

@@ -8,7 +8,7 @@ use http::{HeaderMap, Response};
 use http_body::{Body, Frame, SizeHint};
 use tonic::{Code, Status};
 
-use super::AnswerBody;
+use super::body::Content;
 use crate::routes::Call;
 use crate::spans::CallSpan;
 use crate::{oversize, piecewise};
@@ -32,7 +32,7 @@ impl TracedCall {
         TracedCall { call, span: Some(span) }
     }
 
-    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Response<AnswerBody>> {
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Response<Content>> {
         let Ok(mut response) = ready!(self.call.as_mut().poll(cx));
         oversize::reword(response.headers_mut());
         // A response without messages has the status in its headers, and no trailers.
@@ -41,10 +41,10 @@ impl TracedCall {
         Poll::Ready(match status {
             Some(status) => {
                 span.end(&status);
-                response.map(AnswerBody::Call)
+                response.map(Content::Call)
             }
             None => piecewise::unwrap(response)
-                .map(|body| AnswerBody::Traced(Box::new(TracedBody { body, span: Some(span) }))),
+                .map(|body| Content::Traced(Box::new(TracedBody { body, span: Some(span) }))),
         })
     }
 }

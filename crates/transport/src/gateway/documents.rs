@@ -4,19 +4,21 @@ mod forgiven;
 mod once;
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use http_body::{Body, Frame};
-use hyper::body::Incoming;
 use prost::Message as _;
 use prost_reflect::{DeserializeOptions, DynamicMessage, MessageDescriptor};
 use serde::de::IgnoredAny;
-use tokio::sync::Semaphore;
 use tonic::Status;
 
 use self::once::OnceEach;
 use super::methods::{Method, Shape};
+use crate::arrival::Arrival;
+use crate::elsewhere;
+use crate::memory::Account;
 use crate::request::HEAD_BYTES;
 
 /// Unknown fields are ignored, as in etcd.
@@ -25,9 +27,6 @@ const OPTIONS: DeserializeOptions = DeserializeOptions::new().deny_unknown_field
 /// Maximum length of text that is converted on the connection's own thread, in bytes.
 const SMALL_BYTES_MAX: usize = 16 << 10;
 
-/// Held while a long text is converted. So all of them take one processor, and the memory of one.
-static TURN: Semaphore = Semaphore::const_new(1);
-
 /// The first document of a text as a frame, if it is complete, and the text that is left.
 type Taken = Result<(Option<Bytes>, BytesMut), Status>;
 
@@ -35,7 +34,8 @@ type Taken = Result<(Option<Bytes>, BytesMut), Status>;
 /// first document, or an empty message if there is none.
 pub(super) struct Documents {
     method: &'static Method,
-    body: Incoming,
+    body: tonic::body::Body,
+    arrival: Arrival,
     /// What was read and is not converted yet.
     text: BytesMut,
     /// Maximum length of `text`, in bytes.
@@ -56,10 +56,16 @@ enum State {
 }
 
 impl Documents {
-    pub(super) fn new(method: &'static Method, body: Incoming, text_max: usize) -> Documents {
+    pub(super) fn new(
+        method: &'static Method,
+        body: tonic::body::Body,
+        text_max: usize,
+        account: &Arc<Account>,
+    ) -> Documents {
         Documents {
             method,
             body,
+            arrival: Arrival::new(account),
             text: BytesMut::new(),
             text_max,
             state: State::Reading,
@@ -76,7 +82,8 @@ impl Documents {
         } else {
             let text = &mut self.text;
             let taking = self.taking.get_or_insert_with(|| {
-                Box::pin(take_elsewhere(input, std::mem::take(text), may_grow))
+                let text = std::mem::take(text);
+                Box::pin(elsewhere::run(move || take(input, text, may_grow)))
             });
             let taken = ready!(taking.as_mut().poll(cx));
             self.taking = None;
@@ -84,19 +91,30 @@ impl Documents {
         };
         let frame;
         (frame, self.text) = taken?;
+        if frame.is_some() || self.text.is_empty() {
+            self.arrival.restart();
+            self.arrival.on_data(self.text.len())?;
+        }
         Poll::Ready(Ok(frame))
     }
 
     /// Reads more. Returns whether the body has ended.
     fn poll_text(&mut self, cx: &mut Context<'_>) -> Poll<Result<bool, Status>> {
-        let read = ready!(Pin::new(&mut self.body).poll_frame(cx));
+        let Poll::Ready(read) = Pin::new(&mut self.body).poll_frame(cx) else {
+            let may_be_silent = self.method.requests == Shape::Stream && self.text.is_empty();
+            return if may_be_silent {
+                Poll::Pending
+            } else {
+                self.arrival.poll_stalled(cx).map(Err)
+            };
+        };
         self.is_incomplete = false;
         let Some(read) = read else { return Poll::Ready(Ok(true)) };
-        let read = read.map_err(|error| Status::from_error(Box::new(error)))?;
-        if let Ok(data) = read.into_data() {
+        if let Ok(data) = read?.into_data() {
             if self.text_max < self.text.len() + data.len() {
                 return Poll::Ready(Err(etcd_api::Refusal::RequestTooLarge.into()));
             }
+            self.arrival.on_data(data.len())?;
             self.text.extend_from_slice(&data);
         }
         Poll::Ready(Ok(false))
@@ -153,28 +171,13 @@ impl Body for Documents {
 }
 
 /// Converts the first document of a text. `may_grow` says whether more text can follow.
-fn take(input: &MessageDescriptor, mut text: BytesMut, may_grow: bool) -> Taken {
+pub(super) fn take(input: &MessageDescriptor, mut text: BytesMut, may_grow: bool) -> Taken {
     match first_len(&text) {
         Ok(Some(len)) => Ok((Some(frame(input, &text.split_to(len))?), text)),
         Ok(None) => Ok((None, BytesMut::new())),
         Err(error) if error.is_eof() && may_grow => Ok((None, text)),
         Err(error) => Err(malformed(&error)),
     }
-}
-
-/// Like [`take`], on a thread that serves no clients and sends no heartbeats.
-async fn take_elsewhere(
-    input: &'static MessageDescriptor,
-    text: BytesMut,
-    may_grow: bool,
-) -> Taken {
-    let turn = TURN.acquire().await;
-    let taken = tokio::task::spawn_blocking(move || {
-        // The work goes on if the client disconnects.
-        let _turn = turn;
-        take(input, text, may_grow)
-    });
-    taken.await.map_err(|error| Status::internal(error.to_string()))?
 }
 
 /// Returns the length of the first document, with the space before it. `None` if there is only

@@ -104,6 +104,11 @@ impl Method {
     }
 }
 
+/// Returns a method for any number.
+pub(super) fn nth(number: usize) -> &'static Method {
+    &METHODS[PATHS[number % PATHS.len()].0]
+}
+
 /// Returns the method that a request calls, or the refusal if there is none.
 pub(super) fn find(verb: &http::Method, path: &str) -> Result<&'static Method, Status> {
     let below = path.strip_prefix("/v3/").or_else(|| path.strip_prefix("/v3beta/"));

@@ -49,6 +49,19 @@ pub(super) fn versions(versions: &Versions) -> Response<Full<Bytes>> {
     page(StatusCode::OK, &[(CONTENT_TYPE, json)], body)
 }
 
+/// Returns `/members`, given the cluster's ID and its members.
+pub(super) fn members(cluster: Option<(u64, Value)>) -> Response<Full<Bytes>> {
+    let Some((id, members)) = cluster else {
+        return error(StatusCode::SERVICE_UNAVAILABLE, "this member has not joined a cluster yet");
+    };
+    let id = HeaderValue::try_from(format!("{id:x}")).expect("it has only digits and letters");
+    let headers = [
+        (CONTENT_TYPE, HeaderValue::from_static("application/json")),
+        (HeaderName::from_static("x-etcd-cluster-id"), id),
+    ];
+    page(StatusCode::OK, &headers, format!("{members}\n"))
+}
+
 /// Returns `/metrics`.
 pub(super) fn metrics(body: String) -> Response<Full<Bytes>> {
     let kind = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");

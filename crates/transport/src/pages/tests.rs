@@ -72,6 +72,10 @@ impl Health for Fake {
         }
     }
 
+    fn members(&self) -> Option<(u64, serde_json::Value)> {
+        None
+    }
+
     fn versions(&self) -> Versions {
         let cluster = self.has_leader.then(|| "3.7.0".to_owned());
         Versions { server: "3.7.1".to_owned(), storage: cluster.clone(), cluster }

@@ -62,7 +62,7 @@ impl<'a> Setup<'a> {
     ) -> Setup<'a> {
         let mut needs: Vec<Need> = needs.collect();
         if full && tools::crd_checkers().any(|name| needs.contains(&Need::Tool(name))) {
-            needs.extend(tools::crd_checkers().map(Need::Tool));
+            needs.extend(tools::crd_checkers().chain(["etcd-3.5", "etcd-3.6"]).map(Need::Tool));
         }
         needs.sort_unstable();
         needs.dedup();

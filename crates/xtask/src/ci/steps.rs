@@ -43,6 +43,7 @@ const TEST_TOOLS: &[Need] = &[
     Need::Python,
     Need::Npm,
     Need::Tool("etcd"),
+    Need::Checker("etcd-3.4"),
     ETCDCTL,
     ETCDUTL,
     Need::Tool("kube-apiserver"),

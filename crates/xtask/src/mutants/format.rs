@@ -56,6 +56,10 @@ pub(crate) enum Hunter {
     Following,
     /// The simulator of whole members with backups.
     Backups,
+    /// The simulator of disks that are cloned or put back.
+    Disks,
+    /// The simulator of the code for following.
+    Follower,
 }
 
 /// A change of one file.
@@ -189,9 +193,11 @@ fn hunter(field: &Field) -> Result<Hunter> {
         "whole" => Ok(Hunter::Whole),
         "following" => Ok(Hunter::Following),
         "backups" => Ok(Hunter::Backups),
+        "disks" => Ok(Hunter::Disks),
+        "follower" => Ok(Hunter::Follower),
         other => {
             bail!(
-                "line {}: unknown hunter `{other}`; use core, whole, following or backups",
+                "line {}: unknown hunter `{other}`; use core, whole, following, backups, disks or follower",
                 field.line
             )
         }

@@ -135,6 +135,8 @@ impl Hunt {
             Hunter::Whole => &["whole", "hunt"],
             Hunter::Following => &["whole", "hunt-following"],
             Hunter::Backups => &["backups", "hunt"],
+            Hunter::Disks => &["disks", "hunt"],
+            Hunter::Follower => &["follower", "hunt"],
         };
         let log = self.log.join(format!("{}-{number}-from-{from}.txt", command.join("-")));
         let output =

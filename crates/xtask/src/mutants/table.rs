@@ -31,6 +31,8 @@ pub(crate) fn render(
         (Hunter::Whole, "Bugs in the crates below the server, found by simulating whole members:"),
         (Hunter::Following, "Bugs in following another cluster, found in the same way:"),
         (Hunter::Backups, "Bugs in backups, found by simulating members with an object store:"),
+        (Hunter::Disks, "Bugs found by cloning disks and putting them back:"),
+        (Hunter::Follower, "Bugs in the code for following:"),
     ] {
         let results: Vec<_> =
             results.iter().filter(|(at, _)| mutants[**at].hunter == hunter).collect();

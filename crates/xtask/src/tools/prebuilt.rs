@@ -19,7 +19,10 @@ pub(super) struct Package {
 
 const KUBERNETES: &str = "1.34.3";
 
-/// All packages. etcd is not among them, because conda-forge lags behind its releases.
+/// Ends the names of the programs of an etcd that is older than the one which is built.
+const OLD_ETCD: &str = "-3.4";
+
+/// All packages. conda-forge has no current etcd.
 pub(super) const PACKAGES: &[Package] = &[
     package(
         "kubernetes-server",
@@ -30,6 +33,7 @@ pub(super) const PACKAGES: &[Package] = &[
     package("kubernetes-client", KUBERNETES, &["kubectl"]),
     package("kubernetes-helm", "4.2.0", &["helm"]),
     package("coredns", "1.8.4", &["coredns"]),
+    package("etcd", "3.4.16", &["etcd-3.4", "etcdctl-3.4"]),
     package("cargo-nextest", "0.9.132", &["cargo-nextest"]),
     package("cargo-deny", "0.19.0", &["cargo-deny"]),
     package("cargo-machete", "0.9.1", &["cargo-machete"]),
@@ -53,6 +57,10 @@ pub(super) fn package_of(name: &str) -> Option<&'static Package> {
     PACKAGES.iter().find(|package| package.programs.contains(&name))
 }
 
+fn program(directory: &Path, name: &str) -> PathBuf {
+    directory.join("prefix/bin").join(name.trim_end_matches(OLD_ETCD))
+}
+
 /// Returns whether packages can be installed here.
 pub(super) fn is_possible() -> bool {
     on_path("micromamba").is_some()
@@ -62,7 +70,7 @@ impl Package {
     /// Returns the path of its program `name`, if the package is installed.
     pub(super) fn installed(&self, name: &str) -> Result<Option<PathBuf>> {
         let directory = self.directory()?;
-        Ok(directory.join(COMPLETE).is_file().then(|| directory.join("prefix/bin").join(name)))
+        Ok(directory.join(COMPLETE).is_file().then(|| program(&directory, name)))
     }
 
     /// Installs the package unless it is there, and returns the path of its program `name`.
@@ -77,7 +85,7 @@ impl Package {
             fs::write(&complete, "")
                 .with_context(|| format!("cannot write {}", complete.display()))?;
         }
-        Ok(directory.join("prefix/bin").join(name))
+        Ok(program(&directory, name))
     }
 
     fn create(&self, prefix: &Path) -> Result<()> {

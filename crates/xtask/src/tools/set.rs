@@ -73,6 +73,23 @@ macro_rules! crd_check {
     };
 }
 
+/// The server of an earlier etcd, which a cluster can follow.
+macro_rules! earlier_etcd {
+    ($name:literal, $version:literal, $variable:literal) => {
+        Set {
+            name: $name,
+            version: $version,
+            modules: &["go.etcd.io/etcd/server/v3"],
+            others: &[],
+            replaces: Replaces::None,
+            linker_flags: "",
+            source: None,
+            makes: Makes::Helper,
+            tools: &[tool($name, "go.etcd.io/etcd/server/v3", $variable, 60)],
+        }
+    };
+}
+
 /// All sets. The first one is built if no name is given.
 pub(super) const SETS: &[Set] = &[
     Set {
@@ -195,6 +212,8 @@ pub(super) const SETS: &[Set] = &[
         makes: Makes::Helper,
         tools: &[tool("gcs", ".", "GCS_BIN", 60)],
     },
+    earlier_etcd!("etcd-3.5", "3.5.21", "ETCD_3_5_BIN"),
+    earlier_etcd!("etcd-3.6", "3.6.17", "ETCD_3_6_BIN"),
     crd_check!("1.30", "0.30.14", "CRDCHECK_1_30_BIN"),
     crd_check!("1.31", "0.31.14", "CRDCHECK_1_31_BIN"),
     crd_check!("1.32", "0.32.13", "CRDCHECK_1_32_BIN"),

@@ -100,6 +100,18 @@ fn messages() -> Vec<PeerMessage> {
         PeerMessage::LeaseRequest { nonce: 1, ids: vec![], kind: LeaseRequestKind::Query },
         PeerMessage::LeaseResponse { nonce: 1, leases: ttls, applied: Index(4) },
         PeerMessage::LeaseRefused { nonce: 1 },
+        PeerMessage::Report(Box::new(replica::Report {
+            term: Term(1),
+            last: EntryId::new(Index(2), Term(3)),
+            kept: EntryId::new(Index(4), Term(5)),
+            voters: vec![MemberId(6), MemberId(7)],
+            is_behind: true,
+            mark: replica::Mark {
+                term: Term(8),
+                accepted: Index(9),
+                kept: EntryId::new(Index(10), Term(11)),
+            },
+        })),
     ]);
     all
 }

@@ -6,6 +6,7 @@ mod many;
 mod one;
 mod replica;
 mod report;
+mod small;
 
 use std::process::ExitCode;
 
@@ -25,6 +26,9 @@ usage: sim --seed S [--without FAULT,…] [--milliseconds N] [--html FILE] [--tr
        sim backups --seed S [--trace FILE]
        sim backups --minutes N [--from SEED] [--threads N]
        sim backups hunt --from SEED --seeds-max N
+       sim disks|follower --seed S
+       sim disks|follower --minutes N [--from SEED] [--threads N]
+       sim disks|follower hunt --from SEED --seeds-max N
        sim script FILE --html FILE
 
 --seed     run one seed; if it fails, also search for a smaller run that fails in the same way
@@ -34,6 +38,8 @@ hunt       run seeds until one fails; hunt-following: only those with a cluster 
            another one
 whole      simulate whole members instead of cores alone
 backups    simulate whole members that write backups to an object store
+disks      simulate disks that are cloned or put back
+follower   simulate the code for following, with users, quotas and a source whose members hang
 script     run a script and write its timeline";
 
 fn main() -> ExitCode {
@@ -53,7 +59,13 @@ fn run(words: Vec<String>) -> Result<ExitCode> {
     match command.as_deref() {
         Some("smoke") => {
             args.finish()?;
-            let smokes: [fn() -> ExitCode; 3] = [many::smoke, replica::smoke, backups::smoke];
+            let smokes: [fn() -> ExitCode; 5] = [
+                many::smoke,
+                replica::smoke,
+                backups::smoke,
+                || small::DISKS.smoke(),
+                || small::FOLLOWER.smoke(),
+            ];
             let failed =
                 smokes.into_iter().map(|smoke| smoke()).find(|code| *code != ExitCode::SUCCESS);
             Ok(failed.unwrap_or(ExitCode::SUCCESS))
@@ -71,6 +83,8 @@ fn run(words: Vec<String>) -> Result<ExitCode> {
             bail!("`explore` was removed; run `cargo xtask sim --minutes N` instead")
         }
         Some("backups") => backups::command(args),
+        Some("disks") => small::DISKS.command(args),
+        Some("follower") => small::FOLLOWER.command(args),
         Some("whole") => replica::command(args),
         Some(other) => bail!("unknown command `{other}`\n{USAGE}"),
         None => {

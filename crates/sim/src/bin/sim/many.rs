@@ -88,7 +88,7 @@ pub(crate) fn long(minutes: u64, from: Option<u64>, threads: Option<u64>) -> Exi
 }
 
 /// Runs seeds from `from` on until one fails. `run` returns the violation of a seed.
-pub(crate) fn hunt(from: u64, seeds_max: u64, run: fn(u64) -> Option<String>) -> ExitCode {
+pub(crate) fn hunt(from: u64, seeds_max: u64, run: impl Fn(u64) -> Option<String>) -> ExitCode {
     for seed in from..from + seeds_max {
         if let Some(violation) = run(seed) {
             println!("found after {} seeds by {violation}", seed - from + 1);

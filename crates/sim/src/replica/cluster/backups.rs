@@ -16,7 +16,6 @@
 
 mod agent;
 mod bucket;
-mod executor;
 mod options;
 mod oracle;
 mod probe;
@@ -29,11 +28,11 @@ use backup_core::writer::COMPACTED_KEPT;
 
 use self::agent::Agent;
 use self::bucket::Bucket;
-use self::executor::{Timers, lock};
 pub use self::options::{Fault, Options};
 pub use self::probe::{Probe, Probes};
 use super::Cluster;
 use crate::checker::Verdict;
+use crate::executor::{Timers, lock};
 use crate::rng::Random;
 use crate::run::{Record, violation_of};
 use crate::trace::{Trace, What};

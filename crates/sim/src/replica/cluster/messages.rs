@@ -57,6 +57,7 @@ impl Cluster {
             PeerMessage::ForwardRefused { .. } => self.probes.hit(Probe::CommandRefused),
             PeerMessage::LeaseRefused { .. } => self.probes.hit(Probe::LeaseRefused),
             PeerMessage::Raft(_)
+            | PeerMessage::Report(_)
             | PeerMessage::LeaseRequest { .. }
             | PeerMessage::LeaseResponse { .. } => {}
         }
@@ -146,6 +147,7 @@ fn refusal_of(to: MemberId, message: &PeerMessage) -> Option<Event> {
             Some(PeerMessage::LeaseRefused { nonce: *nonce })
         }
         PeerMessage::Raft(_)
+        | PeerMessage::Report(_)
         | PeerMessage::ForwardRefused { .. }
         | PeerMessage::LeaseResponse { .. }
         | PeerMessage::LeaseRefused { .. } => None,

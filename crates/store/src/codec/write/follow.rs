@@ -1,7 +1,7 @@
 //! Encoding changes in following another cluster.
 
 use super::super::follow_change;
-use super::{bytes, counted, list, signed, unsigned};
+use super::{bytes, counted, list, signed, texts, unsigned};
 use crate::command::FollowChange;
 use crate::record::key_of;
 
@@ -26,6 +26,18 @@ pub(in super::super) fn write(out: &mut Vec<u8>, change: &FollowChange) {
         FollowChange::Load { bytes } => {
             out.push(follow_change::LOAD);
             unsigned(out, *bytes);
+        }
+        FollowChange::Reload { bytes } => {
+            out.push(follow_change::RELOAD);
+            unsigned(out, *bytes);
+        }
+        FollowChange::Users(update) => {
+            out.push(follow_change::USERS);
+            unsigned(out, update.before.0);
+            out.push(u8::from(update.before.1));
+            update.changed.encode(out);
+            texts(out, &update.gone_users);
+            texts(out, &update.gone_roles);
         }
         FollowChange::Replay { leases: granted, records } => {
             out.push(follow_change::REPLAY);

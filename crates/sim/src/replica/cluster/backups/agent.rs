@@ -15,8 +15,8 @@ use store::{Command, HistoryId};
 
 use super::EPOCH;
 use super::bucket::Client;
-use super::executor::{Slot, Task, Timers, lock};
 use crate::checker::{Verdict, violation};
+use crate::executor::{Slot, Task, Timers, lock};
 use crate::replica::cluster::Cluster;
 use crate::rng::Random;
 

@@ -7,8 +7,8 @@ use async_trait::async_trait;
 use backup_core::clock::{Millis, SECOND};
 use backup_core::store::{Cause, Content, Entry, KeyId, ObjectStore, Sink, StoreError};
 
-use super::executor::{Timers, lock};
 use super::{EPOCH, Fault, Options};
+use crate::executor::{Timers, lock};
 use crate::rng::Random;
 
 /// How long files cannot be deleted with [`Fault::Lock`].

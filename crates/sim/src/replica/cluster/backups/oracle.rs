@@ -20,9 +20,9 @@ use mvcc::Revision;
 use store::{History as Past, HistoryId};
 
 use super::bucket::Files;
-use super::executor::{complete, lock};
 use super::{EPOCH, Probe, Site, World};
 use crate::checker::{Verdict, Violation, violation};
+use crate::executor::{complete, lock};
 
 /// The files at one moment, and what they claim.
 struct Evidence {

@@ -7,10 +7,10 @@ use mvcc::Revision;
 
 use super::super::agent::{Agent, Answer};
 use super::super::bucket::LOCKED;
-use super::super::executor::lock;
 use super::super::{EPOCH, Fault, Probe, STEP_MAX, Site, World};
 use super::Evidence;
 use crate::checker::{Verdict, violation};
+use crate::executor::lock;
 
 /// Number of files that a leader's checks have certainly read during the second phase.
 const FILES_READ: usize = 32;

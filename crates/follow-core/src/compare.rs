@@ -1,15 +1,19 @@
 //! Comparing this cluster with its source by the hash of all keys.
 
 use std::convert::Infallible;
-use std::time::{Duration, Instant};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use mvcc::{Other, Revision};
-use tokio::task::spawn_blocking;
-use tokio::time::sleep;
 use tracing::{debug, warn};
 
-use crate::source::SourceClient;
-use crate::{Mirror, Stop};
+use crate::error::Error;
+use crate::follower::Follower;
+use crate::link::Link;
+use crate::world::{Source, World};
+
+/// Time limit for hashing everything that the source stores.
+const HASH_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Pause before the first comparison.
 const FIRST_PAUSE: Duration = Duration::from_secs(5);
@@ -21,51 +25,49 @@ const PAUSE_MIN: Duration = Duration::from_secs(60);
 /// nobody can write to a member of etcd while it hashes.
 const PAUSE_FACTOR: u32 = 1000;
 
-impl Mirror {
+impl<W: World> Follower<W> {
     /// Compares the hashes from time to time.
-    pub(crate) async fn compare_regularly(
-        &self,
-        source: &SourceClient,
-    ) -> Result<Infallible, Stop> {
-        if !self.handle.published().follow.is_comparable() {
+    pub(crate) async fn compare_regularly(&self, link: &Link<W>) -> Result<Infallible, Error> {
+        if !self.world.state().follow.is_comparable() {
             warn!("keys of the source had leases that do not exist: hashes cannot be compared");
             return std::future::pending().await;
         }
         let mut pause = FIRST_PAUSE;
         loop {
-            sleep(pause).await;
-            let begun = Instant::now();
-            self.compare(source).await?;
-            pause = PAUSE_MIN.max(begun.elapsed() * PAUSE_FACTOR);
+            self.world.sleep(pause).await;
+            let begun = self.world.now();
+            self.compare(link).await?;
+            pause = PAUSE_MIN.max((self.world.now() - begun) * PAUSE_FACTOR);
         }
     }
 
     /// Compares the hashes at the current revision.
-    pub(crate) async fn compare(&self, source: &SourceClient) -> Result<(), Stop> {
-        let published = self.handle.published();
+    pub(crate) async fn compare(&self, link: &Link<W>) -> Result<(), Error> {
+        let published = self.world.state();
         let revision = published.view.revision();
-        let Some(theirs) = source.hash(revision.0).await? else { return Ok(()) };
-        let compacted = u64::try_from(theirs.compact_revision).ok().map(Revision);
-        let ours = spawn_blocking(move || {
+        let theirs = link.call_within("hashing", HASH_TIMEOUT, || link.source.hash(revision.0));
+        let Some(theirs) = theirs.await? else { return Ok(()) };
+        let compacted = theirs.compacted.map(Revision);
+        let ours = self.world.compute(Box::new(move || {
             let skips = published.follow.skips();
             let hash = |skips| published.view.hash_kv_of(revision, &Other { compacted, skips });
             // Holdfast does not count skipped revisions, and etcd does.
             [hash(&[]), hash(skips)].map(|hash| hash.map(|hash| hash.hash))
-        });
-        let [plain, with_skips] = ours.await?;
+        }));
+        let [plain, with_skips] = ours.await;
         let (Ok(plain), Ok(with_skips)) = (plain, with_skips) else {
             // This cluster has less history than the source.
             return Ok(());
         };
         if theirs.hash != plain && theirs.hash != with_skips {
-            return Err(Stop::Diverged(format!(
+            return Err(Error::Diverged(format!(
                 "at revision {revision}, the source has the hash {:08x}, and this cluster \
                  {plain:08x}",
                 theirs.hash
             )));
         }
         debug!(%revision, hash = theirs.hash, "has the same contents as the source");
-        self.observed.lock().compared = revision.0;
+        self.compared.store(revision.0, Ordering::Relaxed);
         Ok(())
     }
 }

@@ -10,20 +10,25 @@ use std::task::{Context, Poll, Wake, Waker};
 use backup_core::clock::Millis;
 
 /// Locks a mutex. The product's traits demand them, although there is one thread.
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("a panic ends the run")
 }
 
 /// The time, and the futures that wait for a later one.
 #[derive(Debug, Default)]
-pub(super) struct Timers(Mutex<(Millis, BTreeMap<Millis, Vec<Waker>>)>);
+pub(crate) struct Timers(Mutex<(Millis, BTreeMap<Millis, Vec<Waker>>)>);
 
 impl Timers {
-    pub(super) fn now(&self) -> Millis {
+    pub(crate) fn now(&self) -> Millis {
         lock(&self.0).0
     }
 
-    pub(super) fn advance(&self, now: Millis) {
+    /// Returns when the next future is due.
+    pub(crate) fn next(&self) -> Option<Millis> {
+        lock(&self.0).1.keys().next().copied()
+    }
+
+    pub(crate) fn advance(&self, now: Millis) {
         let mut timers = lock(&self.0);
         let later = timers.1.split_off(&(now + 1));
         let (_, due) = std::mem::replace(&mut *timers, (now, later));
@@ -31,7 +36,7 @@ impl Timers {
         due.into_values().flatten().for_each(Waker::wake);
     }
 
-    pub(super) async fn sleep(&self, duration: Millis) {
+    pub(crate) async fn sleep(&self, duration: Millis) {
         let end = self.now() + duration;
         poll_fn(|context| {
             let mut timers = lock(&self.0);
@@ -47,21 +52,21 @@ impl Timers {
 
 /// A place for a value for which one future waits.
 #[derive(Debug)]
-pub(super) struct Slot<T>(Arc<Mutex<(Option<T>, Option<Waker>)>>);
+pub(crate) struct Slot<T>(Arc<Mutex<(Option<T>, Option<Waker>)>>);
 
 impl<T> Slot<T> {
     /// Creates two handles of one place.
-    pub(super) fn pair() -> (Slot<T>, Slot<T>) {
+    pub(crate) fn pair() -> (Slot<T>, Slot<T>) {
         let shared = Arc::new(Mutex::new((None, None)));
         (Slot(Arc::clone(&shared)), Slot(shared))
     }
 
-    pub(super) fn fill(self, value: T) {
+    pub(crate) fn fill(self, value: T) {
         let (_, waker) = std::mem::replace(&mut *lock(&self.0), (Some(value), None));
         waker.into_iter().for_each(Waker::wake);
     }
 
-    pub(super) async fn take(self) -> T {
+    pub(crate) async fn take(self) -> T {
         poll_fn(|context| {
             let mut slot = lock(&self.0);
             slot.1 = Some(context.waker().clone());
@@ -81,34 +86,34 @@ impl Wake for Woken {
 }
 
 /// A future that never ends.
-pub(super) struct Task {
+pub(crate) struct Task {
     future: Pin<Box<dyn Future<Output = ()>>>,
     woken: Arc<Woken>,
 }
 
 impl Task {
-    pub(super) fn new(future: impl Future<Output = ()> + 'static) -> Task {
+    pub(crate) fn new(future: impl Future<Output = ()> + 'static) -> Task {
         Task { future: Box::pin(future), woken: Arc::new(Woken(AtomicBool::new(true))) }
     }
 
-    pub(super) fn wake(&self) {
+    pub(crate) fn wake(&self) {
         self.woken.wake_by_ref();
     }
 
     /// Polls the future if it was woken. Returns whether it was.
-    pub(super) fn poll(&mut self) -> bool {
+    pub(crate) fn poll(&mut self) -> bool {
         let is_woken = self.woken.0.swap(false, Ordering::Relaxed);
         if is_woken {
             let waker = Waker::from(Arc::clone(&self.woken));
             let state = self.future.as_mut().poll(&mut Context::from_waker(&waker));
-            assert!(state.is_pending(), "a writer has ended");
+            assert!(state.is_pending(), "a task has ended");
         }
         is_woken
     }
 }
 
 /// Runs a future that waits for nothing.
-pub(super) fn complete<T>(future: impl Future<Output = T>) -> T {
+pub(crate) fn complete<T>(future: impl Future<Output = T>) -> T {
     let mut future = pin!(future);
     loop {
         if let Poll::Ready(value) = future.as_mut().poll(&mut Context::from_waker(Waker::noop())) {

@@ -1,0 +1,165 @@
+//! What clients, administrators and faults do to both clusters.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use follow_core::{Follower, Repeat, Source, World, awaits_first_copy, forwards};
+use store::{AuthChange, Command, Permission, PermissionKind, Put, ROOT};
+
+use super::copy::CopyMember;
+use super::oracle::{self, USERS};
+use super::source::{Connection, MEMBERS, Outage};
+use super::{FAULTS_MILLIS, Run};
+use crate::checker::Verdict;
+use crate::rng::Random;
+
+type Member = Arc<Follower<CopyMember>>;
+
+/// Changes users and roles at the source, until the run ends.
+pub(super) async fn change_users(run: Arc<Run>) {
+    let (user, role) = (ROOT.to_owned(), ROOT.to_owned());
+    let mut changes = vec![
+        AuthChange::UserAdd { name: user.clone(), password_hash: Some("hash".to_owned()) },
+        AuthChange::RoleAdd { name: role.clone() },
+        AuthChange::UserGrantRole { user, role },
+    ];
+    let pause_max = run.state().random.weighted(&[(2, 500), (2, 3000), (1, 30_000)]);
+    while run.has_faults() {
+        for change in changes.drain(..) {
+            let state = &mut *run.state();
+            // A promotion does not see changes after its last comparison.
+            if !state.source.is_frozen() && state.source.execute(Command::Auth(change)).is_ok() {
+                state.oracle.note_users(&state.source.machine);
+                state.count("users changed");
+            }
+        }
+        run.pause(100, pause_max).await;
+        let random = &mut run.state().random;
+        changes.extend((0..random.between(1, 3)).map(|_| draw_change(random)));
+    }
+}
+
+fn draw_change(random: &mut Random) -> AuthChange {
+    let user = USERS[random.index(USERS.len())].to_owned();
+    let (role, hash) = (format!("role-{}", random.below(2)), format!("hash-{}", random.draw()));
+    let (key, range_end) = (Bytes::from_static(oracle::KEY), Bytes::new());
+    match random.below(20) {
+        0..=2 => AuthChange::Enable { secret: Bytes::from_static(&[1; store::SECRET_BYTES]) },
+        3 => AuthChange::Disable,
+        4..=5 => AuthChange::UserAdd { name: user, password_hash: Some(hash) },
+        6 => AuthChange::UserDelete { name: user },
+        7 => AuthChange::UserChangePassword { name: user, password_hash: hash },
+        8..=11 => AuthChange::UserGrantRole { user, role },
+        12 => AuthChange::UserRevokeRole { user, role },
+        13..=14 => AuthChange::RoleAdd { name: role },
+        15 => AuthChange::RoleDelete { name: role },
+        16 => AuthChange::RoleRevokePermission { role, key, range_end },
+        _ => {
+            let permission = Some(Permission { kind: PermissionKind::Read, key, range_end });
+            AuthChange::RoleGrantPermission { role, permission }
+        }
+    }
+}
+
+/// Writes to the source, and in some runs compacts it.
+pub(super) async fn write_to_source(run: Arc<Run>) {
+    let compactions = run.state().random.rarely(50);
+    while run.has_faults() {
+        {
+            let state = &mut *run.state();
+            if let Ok(revision) = state.put_at_source()
+                && state.random.chance(compactions)
+            {
+                let compact = Command::Compact { revision: revision.cast_signed() };
+                state.source.execute(compact).expect("the source takes writes");
+            }
+        }
+        run.pause(1, 600).await;
+    }
+}
+
+/// Puts one member of the source out of order at a time, and changes the leader of the copy.
+pub(super) async fn strike(run: Arc<Run>) {
+    loop {
+        run.pause(0, 15_000).await;
+        if !run.has_faults() {
+            return;
+        }
+        {
+            let state = &mut *run.state();
+            let at = state.random.index(MEMBERS);
+            let (what, outage) = state.random.weighted(&[
+                (1, ("source member hangs", Outage::Hang)),
+                (1, ("source member restarts", Outage::Restart)),
+            ]);
+            state.source.faulty = Some(at);
+            state.source.outages[at].push(outage);
+            state.count(what);
+            if state.random.chance(300) {
+                state.copy.leader = 1 - state.copy.leader;
+                state.count("other leader of the copy");
+            }
+            state.announce_change();
+        }
+        run.pause(100, 15_000).await;
+        run.state().source.faulty = None;
+    }
+}
+
+/// Writes and renews through a member of the copy, as its services would.
+pub(super) async fn use_copy(run: Arc<Run>, member: Member) {
+    let outages = || run.state().source.outages.iter().map(Vec::len).sum::<usize>();
+    while run.has_faults() {
+        let state = member.world().state();
+        let is_served = !awaits_first_copy(&state.view, &state.auth, &state.follow);
+        if is_served && forwards(&state.auth, &state.follow) {
+            if run.state().random.chance(500) {
+                let put = |source: Arc<Connection>, rights| async move { source.put(rights).await };
+                if let Ok(Some(_)) = member.forward(Repeat::Never, put).await {
+                    run.state().count("write forwarded");
+                }
+            } else {
+                let before = outages();
+                let renew =
+                    |source: Arc<Connection>, rights| async move { source.position(rights).await };
+                let renewed = member.forward(Repeat::Allowed, renew).await.map(drop);
+                let verdict = oracle::check_renewal(renewed, before < outages());
+                run.state().judge(verdict);
+            }
+        } else if is_served && !member.is_promoted() {
+            let put = Command::Put(Put { key: Bytes::from_static(b"own"), ..Put::default() });
+            let _outcome = member.world().propose(put).await;
+        }
+        run.state().judge(oracle::check_fault(member.fault()));
+        run.pause(1, 800).await;
+    }
+}
+
+/// In some runs, promotes the copy among the faults. In any case does so afterwards, and ends the run.
+pub(super) async fn promote(run: Arc<Run>, members: [Member; 2]) {
+    let is_early = run.state().random.chance(500);
+    run.pause(0, FAULTS_MILLIS).await;
+    while is_early && run.has_faults() {
+        let at = run.state().random.index(members.len());
+        let is_promoted = members[at].promote().await.is_ok();
+        run.state().count(if is_promoted { "promotion among faults" } else { "promotion failed" });
+        run.pause(0, 20_000).await;
+    }
+    run.timers.sleep(FAULTS_MILLIS.saturating_sub(run.timers.now()) + 45_000).await;
+    let verdict = promote_in_peace(&run, &members[0]).await;
+    run.state().verdict.get_or_insert(verdict);
+}
+
+async fn promote_in_peace(run: &Run, member: &Member) -> Verdict {
+    if member.is_promoted() {
+        return Ok(());
+    }
+    // An attempt that failed among the faults may have asked for this.
+    if run.state().source.is_frozen() {
+        member.cancel_promotion().await.expect("there are no faults");
+    }
+    oracle::check_caught_up(&run.state())?;
+    let tried = member.check_promotion().await.map(drop);
+    let promoted = member.promote().await.map(drop);
+    oracle::check_last_promotion(&run.state(), &tried, &promoted)
+}

@@ -1,0 +1,73 @@
+//! Lets long messages proceed a few at a time.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use etcd_api::Refusal;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::timeout;
+
+/// Time in which no message has got its turn, after which a waiting one is refused.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Number of connections that it takes to fill a queue.
+const SHARES: usize = 4;
+
+/// The turn of one message. Dropping it lets others proceed.
+pub(crate) type Turn = OwnedSemaphorePermit;
+
+/// A limit for the length of all messages that have their turn. Clones share it.
+#[derive(Clone, Debug)]
+pub(crate) struct Queue {
+    bytes: Arc<Semaphore>,
+    bytes_max: usize,
+    /// Number of messages that have got their turn.
+    served: Arc<AtomicU64>,
+}
+
+impl Queue {
+    pub(crate) fn new(bytes_max: usize) -> Queue {
+        Queue { bytes: Arc::new(Semaphore::new(bytes_max)), bytes_max, served: Arc::default() }
+    }
+
+    /// Returns a queue that the messages of one connection pass before this one.
+    pub(crate) fn share(&self) -> Queue {
+        Queue { served: Arc::clone(&self.served), ..Queue::new(self.bytes_max.div_ceil(SHARES)) }
+    }
+
+    /// Waits for the turn of a message of `len` bytes, as long as the queue moves. A message longer
+    /// than the limit waits until it is the only one.
+    pub(crate) async fn wait(&self, len: usize) -> Result<Turn, Refusal> {
+        let len = u32::try_from(len.min(self.bytes_max)).unwrap_or(u32::MAX);
+        let mut acquiring = std::pin::pin!(Arc::clone(&self.bytes).acquire_many_owned(len));
+        loop {
+            let before = self.served.load(Ordering::Relaxed);
+            if let Ok(turn) = timeout(PATIENCE, &mut acquiring).await {
+                self.served.fetch_add(1, Ordering::Relaxed);
+                return Ok(turn.expect("the semaphore is never closed"));
+            }
+            if self.served.load(Ordering::Relaxed) == before {
+                return Err(Refusal::TooManyRequests);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn request_waits_as_long_as_the_queue_moves() {
+        let queue = Queue::new(1);
+        let request = |_| async {
+            let turn = queue.wait(1).await;
+            tokio::time::sleep(PATIENCE / 3).await;
+            turn.is_ok()
+        };
+        assert_eq!(futures_util::future::join_all((0..10).map(request)).await, [true; 10]);
+        let _stuck = queue.wait(1).await;
+        queue.wait(1).await.unwrap_err();
+    }
+}

@@ -1,0 +1,130 @@
+//! A copy allows nothing that its source refuses, and is promoted only if it can take over.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use etcd_api::{authpb, etcdserverpb as pb};
+use tests::programs::{self, or_skip};
+use tests::wait::until_async;
+use tests::{Client, Cluster, Options, Server};
+use tonic::Request;
+
+use super::follow::{await_state, follow, follower};
+use super::{run, users};
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+fn by<T>(token: &str, message: T) -> Result<Request<T>> {
+    let mut request = Request::new(message);
+    request.metadata_mut().insert("token", token.parse()?);
+    Ok(request)
+}
+
+async fn log_in(client: &Client, name: &str) -> Result<String> {
+    let login = pb::AuthenticateRequest { name: name.to_owned(), password: "word".to_owned() };
+    Ok(client.auth().authenticate(login).await?.into_inner().token)
+}
+
+async fn read(client: &Client, token: &str) -> Result<i64> {
+    let range = pb::RangeRequest { key: "k".into(), ..Default::default() };
+    Ok(client.kv().range(by(token, range)?).await?.into_inner().count)
+}
+
+/// Adds the users `stays` and `goes`, who may read the key `k`.
+async fn add_readers(client: &Client) -> Result<()> {
+    let (mut auth, role) = (client.auth(), || "reader".to_owned());
+    auth.role_add(pb::AuthRoleAddRequest { name: role() }).await?;
+    let perm = Some(authpb::Permission { key: "k".into(), ..Default::default() });
+    auth.role_grant_permission(pb::AuthRoleGrantPermissionRequest { name: role(), perm }).await?;
+    for user in ["stays", "goes"].map(str::to_owned) {
+        let (name, password) = (user.clone(), "word".to_owned());
+        auth.user_add(pb::AuthUserAddRequest { name, password, ..Default::default() }).await?;
+        auth.user_grant_role(pb::AuthUserGrantRoleRequest { user, role: role() }).await?;
+    }
+    Ok(())
+}
+
+async fn users_are_followed(server: Server) -> Result<()> {
+    let source = Cluster::start(Options::new(server, 1).flags(&["--bcrypt-cost=4"]))?;
+    let password = source.directory().join("password");
+    std::fs::write(&password, "secret")?;
+    let password = format!("--follow-password-file={}", password.display());
+    let flags = ["--follow-user=root", &password, "--follow-forwards-writes"];
+    let copy = Cluster::start(follower(&source, 1, &flags))?;
+    await_state(&copy, "following")?;
+    let (theirs, ours) = (source.client(0)?, copy.client(0)?);
+    ours.put("open", "").await.context("a forwarded write")?;
+
+    add_readers(&theirs).await?;
+    users::enable(&theirs).await?;
+    ensure!(ours.put("closed", "").await.is_err(), "a write without a user is passed on");
+    let root = users::log_in(&theirs).await?;
+    users::put(&theirs, &root).await?;
+    let is_refused = async || {
+        let range = pb::RangeRequest { key: "k".into(), serializable: true, ..Default::default() };
+        match ours.kv().range(range).await {
+            Ok(found) => (found.get_ref().count != 0).then_some(false),
+            Err(status) => status.message().contains("user name is empty").then_some(true),
+        }
+    };
+    ensure!(
+        until_async("authentication", PATIENCE, is_refused).await?,
+        "anybody reads the new key"
+    );
+    let token =
+        until_async("the users", PATIENCE, async || log_in(&ours, "stays").await.ok()).await?;
+    until_async("the key", PATIENCE, async || {
+        read(&ours, &token).await.ok().filter(|count| *count == 1)
+    })
+    .await?;
+
+    let delete = pb::AuthUserDeleteRequest { name: "goes".to_owned() };
+    theirs.auth().user_delete(by(&root, delete)?).await?;
+    let (said, is_promoted) = follow(&copy, &["promote", "--user=root:secret"])?;
+    ensure!(is_promoted, "{said}");
+    ensure!(log_in(&ours, "goes").await.is_err(), "a deleted user logs in");
+    read(&ours, &token).await.context("the token of another user")?;
+    Ok(users::put(&ours, &users::log_in(&ours).await?).await?)
+}
+
+#[test]
+fn users_of_holdfast_are_followed() {
+    run(users_are_followed(Server::Holdfast));
+}
+
+#[test]
+fn users_of_each_etcd_are_followed() {
+    let servers = [Server::Etcd, Server::EarlierEtcd("etcd-3.4")].into_iter();
+    for server in servers.chain(programs::built_earlier_etcds()) {
+        if or_skip(server.name(), server.program()).is_some() {
+            run(async { users_are_followed(server).await.context(server.name()) });
+        }
+    }
+}
+
+#[test]
+fn copy_takes_no_write_before_it_has_reached_its_source() {
+    run(async {
+        let mut source = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
+        let copy = Cluster::start(follower(&source, 1, &[]))?;
+        let refused = copy.client(0)?.put("own", "").await.err().context("it takes a write")?;
+        ensure!(refused.message().contains("first copy"), "{refused}");
+        source.start_all()?;
+        await_state(&copy, "following").map(drop)
+    });
+}
+
+#[test]
+fn copy_that_is_over_its_quota_is_not_promoted() {
+    run(async {
+        let source = Cluster::start(Options::new(Server::Holdfast, 1))?;
+        source.client(0)?.put("large", &"v".repeat(500_000)).await?;
+        let copy = Cluster::start(follower(&source, 1, &["--quota-backend-bytes=100000"]))?;
+        await_state(&copy, "following")?;
+        for words in [&["promote", "--dry-run"][..], &["promote"]] {
+            let (said, is_done) = follow(&copy, words)?;
+            ensure!(!is_done && said.contains("--quota-backend-bytes"), "{words:?}: {said}");
+        }
+        Ok(source.client(0)?.put("still", "").await.map(drop)?)
+    });
+}
