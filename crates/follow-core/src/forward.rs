@@ -1,5 +1,5 @@
-//! Which clients are served, and passing their calls on to the source, so that they can move to this
-//! cluster before it is promoted.
+//! Which clients are served, and passing their calls on to the source, so that they can move to
+//! this cluster before it is promoted.
 //!
 //! During a promotion, the source refuses writes because of its alarm. A refused write was not
 //! executed, so it waits, and is executed here once this cluster is promoted.
@@ -43,16 +43,16 @@ pub fn awaits_first_copy(view: &View, auth: &Auth, follow: &Follow) -> bool {
     has_not_loaded && view.revision() == Revision::FIRST && auth.is_new()
 }
 
-/// Returns whether clients' calls can be passed on now. Their tokens are not valid at the source, so
-/// this needs authentication to be off.
+/// Returns whether clients' calls can be passed on now. Their tokens are not valid at the source,
+/// so this needs authentication to be off.
 #[must_use]
 pub fn forwards(auth: &Auth, follow: &Follow) -> bool {
     follow.is_active() && !auth.is_enabled()
 }
 
 impl<W: World> Follower<W> {
-    /// Has the source execute a client's call. Returns `None` if this cluster was promoted meanwhile
-    /// and has to execute it.
+    /// Has the source execute a client's call. Returns `None` if this cluster was promoted
+    /// meanwhile and has to execute it.
     ///
     /// # Errors
     ///

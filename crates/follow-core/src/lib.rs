@@ -9,9 +9,9 @@
 //!                 └─ any member ────── forward clients' calls, promote
 //! ```
 //!
-//! The state machine decides whether a change fits (see [`store::FollowChange`]). So a leader that is
-//! replaced, or a change that is proposed twice, does no harm. The next leader continues from the
-//! state in the log.
+//! The state machine decides whether a change fits (see [`store::FollowChange`]). So a leader that
+//! is replaced, or a change that is proposed twice, does no harm. The next leader continues from
+//! the state in the log.
 //!
 //! # Contract
 //!

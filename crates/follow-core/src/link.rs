@@ -24,8 +24,8 @@ pub struct Link<W: World> {
     pub(crate) url: String,
 }
 
-/// Why a member is not taken at once, the lesser reason first. A follower is best: a copy and a watch
-/// that is behind delay the writes of the member that sends them.
+/// Why a member is not taken at once, the lesser reason first. A follower is best: a copy and a
+/// watch that is behind delay the writes of the member that sends them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Choice {
     Leader,
@@ -33,7 +33,8 @@ enum Choice {
 }
 
 impl<W: World> Link<W> {
-    /// Connects to the most suitable member that answers. `failed` is the one of the last connection.
+    /// Connects to the most suitable member that answers. `failed` is the one of the last
+    /// connection.
     pub(crate) async fn connect(world: &Arc<W>, failed: Option<usize>) -> Result<Link<W>, Error> {
         let urls = world.urls().into_iter().enumerate();
         let mut attempts: FuturesUnordered<_> =
@@ -114,8 +115,8 @@ impl<W: World> Link<W> {
         self.call_within(what, CALL_TIMEOUT, call).await
     }
 
-    /// Like [`Link::call`]. Tokens expire, and etcd refuses web tokens after each change of users. So
-    /// a call that is denied is repeated with a new one.
+    /// Like [`Link::call`]. Tokens expire, and etcd refuses web tokens after each change of users.
+    /// So a call that is denied is repeated with a new one.
     pub(crate) async fn call_within<T, F: Future<Output = Result<T, CallError>>>(
         &self,
         what: &'static str,

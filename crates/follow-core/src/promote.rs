@@ -87,7 +87,8 @@ impl<W: World> Follower<W> {
         match self.take_over(&link, attempt).await {
             Ok(revision) => {
                 let promoted = promoted(revision);
-                info!(revision, pause = ?promoted.pause, "promoted: clients can write to this cluster");
+                let pause = promoted.pause;
+                info!(revision, ?pause, "promoted: clients can write to this cluster");
                 Ok(promoted)
             }
             Err(error) => match self.cancel_promotion().await {
@@ -225,7 +226,8 @@ impl<W: World> Follower<W> {
                  {quota}; raise --quota-backend-bytes on all its members"
             )),
             None if has_alarm => not_now(
-                "this cluster could take no writes, because it has an alarm: see `etcdctl alarm list`",
+                "this cluster could take no writes, because it has an alarm: see \
+                 `etcdctl alarm list`",
             ),
             None => Ok(()),
         }

@@ -52,8 +52,8 @@ impl<W: World> Follower<W> {
         }
     }
 
-    /// Returns the changes that have arrived, in batches for one command each. Returns none if users
-    /// are due to be compared, which they last were at `compared_at`.
+    /// Returns the changes that have arrived, in batches for one command each. Returns none if
+    /// users are due to be compared, which they last were at `compared_at`.
     async fn arrived(
         &self,
         link: &Link<W>,

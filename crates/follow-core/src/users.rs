@@ -47,8 +47,8 @@ pub(crate) enum Care {
 pub(crate) enum Replay {
     /// No: it waits, or the source is frozen.
     Waits,
-    /// Yes. Then a database file never turns authentication off, because etcd 3.4 may have turned it
-    /// on again since, unnoticed.
+    /// Yes. Then a database file never turns authentication off, because etcd 3.4 may have turned
+    /// it on again since, unnoticed.
     GoesOn,
 }
 
@@ -158,15 +158,16 @@ impl<W: World> Follower<W> {
     async fn update(&self, ours: &Auth, theirs: &Auth) -> Result<(), Error> {
         let (revision, is_enabled) = (theirs.revision(), theirs.is_enabled());
         let (ours, theirs) = (ours.clone(), theirs.clone());
-        let Some(update) = self.world.compute(Box::new(move || ours.update_to(&theirs))).await
+        let Some(update) =
+            self.world.compute(Box::new(move || Some(ours.update_to(&theirs)?.encode()))).await
         else {
             return Ok(());
         };
         self.check_support()?;
-        if PIECE_BYTES < update.bytes_hint() {
+        if PIECE_BYTES < update.len() {
             return Err(Error::Behind("many users or roles have changed at the source".to_owned()));
         }
-        self.propose(FollowChange::Users(Box::new(update))).await??;
+        self.propose(FollowChange::Users(update)).await??;
         info!(revision, is_enabled, "took over the users and roles of the source");
         Ok(())
     }
@@ -186,7 +187,8 @@ async fn listing<W: World>(link: &Link<W>) -> Result<Listing, Error> {
     link.call_within("listing users", LISTING_TIMEOUT, || link.source.listing()).await
 }
 
-/// Returns whether all changes up to a revision show in the listing, so that none was to a password.
+/// Returns whether all changes up to a revision show in the listing, so that none was to a
+/// password.
 ///
 /// Each addition takes a change of its own. Removals count as one together, because deleting a role
 /// removes many grants at once.

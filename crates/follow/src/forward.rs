@@ -30,8 +30,8 @@ impl Mirror {
             && follow_core::forwards(&published.auth, &published.follow)
     }
 
-    /// Has the source execute a call, and waits until this cluster has what it wrote. Returns `None`
-    /// if this cluster was promoted meanwhile and has to execute it.
+    /// Has the source execute a call, and waits until this cluster has what it wrote. Returns
+    /// `None` if this cluster was promoted meanwhile and has to execute it.
     ///
     /// # Errors
     ///
@@ -99,7 +99,8 @@ impl Mirror {
     }
 }
 
-/// Tells the source's verdict on a request, which is the inner result, from a failure of the source.
+/// Tells the source's verdict on a request, which is the inner result, from a failure of the
+/// source.
 async fn sorted<T>(
     call: impl Future<Output = Result<T, Status>>,
 ) -> Result<Result<T, Status>, CallError> {
@@ -112,10 +113,12 @@ async fn sorted<T>(
     ];
     match call.await {
         Ok(answer) => Ok(Ok(answer)),
-        Err(status) => match failure(status.clone()) {
-            CallError::Failed(_) if verdicts.contains(&status.code()) => Ok(Err(status)),
-            failure => Err(failure),
-        },
+        Err(status) => {
+            let failure = failure(status.clone());
+            let is_verdict =
+                matches!(failure, CallError::Failed(_)) && verdicts.contains(&status.code());
+            if is_verdict { Ok(Err(status)) } else { Err(failure) }
+        }
     }
 }
 

@@ -121,8 +121,8 @@ impl Address {
         let remedy = if facts.is_listed {
             let file = self.dir.join(FILE);
             format!(
-                "Otherwise start the other members, or let them reach that address; if they cannot, \
-                 delete {} and restart this member",
+                "Otherwise start the other members, or let them reach that address; if they \
+                 cannot, delete {} and restart this member",
                 file.display()
             )
         } else {

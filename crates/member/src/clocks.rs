@@ -27,7 +27,8 @@ impl Clocks {
         if median < 0 { own.checked_sub(by) } else { own.checked_add(by) }.unwrap_or(own)
     }
 
-    /// Records by how many milliseconds a peer's clock is ahead; `None` if that is not known any more.
+    /// Records by how many milliseconds a peer's clock is ahead; `None` if that is not known any
+    /// more.
     pub(crate) fn set(&self, peer: u64, offset: Option<i64>) {
         let mut offsets = self.offsets.lock();
         match offset {

@@ -1,9 +1,9 @@
 //! What all members support.
 //!
 //! Each peer says what it supports when it connects. Once all support this release, the leader
-//! records that in the cluster's version, as in `3.7.0+4`. So it is known while members are down, and
-//! a member that is added later must support it too. A leader of 0.1.0 removes the record, and so does
-//! any leader when a member of 0.1.0 connects.
+//! records that in the cluster's version, as in `3.7.0+4`. So it is known while members are down,
+//! and a member that is added later must support it too. A leader of 0.1.0 removes the record, and
+//! so does any leader when a member of 0.1.0 connects.
 
 use std::collections::BTreeMap;
 

@@ -412,8 +412,8 @@ impl Handle {
         seen.await.map_err(|_| Unavailable::Stopped)
     }
 
-    /// Returns a line for each peer that cannot be reached, with the reason. The first line says why
-    /// this member takes no part, if it does not.
+    /// Returns a line for each peer that cannot be reached, with the reason. The first line says
+    /// why this member takes no part, if it does not.
     pub fn peer_faults(&self) -> Vec<String> {
         self.shared.absence().into_iter().chain(self.shared.peer_faults.lines()).collect()
     }

@@ -1,5 +1,5 @@
-//! Which tokens of users are in use at any member. A use extends the life of a token, and peers hear
-//! of it within a second.
+//! Which tokens of users are in use at any member. A use extends the life of a token, and peers
+//! hear of it within a second.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -53,8 +53,8 @@ impl TokenUses {
         tokens.iter().for_each(|(token, left)| state.extend(*token, *left, 0));
     }
 
-    /// Returns what a peer has not heard yet: at first all tokens, then those used here since. `told`
-    /// is the peer's position, and is advanced.
+    /// Returns what a peer has not heard yet: at first all tokens, then those used here since.
+    /// `told` is the peer's position, and is advanced.
     pub(crate) fn news(&self, told: &mut Option<u64>) -> Vec<(u64, Duration)> {
         let (state, now) = (self.state.lock(), Instant::now());
         let before = told.replace(state.count);

@@ -1,11 +1,11 @@
 //! Decides whether a process is the member whose data it has, or runs on a copy of that data.
 //!
-//! A copy has the same IDs and certificates. What it lacks is the address: calls to the peer URLs in
-//! the member list do not reach it. So a process that has started takes part only when a peer has
-//! called it. Until then it only asks its peers to call.
+//! A copy has the same IDs and certificates. What it lacks is the address: calls to the peer URLs
+//! in the member list do not reach it. So a process that has started takes part only when a peer
+//! has called it. Until then it only asks its peers to call.
 //!
-//! Some members cannot be called: a firewall may be open in one direction, and a name may be missing
-//! in DNS. They are believed if their settings name the listed URLs.
+//! Some members cannot be called: a firewall may be open in one direction, and a name may be
+//! missing in DNS. They are believed if their settings name the listed URLs.
 
 /// What a process knows about its address.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -20,8 +20,8 @@ pub struct AddressFacts {
     pub is_alone: bool,
     /// Whether none of the names in the listed URLs can be resolved.
     pub is_unresolved: bool,
-    /// Whether it runs in a pod that the operator manages, and advertises the pod's name. DNS follows
-    /// a pod only after some time, but no other pod has that name.
+    /// Whether it runs in a pod that the operator manages, and advertises the pod's name. DNS
+    /// follows a pod only after some time, but no other pod has that name.
     pub is_pod: bool,
 }
 
@@ -34,7 +34,8 @@ impl AddressFacts {
     }
 
     /// Returns whether the process may campaign. A sole voter must not wait for a call, because its
-    /// learners may be down. But the copy of a pod would then grow with the address of the original.
+    /// learners may be down. But the copy of a pod would then grow with the address of the
+    /// original.
     #[must_use]
     pub fn may_campaign(self) -> bool {
         self.is_member() || !self.is_pod

@@ -5,15 +5,16 @@
 //! mark back in a [`Report`]. A member that has less than a mark has forgotten votes or entries.
 //!
 //! ```text
-//!              less than a mark            reports of all voters            log has the floor
-//!   in step ─────────────────────► silent ───────────────────────► floor ────────────────────► in step
+//!           less than a mark          reports of all voters         log has the floor
+//!  in step ─────────────────► silent ──────────────────────► floor ──────────────────► in step
 //! ```
 //!
 //! - After a start, a member ignores a peer's Raft messages until it has that peer's report.
-//! - **Silent**, it neither sends nor accepts Raft messages. Each vote that it has forgotten went to
-//!   a member with at least that term, and each entry came from a member with at least that log.
-//! - So the highest term and the newest log of all reports are a **floor**. The member gives no vote
-//!   up to that term. It votes only for logs that reach the floor, and campaigns only with one.
+//! - **Silent**, it neither sends nor accepts Raft messages. Each vote that it has forgotten went
+//!   to a member with at least that term, and each entry came from a member with at least that log.
+//! - So the highest term and the newest log of all reports are a **floor**. The member gives no
+//!   vote up to that term. It votes only for logs that reach the floor, and campaigns only with
+//!   one.
 //!
 //! Nobody can notice a rollback if the member meets only peers that have not seen its later state.
 

@@ -20,8 +20,8 @@ use crate::counters::Metrics;
 
 const NAME: &str = "etcdserverpb.Auth";
 
-/// Size of users and roles, in bytes, up to which they can be added in spite of the alarm `NOSPACE`.
-/// etcd allows that, and an administrator may need it to make space.
+/// Size of users and roles, in bytes, up to which they can be added in spite of the alarm
+/// `NOSPACE`. etcd allows that, and an administrator may need it to make space.
 const USERS_BYTES_ALLOWED: usize = 256 << 10;
 
 type Header = Option<api::ResponseHeader>;

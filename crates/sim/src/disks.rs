@@ -3,8 +3,8 @@
 //! Members are whole replicas. A round is one tick on each of them, and some deliveries.
 //!
 //! One disk is put back at a time, and only where a peer can know it: a peer has received a vote or
-//! an acknowledgement that the disk lacks. Until the member has noticed, it meets only such peers. If
-//! all of them forget, it gets its true disk again.
+//! an acknowledgement that the disk lacks. Until the member has noticed, it meets only such peers.
+//! If all of them forget, it gets its true disk again.
 //!
 //! Not simulated: snapshots, changes of membership, and several disks that are put back at once.
 

@@ -1,8 +1,8 @@
 //! Simulates the server's code for following (`follow_core`), with users, quotas and a source whose
 //! members hang.
 //!
-//! Source and copy are one state machine each, behind members with delays and faults. The simulation
-//! of whole members ([`crate::replica`]) covers leases, and the logs below both.
+//! Source and copy are one state machine each, behind members with delays and faults. The
+//! simulation of whole members ([`crate::replica`]) covers leases, and the logs below both.
 
 mod copy;
 mod oracle;

@@ -45,8 +45,8 @@ pub fn options(config: &Config) -> Options {
     }
 }
 
-/// Number of bytes by which a request may exceed its limit in gRPC, so that the service can refuse it
-/// with etcd's text.
+/// Number of bytes by which a request may exceed its limit in gRPC, so that the service can refuse
+/// it with etcd's text.
 pub const GRPC_OVERHEAD_BYTES: usize = 512 * 1024;
 
 /// Returns the maximum number of client connections for a process with at most `limit` descriptors,

@@ -1,10 +1,10 @@
 //! Serves clients whose `:authority` is not a host and a port.
 //!
-//! Many gRPC clients send whatever they were told to dial: a list of addresses, a URL, or the path of
-//! a socket. etcd ignores that header, but `h2` resets such a stream. So the first request of each
-//! connection is looked at. If its authority is valid, the bytes of the connection pass untouched from
-//! then on. Otherwise every invalid authority is replaced by letters. The length stays, so that the
-//! HPACK tables of both sides evict the same entries.
+//! Many gRPC clients send whatever they were told to dial: a list of addresses, a URL, or the path
+//! of a socket. etcd ignores that header, but `h2` resets such a stream. So the first request of
+//! each connection is looked at. If its authority is valid, the bytes of the connection pass
+//! untouched from then on. Otherwise every invalid authority is replaced by letters. The length
+//! stays, so that the HPACK tables of both sides evict the same entries.
 //!
 //! References: RFC 9113 §4.1 and §6.2 (frames), RFC 7541 §5 and §6 (fields).
 
@@ -124,8 +124,8 @@ fn rewritten(frame: &[u8]) -> Option<Vec<u8>> {
     (payload_len <= PAYLOAD_BYTES_MAX).then_some(changed)
 }
 
-/// Returns where the value of `:authority` is among the fields from `at` on, and its text. `None` if
-/// it is not spelled out there: then it is in the table, as an earlier request has left it.
+/// Returns where the value of `:authority` is among the fields from `at` on, and its text. `None`
+/// if it is not spelled out there: then it is in the table, as an earlier request has left it.
 fn find_authority(block: &[u8], mut at: usize) -> Option<(Range<usize>, Vec<u8>)> {
     loop {
         let (bits, has_value) = match block.get(at)? {

@@ -1,4 +1,5 @@
-//! Runs work whose size a client chooses on a thread that serves no clients and sends no heartbeats.
+//! Runs work whose size a client chooses on a thread that serves no clients and sends no
+//! heartbeats.
 
 use tokio::sync::Semaphore;
 use tonic::Status;

@@ -15,8 +15,8 @@ pub fn read_as_json(data: &[u8]) -> bool {
     data.split_first().is_some_and(|(method, text)| gateway::convert_twice(*method, text))
 }
 
-/// Reads bytes as the frames of HTTP/2, and as a compressed message. The first byte selects how they
-/// are split.
+/// Reads bytes as the frames of HTTP/2, and as a compressed message. The first byte selects how
+/// they are split.
 ///
 /// # Panics
 ///

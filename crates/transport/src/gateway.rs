@@ -16,7 +16,8 @@
 //!
 //! # Differences from etcd
 //!
-//! - A WebSocket takes no token from a cookie, and none is opened for an origin that `--cors` lacks.
+//! - A WebSocket takes no token from a cookie, and none is opened for an origin that `--cors`
+//!   lacks.
 //! - Errors have the fields of etcd 3.5 too, which some clients still read.
 //!
 //! References: grpc-gateway's `runtime` at 2.29, protobuf's JSON mapping.

@@ -1,4 +1,5 @@
-//! Counts the memory that each connection's calls take, and limits it for each and for all together.
+//! Counts the memory that each connection's calls take, and limits it for each and for all
+//! together.
 //!
 //! | counted | from | until | above a limit |
 //! | --- | --- | --- | --- |
@@ -20,7 +21,6 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use crate::options::Options;
 use crate::queue::Queue;
 
 /// What each connection may take whatever the others do, in bytes.
@@ -83,12 +83,13 @@ struct Unread {
 }
 
 impl Memory {
-    pub(crate) fn new(options: &Options) -> Arc<Memory> {
+    /// Takes the limits for all connections, for one, and for long requests in progress.
+    pub(crate) fn new(total_max: usize, connection_max: usize, long_max: usize) -> Arc<Memory> {
         Arc::new(Memory {
             total: AtomicUsize::new(0),
-            total_max: options.total_bytes_max,
-            connection_max: options.connection_bytes_max,
-            queue: Queue::new(options.request_bytes_max),
+            total_max,
+            connection_max,
+            queue: Queue::new(long_max),
         })
     }
 
@@ -242,8 +243,7 @@ mod tests {
     const MEBIBYTE: usize = 1 << 20;
 
     fn memory() -> Arc<Memory> {
-        let (connection_bytes_max, total_bytes_max) = (8 * MEBIBYTE, 12 * MEBIBYTE);
-        Memory::new(&Options { connection_bytes_max, total_bytes_max, ..Options::default() })
+        Memory::new(12 * MEBIBYTE, 8 * MEBIBYTE, 4 * MEBIBYTE)
     }
 
     #[test]

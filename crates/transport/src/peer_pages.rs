@@ -12,8 +12,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use crate::pages::Pages;
 use crate::socket::Prefixed;
 
-/// Answers a connection that begins with an HTTP request. Returns any other connection, with all its
-/// bytes still to be read.
+/// Answers a connection that begins with an HTTP request. Returns any other connection, with all
+/// its bytes still to be read.
 ///
 /// # Errors
 ///

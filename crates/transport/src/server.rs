@@ -107,7 +107,11 @@ pub fn serve(plan: Plan<'_>) -> Server {
     let Plan { listeners, shards, routes, pages, tls, metrics, options, spans, opened } = plan;
     let (phase, phase_seen) = watch::channel(Phase::Serving);
     let (alive_held, alive) = mpsc::channel(1);
-    let memory = Memory::new(&options);
+    let memory = Memory::new(
+        options.total_bytes_max,
+        options.connection_bytes_max,
+        options.request_bytes_max,
+    );
     let routes: Vec<Arc<Routes>> = shards.ids().map(|id| Arc::new(routes(id))).collect();
     let mut addresses = Vec::new();
     let mut accepting = Vec::new();

@@ -93,8 +93,8 @@ pub fn path_or_build(name: &str) -> Result<PathBuf> {
     find_or_build(set, tool)
 }
 
-/// Returns the path of a linter, a test runner or etcd 3.4. It comes from conda-forge, or from `PATH`
-/// where `micromamba` is not installed.
+/// Returns the path of a linter, a test runner or etcd 3.4. It comes from conda-forge, or from
+/// `PATH` where `micromamba` is not installed.
 pub fn checker(name: &str) -> Result<PathBuf> {
     let package = prebuilt::package_of(name).with_context(|| format!("unknown tool `{name}`"))?;
     if prebuilt::is_possible() || package.installed(name)?.is_some() {

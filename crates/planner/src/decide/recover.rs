@@ -117,9 +117,9 @@ impl<'a> LostCluster<'a> {
         let (name, own) = (view.pod_name(self.chosen.ordinal), self.report.revision);
         let text = if let Some(original) = self.original {
             format!(
-                "The volumes are copies: {name} has the data of the member at {original}, and takes \
-                 no part in that cluster. It can begin a separate cluster with the same keys, up to \
-                 revision {own}. The original is not changed."
+                "The volumes are copies: {name} has the data of the member at {original}, and \
+                 takes no part in that cluster. It can begin a separate cluster with the same \
+                 keys, up to revision {own}. The original is not changed."
             )
         } else if let Some((revision, until)) = self.newer_backup() {
             let text = restore::text(view, self.chosen.ordinal, revision, until);

@@ -8,8 +8,8 @@
 //! is valid on every member, also after a restart, and a login writes nothing to the log. The
 //! signature includes the cluster's ID: tokens from before a restore are invalid.
 //!
-//! A token is valid for `--auth-token-ttl` after the login, by the median of the members' clocks, or
-//! after its last use at any member.
+//! A token is valid for `--auth-token-ttl` after the login, by the median of the members' clocks,
+//! or after its last use at any member.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

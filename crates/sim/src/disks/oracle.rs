@@ -21,7 +21,7 @@ pub(super) struct Oracle {
 
 /// Returns the key that a request puts.
 pub(super) fn key(ticket: Ticket) -> Vec<u8> {
-    ticket.0.to_be_bytes().to_vec()
+    ticket.0.to_le_bytes().to_vec()
 }
 
 impl Oracle {
@@ -50,7 +50,8 @@ impl Oracle {
         Ok(())
     }
 
-    /// Returns whether all members have a write after `first`, and all that were acknowledged before.
+    /// Returns whether all members have a write after `first`, and all that were acknowledged
+    /// before.
     pub(super) fn has_recovered(&self, first: Ticket, members: &[&Replica]) -> bool {
         let all_have = |ticket: &Ticket| {
             members.iter().all(|member| member.published().view.get(&key(*ticket)).is_some())
@@ -66,7 +67,15 @@ pub(super) fn note_proof(proofs: &mut Proofs, message: &PeerMessage) {
     let index = match message.body {
         Body::AppendResponse { outcome: AppendOutcome::Accepted { matched }, .. } => matched,
         Body::VoteResponse { ballot: Ballot::Granted } | Body::AppendEntries { .. } => Index::ZERO,
-        _ => return,
+        Body::PreVote { .. }
+        | Body::PreVoteResponse { .. }
+        | Body::RequestVote { .. }
+        | Body::VoteResponse { .. }
+        | Body::AppendResponse { .. }
+        | Body::InstallSnapshot { .. }
+        | Body::TimeoutNow
+        | Body::ReadIndex { .. }
+        | Body::ReadIndexResponse { .. } => return,
     };
     let proof = proofs.entry(message.from).or_default();
     *proof = (message.term, index).max(*proof);

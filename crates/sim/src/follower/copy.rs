@@ -18,13 +18,16 @@ use crate::rng::Random;
 /// What each revision adds to the size that is compared with the quota, in bytes.
 const REVISION_BYTES: u64 = 1000;
 
+/// Where the result of a command goes.
+type Answer = Slot<Result<(), Rejection>>;
+
 /// The cluster that follows.
 pub(super) struct CopyCluster {
     pub(super) machine: StateMachine,
     pub(super) leader: usize,
     quota: Option<u64>,
     /// The proposed commands, each with the time at which it is executed.
-    log: VecDeque<(Millis, Command, Slot<Result<(), Rejection>>)>,
+    log: VecDeque<(Millis, Command, Answer)>,
 }
 
 /// One of its members.

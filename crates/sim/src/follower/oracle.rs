@@ -72,24 +72,21 @@ pub(super) fn check_command(state: &State, before: &StateMachine, command: &Comm
             old.password_hash == new.password_hash && old.since != new.since
         })
     };
-    match command {
-        Command::Put(_) => violation("one writer", "the copy takes a write before its promotion"),
-        Command::Follow(FollowChange::Promote { .. }) => check_promoted(state),
-        Command::Follow(FollowChange::Part { why }) => {
-            violation("following", format!("it parted: {why}"))
-        }
-        Command::Follow(FollowChange::Load { .. } | FollowChange::Reload { .. })
-            if is_following && source.machine.view_now().compacted().is_none() =>
-        {
-            violation("others are not disturbed", "the whole source is copied again without need")
-        }
-        _ if is_following && before.auth().is_enabled() && USERS.iter().any(is_disturbed) => {
-            violation(
-                "others are not disturbed",
-                "a user's tokens end, and the password is the same",
-            )
-        }
-        _ => Ok(()),
+    if is_following && before.auth().is_enabled() && USERS.iter().any(is_disturbed) {
+        return violation("others are not disturbed", "a user's tokens end without need");
+    }
+    let is_load =
+        matches!(command, Command::Follow(FollowChange::Load { .. } | FollowChange::Reload { .. }));
+    if is_load && is_following && source.machine.view_now().compacted().is_none() {
+        return violation("others are not disturbed", "the source is copied again without need");
+    }
+    if let Command::Put(_) = command {
+        return violation("one writer", "the copy takes a write before its promotion");
+    }
+    match copy.follow().stage() {
+        FollowStage::Promoted(_) => check_promoted(state),
+        FollowStage::Parted(why) => violation("following", format!("it parted: {why}")),
+        FollowStage::Never | FollowStage::Copying | FollowStage::Following => Ok(()),
     }
 }
 

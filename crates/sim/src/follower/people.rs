@@ -13,6 +13,9 @@ use super::{FAULTS_MILLIS, Run};
 use crate::checker::Verdict;
 use crate::rng::Random;
 
+/// Time to recover: a listing of users at a member that hangs is given up after a minute.
+const RECOVERY_MILLIS: u64 = 75_000;
+
 type Member = Arc<Follower<CopyMember>>;
 
 /// Changes users and roles at the source, until the run ends.
@@ -135,7 +138,8 @@ pub(super) async fn use_copy(run: Arc<Run>, member: Member) {
     }
 }
 
-/// In some runs, promotes the copy among the faults. In any case does so afterwards, and ends the run.
+/// In some runs, promotes the copy among the faults. In any case does so afterwards, and ends the
+/// run.
 pub(super) async fn promote(run: Arc<Run>, members: [Member; 2]) {
     let is_early = run.state().random.chance(500);
     run.pause(0, FAULTS_MILLIS).await;
@@ -145,7 +149,7 @@ pub(super) async fn promote(run: Arc<Run>, members: [Member; 2]) {
         run.state().count(if is_promoted { "promotion among faults" } else { "promotion failed" });
         run.pause(0, 20_000).await;
     }
-    run.timers.sleep(FAULTS_MILLIS.saturating_sub(run.timers.now()) + 45_000).await;
+    run.timers.sleep(FAULTS_MILLIS.saturating_sub(run.timers.now()) + RECOVERY_MILLIS).await;
     let verdict = promote_in_peace(&run, &members[0]).await;
     run.state().verdict.get_or_insert(verdict);
 }

@@ -11,7 +11,9 @@
 
 use std::sync::Arc;
 
-use super::{Auth, Role, State, User};
+use bytes::Bytes;
+
+use super::{Auth, Role, State, User, UsersUpdate};
 use crate::codec::{DecodeError, Reader, bytes, length, permission};
 
 impl Auth {
@@ -68,5 +70,31 @@ impl Auth {
             state.set_role(&name, Some(role));
         }
         Ok(Auth(Arc::new(state)))
+    }
+}
+
+impl UsersUpdate {
+    /// Encodes it for the log: the auth revision before (u64), whether authentication was on (u8),
+    /// what has changed, and the names of the users and of the roles that are gone.
+    pub fn encode(&self) -> Bytes {
+        let mut out = self.before.0.to_le_bytes().to_vec();
+        out.push(u8::from(self.before.1));
+        self.changed.encode(&mut out);
+        for names in [&self.gone_users, &self.gone_roles] {
+            length(&mut out, names.len());
+            names.iter().for_each(|name| bytes(&mut out, name.as_bytes()));
+        }
+        out.into()
+    }
+
+    pub(crate) fn decode(encoded: &Bytes) -> Result<UsersUpdate, DecodeError> {
+        let mut reader = Reader::new(encoded);
+        let update = UsersUpdate {
+            before: (reader.unsigned()?, reader.flag("whether authentication was on")?),
+            changed: Auth::decode(&mut reader)?,
+            gone_users: reader.texts()?,
+            gone_roles: reader.texts()?,
+        };
+        reader.finish().map(|()| update)
     }
 }

@@ -1,5 +1,5 @@
-//! The kinds of the secret for tokens. A byte behind the random ones tells them apart, so that 0.1.0
-//! can still read the log and the snapshots.
+//! The kinds of the secret for tokens. A byte behind the random ones tells them apart, so that
+//! 0.1.0 can still read the log and the snapshots.
 
 /// Number of random bytes in a secret.
 pub const SECRET_BYTES: usize = 32;

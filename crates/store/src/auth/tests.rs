@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{Access, Auth, ROOT, SecretKind};
+use super::{Access, Auth, ROOT, SecretKind, UsersUpdate};
 use crate::{
-    AuthChange, Caller, Command, Compare, CompareResult, CompareWith, DeleteRange, FollowChange,
-    History, Operation, Permission, PermissionKind, Put, Range, Rejection, Response,
-    SnapshotLoader, StateMachine, Txn,
+    AuthChange, Caller, Command, Compare, CompareResult, CompareWith, DeleteRange, History,
+    Operation, Permission, PermissionKind, Put, Range, Rejection, Response, SnapshotLoader,
+    StateMachine, Txn,
 };
 
 fn user_add(name: &str) -> AuthChange {
@@ -510,8 +510,7 @@ fn update_survives_the_log_and_fits_only_the_state_that_it_was_made_for() {
     let second = [user_delete("goes"), role_delete("old"), role_add("r"), grant_role("stays", "r")];
     let (mut ours, theirs) = (after(&first), after(&[&first[..], &second].concat()));
     let update = ours.update_to(&theirs).unwrap();
-    let change = FollowChange::Users(Box::new(update.clone()));
-    assert_eq!(FollowChange::decode(&change.encode()), Ok(change));
+    assert_eq!(UsersUpdate::decode(&update.encode()).as_ref(), Ok(&update));
     ours.update(&update).unwrap();
     assert_eq!((ours.listing(), ours.update_to(&theirs)), (theirs.listing(), None));
     assert_eq!(ours.update(&update), Err(Rejection::OutOfStep));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{Auth, ENTRY_BYTES, ROOT, Role, State, User};
+use super::{Auth, ROOT, Role, State, User};
 use crate::command::Permission;
 use crate::response::Rejection;
 
@@ -27,14 +27,6 @@ pub struct UsersUpdate {
     pub(crate) changed: Auth,
     pub(crate) gone_users: Vec<String>,
     pub(crate) gone_roles: Vec<String>,
-}
-
-impl UsersUpdate {
-    /// Returns about how many bytes it takes when it is encoded.
-    pub fn bytes_hint(&self) -> usize {
-        let gone = self.gone_users.iter().chain(&self.gone_roles);
-        ENTRY_BYTES + self.changed.bytes() + gone.map(|name| 4 + name.len()).sum::<usize>()
-    }
 }
 
 impl Auth {
@@ -137,8 +129,8 @@ impl Auth {
         Ok(())
     }
 
-    /// Returns a later state in which identities stay valid, as after [`Auth::update`]. `None` if it
-    /// is an earlier one.
+    /// Returns a later state in which identities stay valid, as after [`Auth::update`]. `None` if
+    /// it is an earlier one.
     pub(crate) fn continued_by(&self, later: &Auth) -> Option<Auth> {
         let mut continued = self.clone();
         self.update_to(later).map_or(Ok(()), |update| continued.update(&update)).ok()?;

@@ -346,6 +346,7 @@ fn changes_in_following_are_these_bytes() {
         (FollowChange::Attempt, "08".to_owned()),
         (FollowChange::Promote { revision: 1, attempt: 2 }, format!("09 {one} {two}")),
         (FollowChange::ReplayPieces { bytes: 1 }, format!("0a {one}")),
+        (FollowChange::Users("u".into()), r#"0b 01 00 00 00 "u""#.to_owned()),
         (FollowChange::Reload { bytes: 1 }, format!("0c {one}")),
     ] {
         check(&Command::Follow(change), 17, &body);

@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 
-use crate::auth::UsersUpdate;
 use crate::record::{KEY_BYTES, Record};
 
 /// Size of an encoded lease with its time to live, in bytes.
@@ -30,14 +29,15 @@ pub enum FollowChange {
         /// Length of the file in bytes.
         bytes: u64,
     },
-    /// Like [`FollowChange::Load`], but tokens of users whose password is the same stay valid. 0.1.0
-    /// does not know it.
+    /// Like [`FollowChange::Load`], but tokens of users whose password is the same stay valid.
+    /// 0.1.0 does not know it.
     Reload {
         /// Length of the file in bytes.
         bytes: u64,
     },
-    /// Changes users and roles to those of the source. 0.1.0 does not know it.
-    Users(Box<UsersUpdate>),
+    /// Changes users and roles to those of the source: an encoded [`crate::UsersUpdate`]. 0.1.0
+    /// does not know it.
+    Users(Bytes),
     /// Makes the next changes of the source.
     Replay {
         /// Leases that these changes need, as pairs of ID and time to live in seconds. Leases that
@@ -90,7 +90,7 @@ impl FollowChange {
                 LEASE_BYTES * leases.len() + records.iter().map(record).sum::<usize>()
             }
             FollowChange::Leases { granted, gone } => LEASE_BYTES * (granted.len() + gone.len()),
-            FollowChange::Users(update) => update.bytes_hint(),
+            FollowChange::Users(update) => update.len(),
             FollowChange::Begin { .. }
             | FollowChange::Reload { .. }
             | FollowChange::Load { .. }

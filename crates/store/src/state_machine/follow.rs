@@ -5,6 +5,7 @@ use std::sync::Arc;
 use mvcc::Revision;
 
 use super::StateMachine;
+use crate::auth::UsersUpdate;
 use crate::command::{AuthChange, Command, FollowChange};
 use crate::etcd_db::EtcdDatabase;
 use crate::follow::{Follow, FollowStage, Pieces};
@@ -63,7 +64,10 @@ impl StateMachine {
                     self.auth = auth;
                 }
             }
-            FollowChange::Users(update) if self.follow.is_active() => self.auth.update(update)?,
+            FollowChange::Users(update) if self.follow.is_active() => {
+                self.auth
+                    .update(&UsersUpdate::decode(update).map_err(|_| Rejection::OutOfStep)?)?;
+            }
             FollowChange::Part { why } if self.follow.is_active() => self.follow.part(why),
             FollowChange::Attempt if self.follow.is_active() => self.follow.attempt += 1,
             FollowChange::Replay { leases, records } if is_following => {

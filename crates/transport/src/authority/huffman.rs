@@ -1,7 +1,7 @@
 //! Decodes HPACK's Huffman code (RFC 7541, appendix B), as far as an authority needs it.
 //!
-//! The code is canonical: the codes of one length are consecutive, in the order of their symbols. So
-//! the symbols of each length define it.
+//! The code is canonical: the codes of one length are consecutive, in the order of their symbols.
+//! So the symbols of each length define it.
 
 /// Stands for each byte that is not printable ASCII. No authority may have one.
 const OTHER: u8 = 0xff;

@@ -36,8 +36,8 @@ pub(super) struct Messages {
     /// What was read and is not returned yet.
     read: BytesMut,
     is_ended: bool,
-    /// Counts a single message while it is collected and converted. `None` for a stream, whose lines
-    /// are made only when there is room for them.
+    /// Counts a single message while it is collected and converted. `None` for a stream, whose
+    /// lines are made only when there is room for them.
     account: Option<Arc<Account>>,
     charge: Option<Charge>,
 }

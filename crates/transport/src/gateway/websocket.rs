@@ -1,6 +1,6 @@
-//! The gateway over WebSocket (RFC 6455), as in etcd: each message of the client is a JSON document,
-//! and each line of the response is a message. A browser cannot set headers, so it sends its token as
-//! the subprotocols `Bearer, TOKEN`.
+//! The gateway over WebSocket (RFC 6455), as in etcd: each message of the client is a JSON
+//! document, and each line of the response is a message. A browser cannot set headers, so it sends
+//! its token as the subprotocols `Bearer, TOKEN`.
 
 use std::io;
 use std::pin::{Pin, pin};

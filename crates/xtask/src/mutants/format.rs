@@ -197,7 +197,8 @@ fn hunter(field: &Field) -> Result<Hunter> {
         "follower" => Ok(Hunter::Follower),
         other => {
             bail!(
-                "line {}: unknown hunter `{other}`; use core, whole, following, backups, disks or follower",
+                "line {}: unknown hunter `{other}`; use core, whole, following, backups, disks or \
+                 follower",
                 field.line
             )
         }

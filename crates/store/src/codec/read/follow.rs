@@ -2,7 +2,6 @@
 
 use super::super::{DecodeError, follow_change};
 use super::Reader;
-use crate::auth::{Auth, UsersUpdate};
 use crate::command::FollowChange;
 use crate::record::{KEY_BYTES, Record, read_key};
 
@@ -26,12 +25,7 @@ impl Reader<'_> {
             }
             follow_change::LOAD => FollowChange::Load { bytes: self.unsigned()? },
             follow_change::RELOAD => FollowChange::Reload { bytes: self.unsigned()? },
-            follow_change::USERS => FollowChange::Users(Box::new(UsersUpdate {
-                before: (self.unsigned()?, self.flag("whether authentication was on")?),
-                changed: Auth::decode(self)?,
-                gone_users: self.texts()?,
-                gone_roles: self.texts()?,
-            })),
+            follow_change::USERS => FollowChange::Users(self.blob()?),
             follow_change::REPLAY => FollowChange::Replay {
                 leases: self.leases()?,
                 records: self.items(RECORD_BYTES_MIN, Reader::record)?,

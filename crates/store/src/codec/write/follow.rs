@@ -1,7 +1,7 @@
 //! Encoding changes in following another cluster.
 
 use super::super::follow_change;
-use super::{bytes, counted, list, signed, texts, unsigned};
+use super::{bytes, counted, list, signed, unsigned};
 use crate::command::FollowChange;
 use crate::record::key_of;
 
@@ -33,11 +33,7 @@ pub(in super::super) fn write(out: &mut Vec<u8>, change: &FollowChange) {
         }
         FollowChange::Users(update) => {
             out.push(follow_change::USERS);
-            unsigned(out, update.before.0);
-            out.push(u8::from(update.before.1));
-            update.changed.encode(out);
-            texts(out, &update.gone_users);
-            texts(out, &update.gone_roles);
+            bytes(out, update);
         }
         FollowChange::Replay { leases: granted, records } => {
             out.push(follow_change::REPLAY);
