@@ -47,7 +47,7 @@ pub fn awaits_first_copy(view: &View, auth: &Auth, follow: &Follow) -> bool {
 /// so this needs authentication to be off.
 #[must_use]
 pub fn forwards(auth: &Auth, follow: &Follow) -> bool {
-    follow.is_active() && !auth.is_enabled()
+    matches!(follow.stage(), FollowStage::Copying | FollowStage::Following) && !auth.is_enabled()
 }
 
 impl<W: World> Follower<W> {
@@ -134,6 +134,10 @@ impl<W: World> Follower<W> {
             return Ok(Arc::clone(link));
         }
         let link = Arc::new(self.connect(forwarding.failed).await?);
+        let cluster = link.position().await?.cluster_id;
+        if cluster != self.world.state().follow.source() {
+            return Err(Error::NotNow(format!("{} is of another cluster: {cluster:x}", link.url)));
+        }
         (forwarding.link, forwarding.failed) = (Some(Arc::clone(&link)), Some(link.index));
         Ok(link)
     }

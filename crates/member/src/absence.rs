@@ -14,8 +14,9 @@ pub(crate) fn describe_rollback(behind: &Behind) -> String {
         Behind::Awaits(voters) => {
             let voters: Vec<String> = voters.iter().map(|voter| format!("{:x}", voter.0)).collect();
             format!(
-                "it takes no part until it has heard from {}. Start or remove these members, or \
-                 remove this one and add it again with an empty data directory",
+                "it takes no part until it has heard from {}. Start these members. If one is lost, \
+                 remove it; without a majority, continue with the newest member and \
+                 --force-new-cluster",
                 voters.join(", ")
             )
         }

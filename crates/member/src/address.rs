@@ -128,7 +128,7 @@ impl Address {
         } else {
             format!(
                 "If the member has moved, run `etcdctl member update {member:x} --peer-urls \
-                 {advertised}`"
+                 {advertised}`; if the others are no majority, start it at its old address first"
             )
         };
         (!facts.is_member()).then(|| {

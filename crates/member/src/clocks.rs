@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 /// Difference in milliseconds below which two clocks count as equal, as in etcd.
 pub(crate) const SKEW_MILLIS_MIN: u64 = 1000;
 
-/// The clocks of the connected peers.
+/// The clocks of the peers, each as it was last seen.
 #[derive(Debug, Default)]
 pub struct Clocks {
     /// By how many milliseconds each peer's clock is ahead.
@@ -20,7 +20,7 @@ pub struct Clocks {
 
 impl Clocks {
     /// Returns the time by the median of all clocks. So members that are connected agree on it, and
-    /// one wrong clock of three has no effect.
+    /// one wrong clock of three has no effect. Of two, the later counts: it revives no token.
     pub fn now(&self) -> SystemTime {
         let (own, median) = (SystemTime::now(), self.median.load(Ordering::Relaxed));
         let by = Duration::from_millis(median.unsigned_abs());
@@ -38,7 +38,7 @@ impl Clocks {
         };
         let mut all: Vec<i64> = offsets.values().copied().chain([0]).collect();
         all.sort_unstable();
-        self.median.store(all[(all.len() - 1) / 2], Ordering::Relaxed);
+        self.median.store(all[all.len() / 2], Ordering::Relaxed);
     }
 }
 
@@ -47,13 +47,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_agree_on_the_median_or_the_earlier_of_two() {
+    fn members_agree_on_the_median_or_the_later_of_two() {
         let median = |offsets: &[i64]| {
             let clocks = Clocks::default();
             (1..).zip(offsets).for_each(|(peer, offset)| clocks.set(peer, Some(*offset)));
             clocks.median.into_inner()
         };
         assert_eq!((median(&[600_000, 3]), median(&[-600_000, -599_000])), (0, -599_000));
-        assert_eq!((median(&[5000]), median(&[-5000])), (0, -5000));
+        assert_eq!((median(&[5000]), median(&[-5000])), (5000, 0));
     }
 }

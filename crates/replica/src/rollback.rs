@@ -79,6 +79,8 @@ pub(crate) struct Rollback {
     is_unsaved: bool,
     /// The peers that send reports, each with its last one since this member started.
     reports: BTreeMap<MemberId, Option<Report>>,
+    /// All peers that have connected. One that sends no reports may do so after an upgrade.
+    connected: BTreeSet<MemberId>,
 }
 
 impl Mark {
@@ -91,11 +93,18 @@ impl Mark {
 impl Rollback {
     pub(crate) fn new(Stored { marks, is_behind }: Stored) -> Rollback {
         let stage = if is_behind { Stage::Silent } else { Stage::InStep };
-        Rollback { stage, marks, is_unsaved: false, reports: BTreeMap::new() }
+        Rollback {
+            stage,
+            marks,
+            is_unsaved: false,
+            reports: BTreeMap::new(),
+            connected: BTreeSet::new(),
+        }
     }
 
     /// Records whether a peer that has connected sends reports.
     pub(crate) fn on_connected(&mut self, peer: MemberId, sends_reports: bool) {
+        self.connected.insert(peer);
         if !sends_reports {
             self.reports.remove(&peer);
         } else if let Some(report) = self.reports.entry(peer).or_default() {
@@ -118,10 +127,10 @@ impl Rollback {
 
     /// Returns whether the core may see a peer's message, and notes what it says about its disk.
     pub(crate) fn admit(&mut self, message: &Message) -> bool {
-        if let Some(report) = self.reports.get(&message.from) {
-            if report.is_none() {
-                return false;
-            }
+        if let Some(None) = self.reports.get(&message.from) {
+            return false;
+        }
+        if self.connected.contains(&message.from) {
             self.note(message);
         }
         match (self.stage, &message.body) {
@@ -202,11 +211,26 @@ impl Rollback {
     /// Forgets members that were removed.
     pub(crate) fn forget(&mut self, removed: &BTreeSet<u64>) {
         self.marks.retain(|peer, _| !removed.contains(&peer.0));
+        self.connected.retain(|peer| !removed.contains(&peer.0));
         self.reports.retain(|peer, _| !removed.contains(&peer.0));
     }
 
     /// Returns all marks if they have changed since the last call.
     pub(crate) fn take_unsaved(&mut self) -> Option<BTreeMap<MemberId, Mark>> {
         std::mem::take(&mut self.is_unsaved).then(|| self.marks.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn peer_that_sends_no_reports_has_a_mark_too() {
+        let (mut rollback, peer) = (Rollback::new(Stored::default()), MemberId(2));
+        rollback.on_connected(peer, false);
+        let body = Body::VoteResponse { ballot: Ballot::Granted };
+        assert!(rollback.admit(&Message { from: peer, to: MemberId(1), term: Term(5), body }));
+        assert!(rollback.mark(peer).exceeds(Term(4), EntryId::ZERO));
     }
 }

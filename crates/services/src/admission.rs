@@ -173,6 +173,11 @@ impl Admission {
         Ok(caller)
     }
 
+    /// Names the sender of a stream in the audit log. Its requests are checked one by one.
+    pub(crate) fn note_sender(&self, auth: &Auth, sender: &Sender) {
+        audit::note_caller(self.authenticator.identify(auth, sender).ok().flatten().as_ref());
+    }
+
     /// Checks that the sender of a request is known.
     ///
     /// # Errors

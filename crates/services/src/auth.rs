@@ -227,7 +227,7 @@ impl Auth for AuthService {
             if published.auth.is_enabled() && published.auth.secret().is_empty() {
                 // Users that were imported from etcd have no secret for tokens yet.
                 let change =
-                    Command::Auth(with_new_secret(self.admission.handle(), SecretKind::Replacing)?);
+                    Command::Auth(with_new_secret(self.admission.handle(), SecretKind::Filling)?);
                 let done = self.admission.handle().propose(change.by(Some(Caller::Operator))).await;
                 done.map_err(refused)?.applied.result.map_err(refused)?;
                 published = self.admission.handle().read_index().await.map_err(refused)?;

@@ -254,7 +254,7 @@ impl Authenticator {
             Some(user) => Some(user.password_hash.as_ref().ok_or(Refusal::NoPasswordUser)?),
             None => None,
         };
-        if !self.passwords.check(password, hash).await? {
+        if !self.passwords.check(name, password, hash).await? {
             return Err(Refusal::AuthFailed);
         }
         let now = self.clocks.now();

@@ -91,6 +91,7 @@ impl LeaseService {
         let sender = Sender::of(&request);
         let published = self.admission.admit(&metadata, Learner::Refuses).await?;
         let sender = self.admission.authenticator().prove(&published.auth, sender);
+        self.admission.note_sender(&published.auth, &sender);
         drop(published);
         let method = self.methods.keep_alive.clone();
         let admission = self.admission.clone();

@@ -111,6 +111,7 @@ impl WatchService {
         let sender = Sender::of(&request);
         let published = self.admission.admit(request.metadata(), Learner::Refuses).await?;
         let sender = self.admission.authenticator().prove(&published.auth, sender);
+        self.admission.note_sender(&published.auth, &sender);
         let (metadata, _, requests) = request.into_parts();
         let answers = Answers::open(&self.shard, sender, requests, self.method.clone())?;
         Ok(self.admission.until_leader_lost(&metadata, answers))

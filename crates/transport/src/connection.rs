@@ -57,6 +57,9 @@ const ERROR_RESETS_MAX: usize = 1024;
 /// requests could fill the window, those that have their turn could never be completed.
 const WINDOW_SPARE_BYTES: usize = 16 << 20;
 
+/// Maximum number of headers in a request over HTTP/1.
+const HTTP1_HEADERS_MAX: usize = 1000;
+
 /// Maximum size of a request's headers in bytes, as in Go's HTTP server.
 const HEADERS_BYTES_MAX: u32 = 1024 * 1024;
 
@@ -252,6 +255,8 @@ async fn secure(
 async fn http1(stream: Stream, dispatch: Dispatch, common: &Common) -> Result<(), ConnectionError> {
     let mut builder = http1::Builder::new();
     builder.timer(TokioTimer::new()).header_read_timeout(common.options.opening_timeout);
+    // Otherwise hyper copies an answer into its own buffer, where it is no longer counted.
+    builder.writev(true).max_headers(HTTP1_HEADERS_MAX);
     let session = Arc::default();
     let dispatch = Dispatch { session: Some(Arc::clone(&session)), ..dispatch };
     let connection = builder.serve_connection(TokioIo::new(stream), dispatch).with_upgrades();

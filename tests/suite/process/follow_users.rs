@@ -128,3 +128,21 @@ fn copy_that_is_over_its_quota_is_not_promoted() {
         Ok(source.client(0)?.put("still", "").await.map(drop)?)
     });
 }
+
+#[test]
+fn writes_are_not_passed_on_to_a_cluster_that_has_replaced_the_source() {
+    run(async {
+        let mut source = Cluster::start(Options::new(Server::Holdfast, 1))?;
+        let copy = Cluster::start(follower(&source, 1, &["--follow-forwards-writes"]))?;
+        await_state(&copy, "following")?;
+        copy.client(0)?.put("first", "").await?;
+        source.wipe(0)?;
+        source.launch_with(0, &["--initial-cluster-token=other"], &[])?;
+        source.await_ready(0)?;
+        ensure!(copy.client(0)?.put("second", "").await.is_err(), "a write succeeds");
+        await_state(&copy, "parted")?;
+        ensure!(copy.client(0)?.put("second", "").await.is_err(), "a write succeeds");
+        ensure!(source.client(0)?.range("second").await?.count == 0, "the other cluster has it");
+        Ok(())
+    });
+}

@@ -105,6 +105,7 @@ impl Link {
     pub(crate) fn end(&self) {
         self.gone.store(true, Ordering::Relaxed);
         self.urls.send_replace(Vec::new());
+        self.local.shared.clocks.set(self.id.0, None);
     }
 
     /// Adds a message to the outbox. If this member has no connection of its own, the message is
@@ -284,7 +285,6 @@ impl Link {
         self.metrics.disconnected.increment();
         info!(peer, "lost the connection to a peer");
         self.local.shared.inbox.push(Event::Unreachable(self.id));
-        self.local.shared.clocks.set(self.id.0, None);
         if session.is_introduced {
             on_disconnected(&self.local, self.id.0);
         }

@@ -15,7 +15,8 @@ use crate::output::Published;
 #[derive(Debug)]
 pub(super) struct Publication {
     pub(super) published: Arc<Published>,
-    /// Whether the current state takes less memory than the published one, though they are equal.
+    /// Whether the state must be published although the log and the role are as before: it takes
+    /// less memory, or a rollback has begun or ended.
     pub(super) is_stale: bool,
     rights: LastChange,
 }
@@ -66,7 +67,8 @@ impl Replica {
                 .clone(),
             downgrade: state_machine.downgrade().cloned(),
             auth: state_machine.auth().clone(),
-            has_old_rights: self.publication.rights.is_after(self.applied),
+            has_old_rights: self.publication.rights.is_after(self.applied)
+                || self.behind().is_some(),
             follow: state_machine.follow().clone(),
             lineage: state_machine.lineage(),
             tally: state_machine.tally(),

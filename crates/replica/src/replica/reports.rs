@@ -147,6 +147,7 @@ impl Replica {
     }
 
     fn set_behind(&mut self, is_behind: bool) {
+        self.publication.is_stale = true;
         if let Err(error) = self.reports.files.set_behind(is_behind) {
             self.run_state.record_fault(error.into());
         }

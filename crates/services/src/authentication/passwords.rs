@@ -9,6 +9,7 @@
 //!   against the stored hash, but only of users who logged in within the last hour.
 //! - Many clients of one user that log in at once, as after a restart, cost bcrypt once: each
 //!   password is looked up again when its turn has come.
+//! - Logins of one name wait for each other, so that many wrong ones delay no other user.
 //! - Wrong passwords always cost bcrypt, and so do unknown names, so that the time tells nothing.
 
 use std::collections::HashMap;
@@ -29,6 +30,9 @@ const PASSWORD_BYTES_MAX: usize = 72;
 /// Number of passwords that wait for a thread. Those of clients that gave up cost nothing.
 const WAITING_MAX: usize = 10_000;
 
+/// Number of logins that are checked or queued for a thread at once.
+const TURNS: usize = 256;
+
 /// Number of passwords that are remembered, and for how long after their last use.
 const KNOWN_MAX: usize = 10_000;
 const KNOWN_FOR: Duration = Duration::from_secs(3600);
@@ -48,6 +52,8 @@ pub(super) struct Passwords {
     work: SyncSender<Work>,
     key: hmac::Key,
     known: Arc<Known>,
+    /// The logins of a name take the turn that a keyed hash of the name selects.
+    turns: [tokio::sync::Mutex<()>; TURNS],
 }
 
 /// Passwords that were right, as keyed hashes, with the time of their last use.
@@ -66,7 +72,13 @@ impl Passwords {
         }
         let key = hmac::Key::generate(hmac::HMAC_SHA256, &SystemRandom::new());
         let key = key.map_err(|_| std::io::Error::other("the system has no random numbers"))?;
-        Ok(Passwords { cost, work, key, known: Arc::default() })
+        Ok(Passwords {
+            cost,
+            work,
+            key,
+            known: Arc::default(),
+            turns: std::array::from_fn(|_| Default::default()),
+        })
     }
 
     /// Hashes a new password. An empty one gives an empty hash, which matches nothing, as in etcd.
@@ -85,12 +97,15 @@ impl Passwords {
     /// exist.
     pub(super) async fn check(
         &self,
+        name: &str,
         password: String,
         hash: Option<&Arc<str>>,
     ) -> Result<bool, Refusal> {
+        let turn = || self.turns[usize::from(self.short("", name)[0])].lock();
         // bcrypt cannot tell zeros from the empty password.
         let is_empty = password.bytes().take(PASSWORD_BYTES_MAX).all(|byte| byte == 0);
         let Some(hash) = hash.filter(|hash| !hash.is_empty() && !is_empty).cloned() else {
+            let _turn = turn().await;
             self.run(move || matches(&password, &NOBODY)).await?;
             return Ok(false);
         };
@@ -98,7 +113,7 @@ impl Passwords {
         if self.known.has(&short) {
             return Ok(true);
         }
-        let known = Arc::clone(&self.known);
+        let (_turn, known) = (turn().await, Arc::clone(&self.known));
         self.run(move || {
             let is_right = known.has(&short) || matches(&password, &hash);
             if is_right {
@@ -194,22 +209,22 @@ mod tests {
         for (password, is_right) in
             [("ä secret", true), ("ä secret", true), ("a secret", false), ("", false)]
         {
-            let checked = passwords.check(password.to_owned(), Some(&hash)).await;
+            let checked = passwords.check("user", password.to_owned(), Some(&hash)).await;
             assert_eq!(checked, Ok(is_right), "{password}");
         }
         assert_eq!(passwords.known.0.lock().len(), 1);
         let other: Arc<str> = passwords.hash("other".to_owned()).await.unwrap().into();
-        let checked = passwords.check("ä secret".to_owned(), Some(&other)).await;
+        let checked = passwords.check("user", "ä secret".to_owned(), Some(&other)).await;
         assert_eq!(checked, Ok(false), "a remembered password is valid after it was changed");
-        assert_eq!(passwords.check(String::new(), None).await, Ok(false));
+        assert_eq!(passwords.check("user", String::new(), None).await, Ok(false));
     }
 
     #[tokio::test]
     async fn hash_of_the_empty_password_is_found_and_lets_nobody_in() {
         let passwords = Passwords::new(4).unwrap();
         let (open, other): (Arc<str>, Arc<str>) = (hash_now("", 4).into(), hash_now("a", 4).into());
-        assert_eq!(passwords.check(String::new(), Some(&open)).await, Ok(false));
-        assert_eq!(passwords.check("\0".to_owned(), Some(&open)).await, Ok(false));
+        assert_eq!(passwords.check("user", String::new(), Some(&open)).await, Ok(false));
+        assert_eq!(passwords.check("user", "\0".to_owned(), Some(&open)).await, Ok(false));
         assert_eq!(passwords.is_of_nothing(open).await, Ok(true));
         assert_eq!(passwords.is_of_nothing(other).await, Ok(false));
     }
@@ -234,7 +249,7 @@ mod tests {
             .collect();
         let login = tokio::spawn({
             let (passwords, hash) = (Arc::clone(&passwords), Arc::clone(&hash));
-            async move { passwords.check("other".to_owned(), Some(&hash)).await }
+            async move { passwords.check("user", "other".to_owned(), Some(&hash)).await }
         });
         tokio::task::yield_now().await;
         // Hashing would find that this password is wrong.
@@ -248,12 +263,33 @@ mod tests {
         let passwords = Passwords::new(4).unwrap();
         // Made with golang.org/x/crypto/bcrypt.
         let hash = Arc::from("$2a$04$EArrTNuST8d6kUsHv/4EXeepO54Q9QPx0jR7tJP0dtkLU9uSgZNfy");
-        assert_eq!(passwords.check("ä secret".to_owned(), Some(&hash)).await, Ok(true));
-        assert_eq!(passwords.check("wrong".to_owned(), Some(&hash)).await, Ok(false));
+        assert_eq!(passwords.check("user", "ä secret".to_owned(), Some(&hash)).await, Ok(true));
+        assert_eq!(passwords.check("user", "wrong".to_owned(), Some(&hash)).await, Ok(false));
         let long = "p".repeat(73);
         assert_eq!(passwords.hash(long.clone()).await, Err(Refusal::PasswordTooLong));
         let cut: Arc<str> = passwords.hash("p".repeat(72)).await.unwrap().into();
-        assert_eq!(passwords.check(long, Some(&cut)).await, Ok(true), "what follows counts");
-        assert_eq!(passwords.check("p".repeat(72), Some(&cut)).await, Ok(true));
+        assert_eq!(
+            passwords.check("user", long, Some(&cut)).await,
+            Ok(true),
+            "what follows counts"
+        );
+        assert_eq!(passwords.check("user", "p".repeat(72), Some(&cut)).await, Ok(true));
+    }
+
+    #[tokio::test]
+    async fn many_wrong_logins_of_one_user_do_not_delay_another() {
+        let passwords = Passwords::new(4).unwrap();
+        let hash: Arc<str> = passwords.hash("right".to_owned()).await.unwrap().into();
+        let turn = |name: &str| passwords.short("", name)[0];
+        let other =
+            (0..).map(|at| format!("user{at}")).find(|name| turn(name) != turn("user")).unwrap();
+        let names = std::iter::repeat_n("user", 50).chain([&*other]);
+        let (passwords, hash, ended) = (&passwords, &hash, &Mutex::new(Vec::new()));
+        let logins = names.map(|name| async move {
+            passwords.check(name, "wrong".to_owned(), Some(hash)).await.unwrap();
+            ended.lock().push(name);
+        });
+        futures_util::future::join_all(logins).await;
+        assert!(ended.lock()[..25].contains(&&*other));
     }
 }

@@ -6,13 +6,17 @@ use bytes::Bytes;
 use etcd_api::Refusal;
 use member::{Feature, Handle};
 use raft::RoleKind;
+use replica::Published;
 use ring::rand::{SecureRandom, SystemRandom};
 use store::{AuthChange, Caller, Command, SECRET_BYTES, SecretKind};
 use tokio::time::sleep;
 use tracing::info;
 
-/// How often the leader checks whether the secret can be replaced.
+/// How often a member checks whether its secret can be replaced.
 const INTERVAL: Duration = Duration::from_secs(1);
+
+/// For how many intervals a follower leaves that to the leader, which may have another secret.
+const FOLLOWER_INTERVALS: u32 = 10;
 
 /// Returns a change with a new secret. Members of 0.1.0 need the kind that they know.
 ///
@@ -29,19 +33,23 @@ pub(crate) fn with_new_secret(handle: &Handle, kind: SecretKind) -> Result<AuthC
 /// Replaces a secret that 0.1.0 may have written into snapshots and backups, once no member runs
 /// that version. Runs as long as the member.
 pub async fn replace_exposed_secret(handle: Handle) {
+    let mut waited = 0;
     loop {
         sleep(INTERVAL).await;
-        let published = handle.published();
-        let is_due = published.role == RoleKind::Leader
-            && published.auth.is_enabled()
-            && SecretKind::of(published.auth.secret()) == Some(SecretKind::Exposed)
-            && handle.all_support(Feature::Reports);
-        drop(published);
-        if is_due
+        let is_exposed = has_exposed(&handle.published()) && handle.all_support(Feature::Reports);
+        waited = if is_exposed { waited + 1 } else { 0 };
+        let patience =
+            if handle.published().role == RoleKind::Leader { 1 } else { FOLLOWER_INTERVALS };
+        if patience <= waited
+            && handle.read_index().await.is_ok_and(|latest| has_exposed(&latest))
             && let Ok(change) = with_new_secret(&handle, SecretKind::Replacing)
             && handle.propose(Command::Auth(change).by(Some(Caller::Operator))).await.is_ok()
         {
             info!("replaced the secret for tokens, which files of 0.1.0 hold: users log in again");
         }
     }
+}
+
+fn has_exposed(Published { auth, .. }: &Published) -> bool {
+    auth.is_enabled() && SecretKind::of(auth.secret()) == Some(SecretKind::Exposed)
 }

@@ -102,13 +102,12 @@ impl State {
     }
 
     fn enable(&mut self, secret: &Bytes) -> Result<Effect, Rejection> {
-        if SecretKind::of(secret) == Some(SecretKind::Replacing) {
-            if !self.is_enabled {
+        match SecretKind::of(secret) {
+            Some(SecretKind::Filling | SecretKind::Replacing) if !self.is_enabled => {
                 return Ok(Effect::NotCounted);
             }
-            if SecretKind::of(&self.secret) == Some(SecretKind::Exposed) {
-                self.secret = Bytes::new();
-            }
+            Some(SecretKind::Replacing) => self.secret = Bytes::new(),
+            Some(SecretKind::Exposed | SecretKind::Enabling | SecretKind::Filling) | None => {}
         }
         if !self.is_enabled {
             let root = self.users.get(ROOT).ok_or(Rejection::RootUserNotFound)?;

@@ -11,7 +11,10 @@ pub enum SecretKind {
     Exposed,
     /// It turned authentication on.
     Enabling,
-    /// It replaces a missing or exposed secret, and never turns authentication on.
+    /// It is taken only if there is no secret, and never turns authentication on.
+    Filling,
+    /// It replaces any secret, and never turns authentication on. Members have different ones if
+    /// some went back to 0.1.0, which ignores this kind.
     Replacing,
 }
 
@@ -20,7 +23,8 @@ impl SecretKind {
     pub fn of(secret: &[u8]) -> Option<SecretKind> {
         match secret.get(SECRET_BYTES) {
             Some(1) => Some(SecretKind::Enabling),
-            Some(2) => Some(SecretKind::Replacing),
+            Some(2) => Some(SecretKind::Filling),
+            Some(3) => Some(SecretKind::Replacing),
             Some(_) | None => (!secret.is_empty()).then_some(SecretKind::Exposed),
         }
     }
@@ -30,7 +34,8 @@ impl SecretKind {
         let mark = match self {
             SecretKind::Exposed => None,
             SecretKind::Enabling => Some(1),
-            SecretKind::Replacing => Some(2),
+            SecretKind::Filling => Some(2),
+            SecretKind::Replacing => Some(3),
         };
         random.into_iter().chain(mark).collect()
     }

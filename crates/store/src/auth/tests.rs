@@ -491,7 +491,7 @@ fn snapshot_without_users_has_format_1() {
 }
 
 #[test]
-fn only_a_secret_that_may_be_in_files_is_replaced() {
+fn secret_is_replaced_alike_whatever_a_member_had() {
     let with = |kind: SecretKind, byte| AuthChange::Enable { secret: kind.mark([byte; 32]).into() };
     let root = [user_add(ROOT), grant_role(ROOT, ROOT)];
     let result = |more: &[AuthChange]| {
@@ -500,7 +500,11 @@ fn only_a_secret_that_may_be_in_files_is_replaced() {
     };
     let replacing = with(SecretKind::Replacing, 2);
     assert_eq!(result(&[with(SecretKind::Exposed, 1), replacing.clone()]), (true, Some(2)));
-    assert_eq!(result(&[with(SecretKind::Enabling, 1), replacing.clone()]), (true, Some(1)));
+    assert_eq!(result(&[with(SecretKind::Enabling, 1), replacing.clone()]), (true, Some(2)));
+    assert_eq!(
+        result(&[with(SecretKind::Enabling, 1), with(SecretKind::Filling, 2)]),
+        (true, Some(1))
+    );
     assert_eq!(result(&[replacing]), (false, None), "it comes after `auth disable`");
 }
 

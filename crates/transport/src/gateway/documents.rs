@@ -111,8 +111,9 @@ impl Documents {
         self.is_incomplete = false;
         let Some(read) = read else { return Poll::Ready(Ok(true)) };
         if let Ok(data) = read?.into_data() {
-            if self.text_max < self.text.len() + data.len() {
-                return Poll::Ready(Err(etcd_api::Refusal::RequestTooLarge.into()));
+            let len = self.text.len() + data.len();
+            if self.text_max < len {
+                return Poll::Ready(Err(crate::oversize::too_large(len, self.text_max)));
             }
             self.arrival.on_data(data.len())?;
             self.text.extend_from_slice(&data);

@@ -56,7 +56,8 @@ impl Guard {
             (missing + 1).saturating_sub(quorum)
         };
         let voters = &self.voters;
-        let known = surplus(&self.known, self.known.len().div_ceil(2));
+        // The operator knows no members of a copy, which has never had a leader.
+        let known = surplus(&self.known, self.known.len().div_ceil(2).max(1));
         surplus(voters, quorum(voters.len())).max(known)
     }
 
