@@ -235,7 +235,8 @@ impl<W: World> Follower<W> {
 
     /// Says why this cluster does not follow.
     fn explain(&self, state: &State) -> String {
-        self.fault().unwrap_or_else(|| match state.follow.stage() {
+        let is_parted = matches!(state.follow.stage(), FollowStage::Parted(_));
+        self.fault().filter(|_| !is_parted).unwrap_or_else(|| match state.follow.stage() {
             FollowStage::Never => "it has not reached a source".to_owned(),
             FollowStage::Copying => "the first copy of the source is on its way".to_owned(),
             FollowStage::Following => "the source is empty".to_owned(),

@@ -46,7 +46,7 @@ fn large_requests_that_stall_block_no_other_client() {
         let cluster = Cluster::start(Options::new(Server::Holdfast, 1))?;
         let (requests, mut unfinished) = (connect(&cluster).await?, Vec::new());
         for _ in 0..64 {
-            unfinished.push(begin_put(&requests, 1_500_000, 1).await?);
+            unfinished.push(begin_put(&requests, 1 << 20, 1).await?);
         }
         let client = cluster.client(0)?;
         for _ in 0..10 {

@@ -119,7 +119,7 @@ impl<'a> LostCluster<'a> {
             format!(
                 "The volumes are copies: {name} has the data of the member at {original}, and \
                  takes no part in that cluster. It can begin a separate cluster with the same \
-                 keys, up to revision {own}. The original is not changed."
+                 keys. The original is not changed."
             )
         } else if let Some((revision, until)) = self.newer_backup() {
             let text = restore::text(view, self.chosen.ordinal, revision, until);
