@@ -70,7 +70,10 @@ impl<W: World> Follower<W> {
             let left = deadline.saturating_sub(self.world.now());
             let limit = if repeat == Repeat::Allowed { FIRST_TIMEOUT.min(left) } else { left };
             let answer = call(Arc::clone(&link.source), Rights::Nobody);
-            let error = match link.once("a call of a client", limit, answer).await {
+            link.note_call();
+            let answer = link.once("a call of a client", limit, answer).await;
+            link.note_end();
+            let error = match answer {
                 Ok(answer) => return Ok(Some(answer)),
                 Err(error) => error,
             };
@@ -130,7 +133,10 @@ impl<W: World> Follower<W> {
     /// Returns the connection for calls of clients.
     async fn forwarding(&self) -> Result<Arc<Link<W>>, Error> {
         let mut forwarding = self.forwarding.lock().await;
-        if let Some(link) = forwarding.link.as_ref().filter(|link| !link.source.is_closed()) {
+        // Clients may give up before a call times out here.
+        let works =
+            |link: &&Arc<Link<W>>| !link.source.is_closed() && link.silence() < FIRST_TIMEOUT;
+        if let Some(link) = forwarding.link.as_ref().filter(works) {
             return Ok(Arc::clone(link));
         }
         let link = Arc::new(self.connect(forwarding.failed).await?);

@@ -1,6 +1,6 @@
 //! A connection to a member of the source: which member, time limits, and new tokens.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -22,6 +22,8 @@ pub struct Link<W: World> {
     /// Index of the member among the URLs.
     pub index: usize,
     pub(crate) url: String,
+    /// When the first call of a client began since one has last ended.
+    silent_since: Mutex<Option<Duration>>,
 }
 
 /// Why a member is not taken at once, the lesser reason first. A follower is best: a copy and a
@@ -70,7 +72,7 @@ impl<W: World> Link<W> {
             Ok(source) => Arc::new(source),
             Err(cause) => return Err(Error::Source { what: "connecting", url, cause }),
         };
-        let link = Link { world, source, index, url };
+        let link = Link { world, source, index, url, silent_since: Mutex::default() };
         link.once("logging in", CALL_TIMEOUT, link.source.log_in()).await?;
         let status = link.status().await?;
         let unfit = match status {
@@ -140,6 +142,25 @@ impl<W: World> Link<W> {
     ) -> Result<T, Error> {
         let answer = within(&*self.world, limit, call).await.unwrap_or(Err(CallError::Timeout));
         answer.map_err(|cause| self.failed(what, cause))
+    }
+
+    /// Records that a call of a client begins.
+    pub(crate) fn note_call(&self) {
+        self.silent_since().get_or_insert(self.world.now());
+    }
+
+    /// Records that a call of a client has ended, and was not cancelled.
+    pub(crate) fn note_end(&self) {
+        *self.silent_since() = None;
+    }
+
+    /// Returns for how long calls of clients have begun, and none has ended.
+    pub(crate) fn silence(&self) -> Duration {
+        self.silent_since().map_or(Duration::ZERO, |since| self.world.now() - since)
+    }
+
+    fn silent_since(&self) -> MutexGuard<'_, Option<Duration>> {
+        self.silent_since.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn failed(&self, what: &'static str, cause: CallError) -> Error {

@@ -53,6 +53,9 @@ const OPERATOR_TOKEN_BYTES_MIN: usize = 16;
 /// Longest time in which further uses of a token are not passed on to the other members.
 const USES_INTERVAL: Duration = Duration::from_millis(250);
 
+/// How far in the future a token may have been issued.
+const CLOCK_AHEAD_MAX: Duration = Duration::from_secs(300);
+
 /// Number of parts of the checked tokens, each with its own lock.
 const PARTS: usize = 16;
 
@@ -330,8 +333,11 @@ impl Authenticator {
             Issuer::None => return None,
         };
         let id = tokens::id(token);
+        // A token from a clock that was ahead must not live longer by that much.
+        let latest = now + self.ttl + CLOCK_AHEAD_MAX;
+        let is_early = !secret.is_empty() && claims.expires.is_some_and(|expires| latest < expires);
         let checked = Checked::User { claims, secret, id, shared_at: None };
-        (checked.is_valid(auth, now) || self.uses.is_alive(id)).then_some(checked)
+        ((checked.is_valid(auth, now) && !is_early) || self.uses.is_alive(id)).then_some(checked)
     }
 }
 

@@ -123,7 +123,13 @@ async fn call(
             Action::Promote => {
                 let done = client.promote(promotion).await?.into_inner();
                 let (revision, pause) = (done.revision, done.pause_milliseconds);
-                if promotion.dry_run {
+                if promotion.source_lost {
+                    let state = if promotion.dry_run { "Ready:" } else { "Promoted" };
+                    format!(
+                        "{state} at revision {revision}. The other cluster is not asked or \
+                         stopped: make sure that it never takes writes again."
+                    )
+                } else if promotion.dry_run {
                     format!(
                         "Ready: at revision {revision}, with the same contents. Nobody could write \
                          for about {pause} ms."
@@ -197,7 +203,8 @@ fn status(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
 async fn ask(options: &Options, endpoint: &Endpoint) -> Result<FollowStatusResponse> {
     let mut client = client(options, endpoint).await?;
     let answered = timeout(options.timeouts().1, client.status(FollowStatusRequest {})).await;
-    Ok(answered.context("the request timed out")??.into_inner())
+    let answered = answered.context("the request timed out")?;
+    Ok(answered.map_err(|status| anyhow!("{}", status.message()))?.into_inner())
 }
 
 /// Returns the name of a state as people read it.

@@ -90,6 +90,11 @@ fn token_lives_on_while_it_is_used() {
     let over = now - Duration::from_secs(301);
     let expired = Bytes::from(tokens.issue(b"secret", "alice", auth.revision(), over));
     assert!(authenticator.check(&auth, &expired).is_none(), "an expired token is valid");
+    let early = tokens.issue(b"secret", "alice", auth.revision(), now + Duration::from_secs(3600));
+    assert!(
+        authenticator.check(&auth, early.as_bytes()).is_none(),
+        "a token of the future is valid"
+    );
     assert!(authenticator.check(&auth, &token).is_some(), "a valid token is refused");
     let is_known = |checked: &Mutex<HashMap<Bytes, Checked>>| {
         checked.lock().values().any(|known| known.is_valid(&auth, now + Duration::from_secs(299)))

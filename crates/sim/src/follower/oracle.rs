@@ -145,6 +145,14 @@ pub(super) fn check_renewal(result: Result<(), Error>, has_new_fault: bool) -> V
     }
 }
 
+/// Checks a forwarded write. One outage may cost one write.
+pub(super) fn check_write(has_ended: bool, has_lost_one_to_this_outage: bool) -> Verdict {
+    if !has_ended && has_lost_one_to_this_outage {
+        return violation("forwarding", "one write after the other waits for a member that hangs");
+    }
+    Ok(())
+}
+
 /// Checks why a leader has paused.
 pub(super) fn check_fault(fault: Option<String>) -> Verdict {
     match fault.filter(|fault| fault.contains(DENIED)) {

@@ -1,6 +1,9 @@
 //! What clients, administrators and faults do to both clusters.
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 
 use bytes::Bytes;
 use follow_core::{Follower, Repeat, Source, World, awaits_first_copy, forwards};
@@ -112,14 +115,28 @@ pub(super) async fn strike(run: Arc<Run>) {
 /// Writes and renews through a member of the copy, as its services would.
 pub(super) async fn use_copy(run: Arc<Run>, member: Member) {
     let outages = || run.state().source.outages.iter().map(Vec::len).sum::<usize>();
+    let only_writes = run.state().random.chance(300);
+    // The number of outages when the last write was given up, if it was.
+    let mut given_up_at = None;
     while run.has_faults() {
         let state = member.world().state();
         let is_served = !awaits_first_copy(&state.view, &state.auth, &state.follow);
         if is_served && forwards(&state.auth, &state.follow) {
-            if run.state().random.chance(500) {
+            if only_writes || run.state().random.chance(500) {
                 let put = |source: Arc<Connection>, rights| async move { source.put(rights).await };
-                if let Ok(Some(_)) = member.forward(Repeat::Never, put).await {
-                    run.state().count("write forwarded");
+                let before = outages();
+                let has_ended = ends_in_time(&run, member.forward(Repeat::Never, put)).await;
+                let verdict = oracle::check_write(has_ended, given_up_at == Some(outages()));
+                given_up_at = (!has_ended && before == outages()).then_some(before);
+                let mut state = run.state();
+                state.count(if has_ended {
+                    "forwarded write ended"
+                } else {
+                    "forwarded write given up"
+                });
+                // A promotion lets writes wait.
+                if !state.source.was_frozen {
+                    state.judge(verdict);
                 }
             } else {
                 let before = outages();
@@ -136,6 +153,16 @@ pub(super) async fn use_copy(run: Arc<Run>, member: Member) {
         run.state().judge(oracle::check_fault(member.fault()));
         run.pause(1, 800).await;
     }
+}
+
+/// Returns whether a call ends before its client gives up.
+async fn ends_in_time(run: &Run, call: impl Future) -> bool {
+    let (mut call, mut patience) = (pin!(call), pin!(run.timers.sleep(3000)));
+    poll_fn(|context| match call.as_mut().poll(context) {
+        Poll::Ready(_) => Poll::Ready(true),
+        Poll::Pending => patience.as_mut().poll(context).map(|()| false),
+    })
+    .await
 }
 
 /// In some runs, promotes the copy among the faults. In any case does so afterwards, and ends the

@@ -32,6 +32,8 @@ pub(super) struct SourceCluster {
     pub(super) machine: StateMachine,
     /// Whether it is etcd 3.4.
     pub(super) is_old: bool,
+    /// Whether it has ever had the alarm of a promotion.
+    pub(super) was_frozen: bool,
     /// The member that is out of order.
     pub(super) faulty: Option<usize>,
     /// The outages of each member so far. Each breaks all connections to it.
@@ -65,6 +67,7 @@ impl SourceCluster {
         SourceCluster {
             machine: StateMachine::new(),
             is_old: random.chance(250),
+            was_frozen: false,
             faulty: None,
             outages: Default::default(),
             token_millis: random.between(3000, 30_000),
@@ -83,6 +86,7 @@ impl SourceCluster {
     /// Executes a command with all rights.
     pub(super) fn execute(&mut self, command: Command) -> Result<(), Rejection> {
         let result = self.machine.apply(&command.by(Some(Caller::Operator))).result.map(drop);
+        self.was_frozen |= self.is_frozen();
         while self.machine.is_compacting() {
             let _progress = self.machine.compact_step(NonZeroUsize::MAX);
         }
