@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
-use store::FollowChange;
+use store::{FollowChange, FollowStage};
 use tracing::info;
 
 use crate::error::Error;
@@ -74,9 +74,8 @@ impl<W: World> Follower<W> {
             self.propose(FollowChange::Piece { at, bytes }).await??;
             at = behind;
         }
-        let keeps_tokens =
-            self.world.support() == Support::Users && self.world.state().auth.is_enabled();
-        let load = match keeps_tokens {
+        let is_following = *self.world.state().follow.stage() == FollowStage::Following;
+        let load = match is_following && self.world.support() == Support::Users {
             true => FollowChange::Reload { bytes: at },
             false => FollowChange::Load { bytes: at },
         };

@@ -130,7 +130,7 @@ impl<W: World> Follower<W> {
     }
 
     async fn take_users_from_file(&self, link: &Link<W>, replay: Replay) -> Result<(), Error> {
-        let ours = self.world.state().auth;
+        let before = self.world.state().auth;
         self.check_support()?;
         let (mut download, mut file) = (Download::begin(link).await?, Vec::new());
         while let Some(piece) = download.next(link).await? {
@@ -140,6 +140,8 @@ impl<W: World> Follower<W> {
         let theirs = theirs.map_err(|error| {
             Error::NotNow(format!("the source's users cannot be read: {error}"))
         })?;
+        // Another member may have taken over a listing meanwhile, which keeps the revision.
+        let ours = self.world.state().auth.at(before.revision(), before.is_enabled());
         let is_enabled = theirs.is_enabled() || (replay == Replay::GoesOn && ours.is_enabled());
         self.update(&ours, &theirs.at(theirs.revision(), is_enabled)).await
     }
@@ -191,7 +193,8 @@ async fn listing<W: World>(link: &Link<W>) -> Result<Listing, Error> {
 /// password.
 ///
 /// Each addition takes a change of its own. Removals count as one together, because deleting a role
-/// removes many grants at once.
+/// removes many grants at once. Turning authentication off explains nothing, because it may be on
+/// here as a precaution.
 fn is_explained(ours: &Auth, after: &Listing, theirs: AuthStatus) -> bool {
     let before = ours.listing();
     let (grants_before, grants_after) = (grants(&before), grants(after));
@@ -206,8 +209,7 @@ fn is_explained(ours: &Auth, after: &Listing, theirs: AuthStatus) -> bool {
         || before.roles.keys().any(|role| !after.roles.contains_key(role))
         || !grants_before.is_subset(&grants_after)
         || !ranges_before.iter().all(is_replaced);
-    let is_disabled = ours.is_enabled() && !theirs.is_enabled;
-    let changes = added + usize::from(has_removed) + usize::from(is_disabled);
+    let changes = added + usize::from(has_removed);
     let has_new_user = after.users.keys().any(|user| !before.users.contains_key(user));
     !has_new_user && ours.revision() + changes as u64 == theirs.revision
 }

@@ -30,7 +30,8 @@ pub enum FollowChange {
         bytes: u64,
     },
     /// Like [`FollowChange::Load`], but tokens of users whose password is the same stay valid.
-    /// 0.1.0 does not know it.
+    /// A promotion in progress fails, because the users that it has compared are replaced. 0.1.0
+    /// does not know it.
     Reload {
         /// Length of the file in bytes.
         bytes: u64,

@@ -285,3 +285,15 @@ fn revisions_that_a_restore_skipped_are_known_for_hashes() {
     change(&mut follower, FollowChange::Replay { leases: Vec::new(), records }).unwrap();
     assert_same(&follower, &source);
 }
+
+#[test]
+fn promotion_fails_if_a_copy_has_replaced_the_users_since_it_began() {
+    let source = source();
+    let (mut follower, file) = (follower(&source), file(&source));
+    change(&mut follower, FollowChange::Attempt).unwrap();
+    let promote = FollowChange::Promote { revision: 5, attempt: follower.follow().attempt() };
+    assert_eq!(change(&mut follower.clone(), promote.clone()), Ok(()));
+    send(&mut follower, &file);
+    change(&mut follower, FollowChange::Reload { bytes: file.len() as u64 }).unwrap();
+    assert_eq!(change(&mut follower, promote), Err(Rejection::OutOfStep));
+}

@@ -60,6 +60,7 @@ impl StateMachine {
             FollowChange::Reload { bytes } => {
                 let before = self.auth.clone();
                 self.load_copy(*bytes)?;
+                self.follow.attempt += 1;
                 if let Some(auth) = before.continued_by(&self.auth).filter(|_| is_following) {
                     self.auth = auth;
                 }
