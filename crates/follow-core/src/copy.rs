@@ -63,6 +63,7 @@ impl<W: World> Follower<W> {
         let revision = link.position().await?.revision;
         let feed = link.call("watching", || link.source.watch(revision + 1)).await?;
         info!(source = link.url, revision, "copying the source");
+        let users_before = self.world.state().auth.revision();
         let (mut download, mut at) = (Download::begin(link).await?, 0);
         while let Some(bytes) = download.next(link).await? {
             if at == 0 && bytes.starts_with(FORMAT_1_MAGIC) {
@@ -73,6 +74,10 @@ impl<W: World> Follower<W> {
             let behind = at + bytes.len() as u64;
             self.propose(FollowChange::Piece { at, bytes }).await??;
             at = behind;
+        }
+        if self.world.state().auth.revision() != users_before {
+            let why = "a promotion has taken over users that may be newer than the copy";
+            return Err(Error::NotNow(why.to_owned()));
         }
         let is_following = *self.world.state().follow.stage() == FollowStage::Following;
         let load = match is_following && self.world.support() == Support::Users {
