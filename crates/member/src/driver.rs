@@ -367,6 +367,10 @@ impl Driver {
             }
             self.on_leadership(&before, &published);
         }
+        // Recoveries and promotions wait for these changes, and then rely on the status.
+        if before.leader != published.leader || before.follow.stage() != published.follow.stage() {
+            self.shared.publish_status(self.replica.status());
+        }
         self.shared.publish(published);
     }
 

@@ -62,13 +62,22 @@ fn connection_is_refused_at_its_limit_in_memory_and_others_are_served() {
         let cluster = Cluster::start(Options::new(Server::Holdfast, 1))?;
         let (requests, mut responses, mut bodies) =
             (connect(&cluster).await?, JoinSet::new(), Vec::new());
-        for _ in 0..5000 {
-            let (response, body) = begin_put(&requests, 30_001, 30_000).await?;
-            responses.spawn(response);
-            bodies.push(body);
-        }
-        let first = timeout(PATIENCE, responses.join_next()).await.context("nothing is refused")?;
-        let first = first.context("there is no call")???;
+        let first = loop {
+            ensure!(bodies.len() < 6000, "nothing is refused");
+            for _ in 0..50 {
+                let (response, body) = begin_put(&requests, 30_001, 30_000).await?;
+                responses.spawn(response);
+                bodies.push(body);
+            }
+            // A whole call keeps the client in step: one that ignores many refusals is
+            // disconnected.
+            let (response, mut body) = begin_put(&requests, 0, 0).await?;
+            drop(body.send_data(Bytes::new(), true));
+            timeout(PATIENCE, response).await.context("a small call is not answered")??;
+            if let Some(first) = responses.try_join_next() {
+                break first??;
+            }
+        };
         let status = first.headers().get("grpc-status");
         ensure!(status.is_some_and(|code| code == "8"), "not ResourceExhausted: {first:?}");
         Ok(cluster.client(0)?.put("key", &"v".repeat(40_000)).await.map(drop)?)
