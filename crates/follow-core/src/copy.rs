@@ -76,7 +76,7 @@ impl<W: World> Follower<W> {
             at = behind;
         }
         if self.world.state().auth.revision() != users_before {
-            let why = "a promotion has taken over users that may be newer than the copy";
+            let why = "users were updated during the download, so it is repeated";
             return Err(Error::NotNow(why.to_owned()));
         }
         let is_following = *self.world.state().follow.stage() == FollowStage::Following;

@@ -22,7 +22,7 @@ pub struct Link<W: World> {
     /// Index of the member among the URLs.
     pub index: usize,
     pub(crate) url: String,
-    /// When the first call of a client began since one has last ended.
+    /// When the oldest client call began that has had no result since.
     silent_since: Mutex<Option<Duration>>,
 }
 
@@ -154,7 +154,7 @@ impl<W: World> Link<W> {
         *self.silent_since() = None;
     }
 
-    /// Returns for how long calls of clients have begun, and none has ended.
+    /// Returns how long client calls have gone without any result.
     pub(crate) fn silence(&self) -> Duration {
         self.silent_since().map_or(Duration::ZERO, |since| self.world.now() - since)
     }

@@ -28,7 +28,7 @@ use crate::world::{AuthStatus, Source, Support, World};
 /// Time limit for listing all users and roles.
 const LISTING_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How often an update is made anew because another member has made one first.
+/// Maximum number of attempts at an update that conflicts with one by another member.
 const ATTEMPTS_MAX: usize = 3;
 
 /// How much is compared. More costs the source more.

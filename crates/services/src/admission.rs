@@ -93,10 +93,7 @@ impl Admission {
         metadata: &MetadataMap,
         learner: Learner,
     ) -> Result<Arc<Published>, Status> {
-        if !self.serves(&self.handle.published(), metadata) {
-            Box::pin(self.await_service(metadata)).await?;
-        }
-        let published = self.check(metadata, learner)?;
+        let published = self.admit_own(metadata, learner).await?;
         self.check_copy(&published)?;
         Ok(published)
     }

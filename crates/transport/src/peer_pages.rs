@@ -25,7 +25,7 @@ pub async fn serve_peer_pages<S: AsyncRead + AsyncWrite + Send + Unpin>(
     let mut first = [0; 4];
     stream.read_exact(&mut first).await?;
     let stream = Prefixed::new(&first, stream);
-    // As the length of a peer's greeting, these would mean hundreds of megabytes.
+    // No peer starts with these bytes: as a frame length, they would be hundreds of megabytes.
     let is_http = matches!(&first, b"GET " | b"HEAD" | b"POST" | b"PUT ");
     let Some(pages) = pages.filter(|_| is_http) else { return Ok(Some(stream)) };
     let answer =
