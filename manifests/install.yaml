@@ -110,6 +110,9 @@ rules:
   - apiGroups: [""]
     resources: [services, serviceaccounts]
     verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [get, list, watch, create, patch, delete]
   # To restore backups on trial, and to put keys back to an earlier moment.
   - apiGroups: [batch]
     resources: [cronjobs, jobs]
@@ -318,8 +321,8 @@ spec:
       terminationGracePeriodSeconds: 10
       containers:
         - name: operator
-          image: ghcr.io/holdfast/holdfast-operator:0.2.0
-          imagePullPolicy: IfNotPresent
+          image: localhost/holdfast-operator:0.2.0
+          imagePullPolicy: Never
           args:
             - --lease-name=holdfast-operator
             - --workers=4
@@ -386,4 +389,4 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: holdfast-operator
                     app.kubernetes.io/instance: holdfast-operator
-# Sources: 0c008caa
+# Sources: 7afe6a01

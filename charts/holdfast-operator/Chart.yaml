@@ -6,9 +6,6 @@ type: application
 version: 0.2.0
 appVersion: 0.2.0
 kubeVersion: ">=1.30.0-0"
-home: https://holdfast.dev
-sources:
-  - https://github.com/holdfast/holdfast
 keywords:
   - etcd
   - raft
@@ -16,17 +13,13 @@ keywords:
   - operator
 maintainers:
   - name: Holdfast
+# The last key: `cargo xtask release` appends the images and the links.
 annotations:
   artifacthub.io/category: database
   artifacthub.io/license: Apache-2.0
   artifacthub.io/operator: "true"
   artifacthub.io/operatorCapabilities: Full Lifecycle
   artifacthub.io/prerelease: "true"
-  artifacthub.io/images: |
-    - name: holdfast-operator
-      image: ghcr.io/holdfast/holdfast-operator:0.2.0
-    - name: holdfast
-      image: ghcr.io/holdfast/holdfast:0.2.0
   artifacthub.io/crds: |
     - kind: RaftCluster
       version: v1alpha1
@@ -47,9 +40,8 @@ annotations:
         replicas: 3
   artifacthub.io/changes: |
     - kind: added
-      description: Users and roles, backups, following another cluster, and recovery of a lost majority
+      description: The value registry, labels for all objects, NetworkPolicies, and certificates for each client
+    - kind: security
+      description: Without a registry, no image is pulled. Version 0.1.0 named one that Holdfast does not own
     - kind: changed
       description: New clusters run version 0.2.0. Existing ones keep their spec.version, and no pod restarts
-  artifacthub.io/links: |
-    - name: runbooks
-      url: https://github.com/holdfast/holdfast/tree/main/charts/holdfast-operator/runbooks

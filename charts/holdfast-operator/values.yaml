@@ -4,9 +4,15 @@
 nameOverride: ""
 fullnameOverride: ""
 
-# Image of the operator. Each RaftCluster names its own image.
+# Host and path of the images holdfast-operator and holdfast, like registry.example.com/holdfast. It counts
+# for the operator, the members, their Jobs and the chart's test. If it is empty, nothing is pulled: the
+# nodes must have the images, which `cargo xtask install` sees to. A change restarts the members that use it.
+registry: ""
+
+# Image of the operator.
 image:
-  repository: ghcr.io/holdfast/holdfast-operator
+  # By default, holdfast-operator in the registry.
+  repository: ""
   # By default, the appVersion of the chart.
   tag: ""
   # A digest (sha256:…) to use instead of the tag.
@@ -14,6 +20,14 @@ image:
   pullPolicy: IfNotPresent
 # Secrets with credentials for the registry: [{name: …}].
 imagePullSecrets: []
+
+# For RaftClusters that name no repository and so use the registry.
+members:
+  # Digest of the image holdfast in the appVersion of the chart. Running clusters keep the one that they have.
+  imageDigest: ""
+  # Copy imagePullSecrets into the namespace of each such cluster. Whoever may read Secrets there gets the
+  # credentials, so they should only allow pulling.
+  sharePullSecrets: true
 
 # One replica is active. The others are ready to take over.
 replicas: 2
@@ -98,6 +112,11 @@ podDisruptionBudget:
   # Created only if there is more than one replica.
   enabled: true
 
+networkPolicy:
+  # Allow the operator's traffic in a namespace that denies all by default. For members, set
+  # spec.networkPolicy of the RaftCluster.
+  enabled: false
+
 monitoring:
   # Objects for the Prometheus operator (monitoring.coreos.com).
   podMonitor:
@@ -111,8 +130,9 @@ monitoring:
     # Create the alerts.
     enabled: false
     labels: {}
-    # URL of the runbooks. The name of the alert and .md are appended.
-    runbooks: https://github.com/holdfast/holdfast/blob/main/charts/holdfast-operator/runbooks
+    # URL of your copy of the directory runbooks. The name of the alert and .md are appended. If it is empty,
+    # alerts name the file in the chart.
+    runbooks: ""
   dashboard:
     # Create a ConfigMap with a dashboard, which the sidecar of Grafana loads.
     enabled: false

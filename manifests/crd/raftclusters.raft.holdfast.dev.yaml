@@ -81,7 +81,7 @@ spec:
                     - message: "approve is not the ID of a proposal: copy status.proposal.id, such as recover-7c1f9a20"
                       rule: "self.matches('^[a-z]+-[0-9a-f]{8}$')"
                 auth:
-                  description: "Authentication of clients. If it is removed, authentication stays as it is."
+                  description: "Authentication of clients. Adding it restarts the members, one at a time. The certificate in the Secret `NAME-client-tls` then works only if there is a user `NAME`. If it is removed, authentication stays as it is."
                   properties:
                     enabled:
                       default: true
@@ -110,7 +110,7 @@ spec:
                       type: "object"
                   type: "object"
                 backup:
-                  description: "Where and how the cluster is backed up: every moment can be restored."
+                  description: "Where and how the cluster is backed up: every moment can be restored. Adding or changing it restarts the members, one at a time."
                   properties:
                     auth:
                       description: "How members log in to the storage service. Not for `pvc://`."
@@ -319,6 +319,52 @@ spec:
                       rule: "self.url.startsWith('s3://') || (!has(self.bucketLookup) && !has(self.sse) && !has(self.checksums))"
                     - message: "backup.sseKMSKeyID names a key that only KMS uses: set backup.sse to aws:kms or aws:kms:dsse, or remove the key"
                       rule: "!has(self.sseKMSKeyID) || (has(self.sse) && self.sse != 'AES256')"
+                clients:
+                  description: "Clients that get a certificate of their own, which the operator renews."
+                  items:
+                    description: "A client with a certificate of its own."
+                    properties:
+                      authoritySecretName:
+                        description: "A further Secret whose `tls.crt` holds the authorities, as Cluster API reads them."
+                        maxLength: 253
+                        type: "string"
+                        x-kubernetes-validations:
+                          - message: "the name of a client's Secret is invalid: use lower-case letters, digits, dots and hyphens"
+                            rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')"
+                      labels:
+                        additionalProperties:
+                          maxLength: 63
+                          type: "string"
+                        description: "Labels of both Secrets."
+                        maxProperties: 16
+                        type: "object"
+                        x-kubernetes-validations:
+                          - message: "labels sets a label of the operator (raft.holdfast.dev/*, or name, instance or managed-by of app.kubernetes.io): choose another name"
+                            rule: "self.all(key, !key.startsWith('raft.holdfast.dev/') && !(key in ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/managed-by']))"
+                          - message: "labels contains an invalid label: use names like example.com/team, and values of at most 63 letters, digits, dots, hyphens and underscores"
+                            rule: "self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && self[key].matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'))"
+                      name:
+                        description: "Common name of the certificate. With `auth`, it is the client's user."
+                        maxLength: 63
+                        type: "string"
+                        x-kubernetes-validations:
+                          - message: "the name of a client is invalid: use lower-case letters, digits, dots and hyphens"
+                            rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')"
+                      secretName:
+                        description: "Secret for the certificate. The default is `CLUSTER-client-NAME`."
+                        maxLength: 253
+                        type: "string"
+                        x-kubernetes-validations:
+                          - message: "the name of a client's Secret is invalid: use lower-case letters, digits, dots and hyphens"
+                            rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')"
+                    required:
+                      - "name"
+                    type: "object"
+                  maxItems: 32
+                  type: "array"
+                  x-kubernetes-list-map-keys:
+                    - "name"
+                  x-kubernetes-list-type: "map"
                 disruptionBudget:
                   default:
                     enabled: true
@@ -424,7 +470,6 @@ spec:
                   default:
                     pullPolicy: "IfNotPresent"
                     pullSecrets: []
-                    repository: "ghcr.io/holdfast/holdfast"
                   description: "Container image of the members."
                   properties:
                     digest:
@@ -458,15 +503,41 @@ spec:
                         - message: "image.pullSecrets contains an invalid name of a Secret: write each entry as name: my-registry"
                           rule: "self.all(secret, has(secret.name) && secret.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'))"
                     repository:
-                      default: "ghcr.io/holdfast/holdfast"
-                      description: "Registry and name of the image, without a tag."
+                      description: "Registry and name of the image, without a tag. The default is `holdfast` in the operator's registry, or the image that `cargo xtask install` has loaded into the nodes."
                       maxLength: 255
                       type: "string"
                       x-kubernetes-validations:
-                        - message: "image.repository is not a valid image name: use registry and name in lower-case letters, like ghcr.io/holdfast/holdfast"
+                        - message: "image.repository is not a valid image name: use registry and name in lower-case letters, like registry.example.com/holdfast"
                           rule: "self.matches('^[a-z0-9]([-a-z0-9._/:@]*[a-z0-9])?$')"
                         - message: "image.repository contains a tag or a digest: set spec.version for the tag, and image.digest for the digest"
                           rule: "!self.matches('^.*:[^/]*$') && !self.contains('@')"
+                  type: "object"
+                inheritedMetadata:
+                  description: "Labels and annotations for every object that the operator creates for this cluster, also for volume claims and pods. A change restarts the members, one at a time."
+                  properties:
+                    annotations:
+                      additionalProperties:
+                        type: "string"
+                      default: {}
+                      description: "Annotations, in addition to those of the operator."
+                      maxProperties: 16
+                      type: "object"
+                      x-kubernetes-validations:
+                        - message: "annotations contains an invalid name, or one that begins with raft.holdfast.dev/: use names like example.com/team"
+                          rule: "self.all(key, !key.startsWith('raft.holdfast.dev/') && key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))"
+                    labels:
+                      additionalProperties:
+                        maxLength: 63
+                        type: "string"
+                      default: {}
+                      description: "Labels, in addition to those of the operator."
+                      maxProperties: 16
+                      type: "object"
+                      x-kubernetes-validations:
+                        - message: "labels sets a label of the operator (raft.holdfast.dev/*, or name, instance or managed-by of app.kubernetes.io): choose another name"
+                          rule: "self.all(key, !key.startsWith('raft.holdfast.dev/') && !(key in ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/managed-by']))"
+                        - message: "labels contains an invalid label: use names like example.com/team, and values of at most 63 letters, digits, dots, hyphens and underscores"
+                          rule: "self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && self[key].matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'))"
                   type: "object"
                 lost:
                   description: "Pods of members that are lost for good, such as `demo-0`. They must never start again with their old data. Remove them from the list after the recovery."
@@ -475,6 +546,14 @@ spec:
                     type: "string"
                   maxItems: 9
                   type: "array"
+                networkPolicy:
+                  description: "NetworkPolicies that allow the cluster's traffic in a namespace that denies all by default."
+                  properties:
+                    enabled:
+                      default: false
+                      description: "Whether the operator creates them. Anybody may then reach the ports for clients and metrics, and only members reach each other. Members and Jobs may connect to DNS, and to the ports of the backups and of a followed cluster."
+                      type: "boolean"
+                  type: "object"
                 paused:
                   default: false
                   description: "If true, the operator changes nothing and only updates the status."
@@ -924,6 +1003,84 @@ spec:
                       x-kubernetes-validations:
                         - message: "podTemplate.priorityClassName is not a valid name of a PriorityClass: kubectl get priorityclasses lists the existing ones"
                           rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')"
+                    securityContext:
+                      description: "Fields of the pods' security context that replace the defaults. `runAsGroup` and `fsGroup` follow `runAsUser` unless they are set."
+                      properties:
+                        appArmorProfile:
+                          properties:
+                            localhostProfile:
+                              type: "string"
+                            type:
+                              type: "string"
+                          required:
+                            - "type"
+                          type: "object"
+                        fsGroup:
+                          format: "int64"
+                          type: "integer"
+                        fsGroupChangePolicy:
+                          type: "string"
+                        runAsGroup:
+                          format: "int64"
+                          type: "integer"
+                        runAsNonRoot:
+                          type: "boolean"
+                        runAsUser:
+                          format: "int64"
+                          type: "integer"
+                        seLinuxChangePolicy:
+                          type: "string"
+                        seLinuxOptions:
+                          properties:
+                            level:
+                              type: "string"
+                            role:
+                              type: "string"
+                            type:
+                              type: "string"
+                            user:
+                              type: "string"
+                          type: "object"
+                        seccompProfile:
+                          properties:
+                            localhostProfile:
+                              type: "string"
+                            type:
+                              type: "string"
+                          required:
+                            - "type"
+                          type: "object"
+                        supplementalGroups:
+                          items:
+                            format: "int64"
+                            type: "integer"
+                          type: "array"
+                        supplementalGroupsPolicy:
+                          type: "string"
+                        sysctls:
+                          items:
+                            properties:
+                              name:
+                                type: "string"
+                              value:
+                                type: "string"
+                            required:
+                              - "name"
+                              - "value"
+                            type: "object"
+                          type: "array"
+                        windowsOptions:
+                          properties:
+                            gmsaCredentialSpec:
+                              type: "string"
+                            gmsaCredentialSpecName:
+                              type: "string"
+                            hostProcess:
+                              type: "boolean"
+                            runAsUserName:
+                              type: "string"
+                          type: "object"
+                      type: "object"
                     serviceAccountName:
                       description: "ServiceAccount of the pods, instead of the one that the operator creates, which has no rights."
                       maxLength: 253
@@ -1259,6 +1416,66 @@ spec:
                   x-kubernetes-validations:
                     - message: "server.electionMillis is less than five times server.heartbeatMillis: a single lost heartbeat could start an election; increase electionMillis"
                       rule: "self.electionMillis >= 5 * self.heartbeatMillis"
+                service:
+                  description: "The Service that clients connect to."
+                  properties:
+                    annotations:
+                      additionalProperties:
+                        type: "string"
+                      default: {}
+                      description: "Annotations of this Service alone, such as the settings of a load balancer."
+                      maxProperties: 32
+                      type: "object"
+                      x-kubernetes-validations:
+                        - message: "annotations contains an invalid name, or one that begins with raft.holdfast.dev/: use names like example.com/team"
+                          rule: "self.all(key, !key.startsWith('raft.holdfast.dev/') && key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))"
+                    extraNames:
+                      default: []
+                      description: "Further DNS names and IP addresses by which clients reach the members, such as those of a load balancer. Certificates of the operator and of cert-manager contain them."
+                      items:
+                        maxLength: 253
+                        type: "string"
+                      maxItems: 32
+                      type: "array"
+                      x-kubernetes-validations:
+                        - message: "service.extraNames contains neither a DNS name nor an IP address: write each in lower case, without scheme and port, like store.example.com"
+                          rule: "self.all(name, name.matches('^[0-9a-f]*:[0-9a-f]*:[0-9a-f:.]*$') || name.matches('^([*][.])?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'))"
+                    labels:
+                      additionalProperties:
+                        maxLength: 63
+                        type: "string"
+                      default: {}
+                      description: "Labels of this Service alone."
+                      maxProperties: 16
+                      type: "object"
+                      x-kubernetes-validations:
+                        - message: "labels sets a label of the operator (raft.holdfast.dev/*, or name, instance or managed-by of app.kubernetes.io): choose another name"
+                          rule: "self.all(key, !key.startsWith('raft.holdfast.dev/') && !(key in ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/managed-by']))"
+                        - message: "labels contains an invalid label: use names like example.com/team, and values of at most 63 letters, digits, dots, hyphens and underscores"
+                          rule: "self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && self[key].matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'))"
+                    loadBalancerSourceRanges:
+                      default: []
+                      description: "Networks from which a load balancer accepts clients, such as `10.0.0.0/8`."
+                      items:
+                        maxLength: 43
+                        type: "string"
+                      maxItems: 32
+                      type: "array"
+                      x-kubernetes-validations:
+                        - message: "service.loadBalancerSourceRanges contains an invalid network: write each like 10.0.0.0/8"
+                          rule: "self.all(range, range.matches('^[0-9]{1,3}([.][0-9]{1,3}){3}/[0-9]{1,2}$') || range.matches('^[0-9a-f]*:[0-9a-f:.]+/[0-9]{1,3}$'))"
+                    type:
+                      default: "ClusterIP"
+                      description: "Type of the Service."
+                      enum:
+                        - "ClusterIP"
+                        - "NodePort"
+                        - "LoadBalancer"
+                      type: "string"
+                  type: "object"
+                  x-kubernetes-validations:
+                    - message: "service.loadBalancerSourceRanges restricts only a load balancer: set service.type to LoadBalancer, or remove the ranges"
+                      rule: "self.type == 'LoadBalancer' || self.loadBalancerSourceRanges.size() == 0"
                 storage:
                   default:
                     retention:
@@ -1477,6 +1694,8 @@ spec:
                   rule: "!has(self.revert) || has(self.backup)"
                 - message: "restore and follow are both set, and each fills the new cluster: keep one of them"
                   rule: "!has(self.restore) || !has(self.follow)"
+                - message: "clients is set, but the operator issues their certificates only with tls.client.auto: issue them as you issue that of the members, and remove clients"
+                  rule: "!has(self.clients) || self.clients.size() == 0 || !(has(self.tls.client.secretRef) || has(self.tls.client.certManager) || has(self.tls.client.disabled))"
             status:
               description: "Status of the cluster. 64-bit numbers are strings, because JSON would round them."
               properties:
@@ -1673,6 +1892,22 @@ spec:
                   items:
                     type: "string"
                   type: "array"
+                image:
+                  description: "The image that the members run, or with which the first changed member has started."
+                  properties:
+                    digest:
+                      description: "Digest from the operator's settings. It stays until version or repository change, so that an upgrade of the operator restarts no pod."
+                      type: "string"
+                    repository:
+                      description: "Registry and name of the image."
+                      type: "string"
+                    version:
+                      description: "Version in the image."
+                      type: "string"
+                  required:
+                    - "repository"
+                    - "version"
+                  type: "object"
                 leader:
                   description: "The leader; the last known one if no leader answers."
                   properties:

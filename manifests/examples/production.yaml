@@ -1,5 +1,13 @@
-# Five members on different nodes and, if possible, in different zones. Two of them may fail.
-# With this PriorityClass, other pods are evicted before the members when nodes lack space.
+# What we would run: five members on different nodes and, if possible, in different zones, of which two may fail;
+# backups that are restored on trial; users; and a certificate for each application. Before you apply it, name
+# your StorageClass and your bucket, and create two Secrets:
+#
+#   kubectl create secret generic production-root --from-literal=password=CHANGE-ME
+#   kubectl create secret generic production-backup-keys \
+#     --from-literal=AWS_ACCESS_KEY_ID=… --from-literal=AWS_SECRET_ACCESS_KEY=…
+#
+# Adding `auth` or `backup` later restarts the members. With this PriorityClass, other pods are evicted before
+# the members when nodes lack space.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:
@@ -31,16 +39,30 @@ spec:
       memory: 16Gi
   scheduling:
     antiAffinity: Required
+  inheritedMetadata:
+    labels:
+      example.com/team: platform
   podTemplate:
-    metadata:
-      labels:
-        example.com/team: platform
     priorityClassName: raft-clusters
-  tls:
-    client:
-      certManager:
-        name: company-ca
-        kind: ClusterIssuer
+  networkPolicy:
+    enabled: true
+  auth:
+    rootPasswordSecretRef:
+      name: production-root
+  # The Secret production-client-shop gets a certificate for the user shop, whom root adds with `etcdctl user add`.
+  clients:
+    - name: shop
+  backup:
+    url: s3://company-backups/holdfast
+    region: eu-central-1
+    auth:
+      secretRef:
+        name: production-backup-keys
+    keep:
+      days: 7
+      daily: 30
+  # If the namespace is lost, this manifest brings the data back.
+  restore: {}
   update:
     stabilizationSeconds: 60
   repair:

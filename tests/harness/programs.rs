@@ -58,7 +58,7 @@ pub fn holdfast() -> Result<PathBuf> {
     if let Some(path) = env::var_os("HOLDFAST_BIN") {
         return existing("HOLDFAST_BIN", PathBuf::from(path));
     }
-    if let Some(path) = image::built_for_tests("holdfast")? {
+    if let Some(path) = xtask::programs::built_for_tests("holdfast")? {
         return Ok(path);
     }
     let build = || image::server(&Workspace::find()?);
@@ -210,7 +210,7 @@ pub fn operator() -> Result<PathBuf> {
     if let Some(path) = env::var_os("HOLDFAST_OPERATOR_BIN") {
         return existing("HOLDFAST_OPERATOR_BIN", PathBuf::from(path));
     }
-    if let Some(path) = image::built_for_tests("holdfast-operator")? {
+    if let Some(path) = xtask::programs::built_for_tests("holdfast-operator")? {
         return Ok(path);
     }
     let path = target().join("debug/holdfast-operator");

@@ -19,6 +19,7 @@
 //! A failed write may have been executed or not, so that nothing is expected of it. After each
 //! failure, the client tries the next URL, so that a missing member costs only one attempt.
 
+use std::error::Error as _;
 use std::io::BufRead as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -67,6 +68,8 @@ struct Written {
 struct Counts {
     writes: u64,
     failed: u64,
+    /// Failed writes, except those for which no connection was made.
+    failed_writes: u64,
     longest_gap: Duration,
     reads: u64,
     /// Acknowledged writes that a later read did not find.
@@ -84,11 +87,13 @@ impl Counts {
             .map_or((0, Duration::ZERO), |(first, last)| (first.revision, last.at - first.at));
         format!(
             "{{\"mark\":\"{name}\",\"writes\":{},\"failed\":{},\"longest_gap_ms\":{},\"reads\":{},\
-             \"lost\":{},\"disordered\":{},\"first_lost_revision\":{revision},\"lost_ms\":{}}}",
+             \"failed_writes\":{},\"lost\":{},\
+             \"disordered\":{},\"first_lost_revision\":{revision},\"lost_ms\":{}}}",
             self.writes,
             self.failed,
             self.longest_gap.as_millis(),
             self.reads,
+            self.failed_writes,
             self.lost,
             self.disordered,
             time.as_millis()
@@ -210,9 +215,13 @@ async fn write(mut members: Members, run: String, shared: Shared) {
     for number in 1_u64.. {
         let client = members.at(at);
         let highest = known(&shared).highest;
-        let written = attempt(client.put(&key(&run, number), &number.to_string())).await;
+        let answer =
+            timeout(ANSWER_LIMIT, client.put(&key(&run, number), &number.to_string())).await;
+        let was_sent = !matches!(&answer, Ok(Err(status)) if is_unconnected(status));
+        let written = answer.ok().and_then(Result::ok);
         {
             let mut known = known(&shared);
+            known.since.failed_writes += u64::from(was_sent && written.is_none());
             match written {
                 Some(revision) => {
                     let gap = known.last_answer.elapsed();
@@ -265,6 +274,12 @@ async fn read(mut members: Members, run: String, shared: Shared) {
         known.since.lost += u64::from(!is_there);
         known.since.disordered += u64::from(!is_in_place);
     }
+}
+
+/// Returns whether a request failed before it was sent. etcd's clients send it to another member.
+fn is_unconnected(status: &Status) -> bool {
+    let mut causes = std::iter::successors(status.source(), |cause| (*cause).source());
+    causes.any(|cause| cause.is::<tonic::ConnectError>())
 }
 
 async fn attempt<T>(call: impl Future<Output = Result<T, Status>>) -> Option<T> {

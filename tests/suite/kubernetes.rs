@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 
 use tests::programs::or_skip;
 
+mod alerts;
 mod chart;
 mod control_plane;
 mod definition;

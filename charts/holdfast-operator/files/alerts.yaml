@@ -1,10 +1,12 @@
 # The groups of the PrometheusRule. The template replaces RUNBOOKS with the URL of the runbooks.
+# Members share many metrics with every etcd, such as that of the control plane. The PodMonitor gives
+# theirs the labels cluster and container.
 groups:
   - name: holdfast-clusters
     rules:
       - alert: HoldfastQuorumLost
         expr: |-
-          holdfast_cluster_available == 0
+          holdfast_cluster_available == 0 unless on (namespace, name) holdfast_cluster_members_wanted == 0
         for: 1m
         labels:
           severity: critical
@@ -54,7 +56,7 @@ groups:
           runbook_url: RUNBOOKS/HoldfastOneMoreStopsWrites.md
       - alert: HoldfastNoLeader
         expr: |-
-          max by (namespace, cluster) (etcd_server_has_leader) == 0
+          max by (namespace, cluster) (etcd_server_has_leader{cluster!="", container=~"holdfast|", job!="kube-etcd"}) == 0
         for: 1m
         labels:
           severity: critical
@@ -66,7 +68,8 @@ groups:
           runbook_url: RUNBOOKS/HoldfastNoLeader.md
       - alert: HoldfastLeaderChangesOften
         expr: |-
-          max by (namespace, cluster) (increase(etcd_server_leader_changes_seen_total[15m])) > 4
+          max by (namespace, cluster) (increase(
+            etcd_server_leader_changes_seen_total{cluster!="", container=~"holdfast|", job!="kube-etcd"}[15m])) > 4
         labels:
           severity: warning
         annotations:
@@ -77,7 +80,8 @@ groups:
           runbook_url: RUNBOOKS/HoldfastLeaderChangesOften.md
       - alert: HoldfastSlowDisk
         expr: |-
-          histogram_quantile(0.99, sum by (namespace, cluster, pod, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m]))) > 0.1
+          histogram_quantile(0.99, sum by (namespace, cluster, pod, le) (rate(
+            etcd_disk_wal_fsync_duration_seconds_bucket{cluster!="", container=~"holdfast|", job!="kube-etcd"}[5m]))) > 0.1
         for: 10m
         labels:
           severity: warning
@@ -89,7 +93,9 @@ groups:
           runbook_url: RUNBOOKS/HoldfastSlowDisk.md
       - alert: HoldfastQuotaNearlyUsed
         expr: |-
-          max by (namespace, cluster) (etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes) > 0.8
+          max by (namespace, cluster) (
+            etcd_mvcc_db_total_size_in_use_in_bytes{cluster!="", container=~"holdfast|", job!="kube-etcd"}
+            / etcd_server_quota_backend_bytes) > 0.8
         for: 10m
         labels:
           severity: warning
@@ -103,8 +109,10 @@ groups:
       - alert: HoldfastBackupLate
         expr: |-
           time() - max by (namespace, cluster) (holdfast_backup_until_timestamp_seconds) > 300
-          unless on (namespace, cluster) label_replace(
-            holdfast_cluster_condition{type="BackupReady"} == 1, "cluster", "$1", "name", "(.*)")
+          unless (
+            max by (namespace, cluster) (holdfast_backup_failing) == 0
+            and time() - max by (namespace, cluster) (holdfast_backup_until_timestamp_seconds) < 3 * 3600
+          )
         for: 2m
         labels:
           severity: critical
@@ -142,6 +150,7 @@ groups:
       - alert: HoldfastRehearsalOld
         expr: |-
           time() - holdfast_cluster_rehearsal_timestamp_seconds > 21 * 24 * 3600
+          unless on (namespace, name) (holdfast_cluster_rehearsals_off or holdfast_cluster_members_wanted == 0)
         for: 1h
         labels:
           severity: warning
@@ -151,6 +160,22 @@ groups:
             Rehearsals do not start or do not end, so nobody knows whether the backups can
             be restored.
           runbook_url: RUNBOOKS/HoldfastRehearsalOld.md
+      - alert: HoldfastRehearsalMissing
+        expr: |-
+          max by (namespace, name) (max_over_time(holdfast_cluster_condition{type="BackupReady"}[1h]))
+          unless on (namespace, name) (
+            max_over_time(holdfast_cluster_rehearsal_timestamp_seconds[1h])
+            or holdfast_cluster_rehearsals_off or holdfast_cluster_members_wanted == 0
+          )
+        for: 8d
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the backups of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} have never passed a rehearsal'
+          description: >-
+            The cluster has had backups for more than a week, and no rehearsal has ended
+            well, so nobody knows whether they can be restored.
+          runbook_url: RUNBOOKS/HoldfastRehearsalMissing.md
       - alert: HoldfastRehearsalBlocked
         expr: |-
           holdfast_cluster_condition{type="BackupReady", reason="RehearsalBlocked"} == 0
@@ -287,7 +312,8 @@ groups:
           runbook_url: RUNBOOKS/HoldfastCheckpointsFail.md
       - alert: HoldfastProposalsFail
         expr: |-
-          sum by (namespace, cluster) (rate(etcd_server_proposals_failed_total[5m])) > 0.1
+          sum by (namespace, cluster) (rate(
+            etcd_server_proposals_failed_total{cluster!="", container=~"holdfast|", job!="kube-etcd"}[5m])) > 0.1
         for: 10m
         labels:
           severity: warning
@@ -315,11 +341,12 @@ groups:
       - alert: HoldfastOperatorDown
         expr: |-
           absent(holdfast_operator_is_leader == 1)
+          or (sum(increase(holdfast_operator_reconciles_total[10m])) == 0 and count(holdfast_cluster_ready) > 0)
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: 'no replica of the Holdfast operator is active'
+          summary: 'no replica of the Holdfast operator does any work'
           description: >-
             Clusters continue to serve, but nothing is repaired, scaled or updated, and
             their status is out of date.

@@ -46,13 +46,34 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 
-{{/* The operator's image. */}}
-{{- define "holdfast.image" -}}
-{{- if .Values.image.digest -}}
-{{- printf "%s@%s" .Values.image.repository .Values.image.digest -}}
-{{- else -}}
-{{- printf "%s:%s" .Values.image.repository (default .Chart.AppVersion .Values.image.tag) -}}
+{{/* The registry. With `--reuse-values` from version 0.1.0, the value is missing. */}}
+{{- define "holdfast.registry" -}}
+{{- .Values.registry | default "" | trimSuffix "/" -}}
 {{- end -}}
+
+{{/* The repository from which the operator's image is pulled. It is empty if the nodes must have the
+image. The default of version 0.1.0, which `--reuse-values` keeps, is not ours, and does not count. */}}
+{{- define "holdfast.repository" -}}
+{{- if not (has .Values.image.repository (list "" "ghcr.io/holdfast/holdfast-operator")) -}}
+{{- .Values.image.repository -}}
+{{- else if .Values.registry -}}
+{{- include "holdfast.registry" . }}/holdfast-operator
+{{- end -}}
+{{- end -}}
+
+{{/* The operator's image and its pull policy. */}}
+{{- define "holdfast.image" -}}
+{{- $pulled := include "holdfast.repository" . -}}
+{{- $repository := default "localhost/holdfast-operator" $pulled -}}
+{{- if .Values.image.digest -}}
+image: {{ printf "%s@%s" $repository .Values.image.digest }}
+{{- else -}}
+image: {{ printf "%s:%s" $repository (default .Chart.AppVersion .Values.image.tag) }}
+{{- end }}
+{{- if and (not $pulled) (eq .Values.image.pullPolicy "Always") }}
+{{- fail "image.pullPolicy is Always, but there is no registry to pull from: set the value registry" }}
+{{- end }}
+imagePullPolicy: {{ $pulled | empty | ternary "Never" .Values.image.pullPolicy }}
 {{- end -}}
 
 {{/* The security context of the pods. OpenShift assigns each namespace its own range of user IDs,

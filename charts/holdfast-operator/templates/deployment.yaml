@@ -1,3 +1,6 @@
+{{- if eq (toString .Values.enabled) "false" }}
+{{- fail "enabled is false, but only a parent chart acts on it: give its dependency `condition: holdfast-operator.enabled`" }}
+{{- end -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -38,8 +41,7 @@ spec:
       terminationGracePeriodSeconds: 10
       containers:
         - name: operator
-          image: {{ include "holdfast.image" . }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "holdfast.image" . | nindent 10 }}
           args:
             {{- if eq .Values.scope "Namespace" }}
             - --namespace={{ .Release.Namespace }}
@@ -49,6 +51,20 @@ spec:
             - --log-level={{ .Values.logLevel }}
             {{- with .Values.clusterDomain }}
             - --cluster-domain={{ . }}
+            {{- end }}
+            {{- $members := .Values.members | default dict }}
+            {{- if .Values.registry }}
+            - --registry={{ include "holdfast.registry" . }}
+            {{- with $members.imageDigest }}
+            - --member-image-digest={{ . }}
+            {{- end }}
+            {{- if dig "sharePullSecrets" true $members }}
+            {{- range .Values.imagePullSecrets }}
+            - {{ printf "--share-pull-secret=%s" .name | quote }}
+            {{- end }}
+            {{- end }}
+            {{- else if $members.imageDigest }}
+            {{- fail "members.imageDigest needs the value registry" }}
             {{- end }}
             {{- range .Values.extraArgs }}
             - {{ . | quote }}

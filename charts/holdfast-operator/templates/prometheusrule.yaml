@@ -11,6 +11,10 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  {{- $.Files.Get "files/alerts.yaml" | replace "RUNBOOKS" (trimSuffix "/" .runbooks) | nindent 2 }}
+  {{- /* `--reuse-values` keeps the default of version 0.1.0, which is not ours. */}}
+  {{- $isLinked := and .runbooks (not (hasPrefix "https://github.com/holdfast/holdfast/blob/main/" .runbooks)) }}
+  {{- $link := printf "runbook_url: %s/" (trimSuffix "/" .runbooks) }}
+  {{- $link = ternary $link "runbook: holdfast-operator/runbooks/" (not (empty $isLinked)) }}
+  {{- $.Files.Get "files/alerts.yaml" | replace "runbook_url: RUNBOOKS/" $link | nindent 2 }}
 {{- end }}
 {{- end }}

@@ -38,6 +38,9 @@ rules:
   - apiGroups: [""]
     resources: [services, serviceaccounts]
     verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [get, list, watch, create, patch, delete]
   # To restore backups on trial, and to put keys back to an earlier moment.
   - apiGroups: [batch]
     resources: [cronjobs, jobs]

@@ -283,7 +283,11 @@ impl Opener {
     fn key(&self) -> Result<LessSafeKey> {
         let State::Begun(head) = &self.state else { bail!("the head was read before") };
         let format = u32::from_le_bytes(head[4..8].try_into()?);
-        ensure!(format == FORMAT, "it has format {format}: use a newer release");
+        ensure!(
+            format == FORMAT,
+            "it has format {format}: use a version after {}",
+            env!("CARGO_PKG_VERSION")
+        );
         let wanted = &head[8..SALT_AT];
         let name = key_id(wanted);
         let Some(keys) = &self.keys else {

@@ -5,7 +5,9 @@
 //! state is read again without caches, and the deletion names UID and version.
 
 mod auth;
+mod clients;
 mod follow;
+mod metadata;
 mod recheck;
 mod recover;
 mod restore;
@@ -18,6 +20,7 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount};
+use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::jiff::Timestamp;
@@ -87,6 +90,8 @@ impl Executor<'_> {
                 self.delete::<PodDisruptionBudget>(&self.site.name, uid).await
             }
             Step::Certificate(step) => self.certificate(*step).await,
+            Step::Client(step) => self.client_secret(step).await,
+            Step::UpdateMetadata => self.update_metadata().await,
             Step::Auth(step) => self.auth(*step).await,
             Step::Follow(step) => self.follow(*step).await,
             Step::Recover(step) => self.recover(step).await,
@@ -181,6 +186,10 @@ impl Executor<'_> {
             Child::ClientCertificate | Child::PeerCertificate => {
                 self.apply_signed::<Certificate>(object, digest).await
             }
+            Child::PullSecret => self.apply_signed::<Secret>(object, digest).await,
+            Child::NetworkPolicy | Child::JobNetworkPolicy => {
+                self.apply_signed::<NetworkPolicy>(object, digest).await
+            }
             Child::Rehearsal => self.apply_signed::<CronJob>(object, digest).await,
             Child::Revert => {
                 // The approval may have been withdrawn.
@@ -197,6 +206,10 @@ impl Executor<'_> {
             Child::PeerService | Child::ClientService => self.delete::<Service>(&name, uid).await,
             Child::ClientCertificate | Child::PeerCertificate => {
                 self.delete::<Certificate>(&name, uid).await
+            }
+            Child::PullSecret => self.delete::<Secret>(&name, uid).await,
+            Child::NetworkPolicy | Child::JobNetworkPolicy => {
+                self.delete::<NetworkPolicy>(&name, uid).await
             }
             Child::Rehearsal => self.delete::<CronJob>(&name, uid).await,
             Child::Revert => self.delete::<Job>(&name, uid).await,
@@ -375,8 +388,7 @@ mod tests {
             name: "demo".into(),
             namespace: "shop".into(),
             uid: "u2".into(),
-            domain: "cluster.local".into(),
-            assigns_users: false,
+            ..Site::demo()
         };
         let found = |metadata: Value| -> ObjectMeta { serde_json::from_value(metadata).unwrap() };
         let owned = |kind: &str, name: &str, uid: &str| {

@@ -13,6 +13,7 @@ mod given;
 mod jobs;
 mod passwords;
 mod problems;
+mod pull_secrets;
 mod row;
 mod storage;
 mod table;
@@ -29,6 +30,7 @@ use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{
     Node, PersistentVolume, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount,
 };
+use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::core::{NamespaceResourceScope, PartialObjectMeta};
@@ -36,7 +38,7 @@ use kube::runtime::reflector::ObjectRef;
 use kube::runtime::{WatchStreamExt as _, watcher};
 use kube::{Api, Client, Resource, ResourceExt as _};
 use planner::crd::RaftCluster;
-use planner::observed::{ObservedBudget, ObservedChild, ObservedStatefulSet};
+use planner::observed::{ObservedChild, ObservedStatefulSet};
 use serde::de::DeserializeOwned;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
@@ -50,8 +52,10 @@ pub(crate) use given::UserSecrets;
 pub(crate) use jobs::{JobProblems, JobRow, newest_pod};
 pub(crate) use passwords::RootPasswords;
 pub(crate) use problems::{Missing, Problems};
+pub(crate) use pull_secrets::{DOCKER_CONFIG, PullSecrets};
 pub(crate) use row::{
-    ClaimRow, NodeRow, PodRow, RehearsalRow, Row, VolumeRow, error_line, one_line, own_status,
+    BudgetRow, ClaimRow, NodeRow, PodRow, RehearsalRow, Row, VolumeRow, error_line, one_line,
+    own_status,
 };
 pub(crate) use storage::ClassRow;
 use table::Writer;
@@ -83,9 +87,11 @@ pub(crate) struct Caches {
     /// ServiceAccounts of clusters.
     pub(crate) accounts: Arc<Table<ObservedChild>>,
     /// PodDisruptionBudgets of clusters.
-    pub(crate) budgets: Arc<Table<ObservedBudget>>,
+    pub(crate) budgets: Arc<Table<BudgetRow>>,
     /// Secrets of clusters that the operator or cert-manager created.
     pub(crate) secrets: Arc<Table<SecretSummary>>,
+    /// NetworkPolicies of clusters. Roles of version 0.1.0 do not allow reading them.
+    pub(crate) policies: Arc<Table<ObservedChild>>,
     /// All nodes.
     pub(crate) nodes: Arc<Table<NodeRow>>,
     /// All volumes.
@@ -94,6 +100,8 @@ pub(crate) struct Caches {
     pub(crate) classes: Arc<Table<ClassRow>>,
     /// Secrets that specifications name.
     pub(crate) given: UserSecrets,
+    /// The operator's credentials for its registry.
+    pub(crate) pull_secrets: PullSecrets,
     /// Passwords that specifications name.
     pub(crate) passwords: RootPasswords,
     /// How full the volumes are.
@@ -125,10 +133,12 @@ impl Caches {
             accounts: scope.follow::<PartialObjectMeta<ServiceAccount>, _>(),
             budgets: scope.follow::<PodDisruptionBudget, _>(),
             secrets: scope.follow::<Secret, _>(),
+            policies: scope.follow::<PartialObjectMeta<NetworkPolicy>, _>(),
             nodes: follow_all::<PartialObjectMeta<Node>, _>(&scope.client),
             volumes: follow_all::<PersistentVolume, _>(&scope.client),
             classes: follow_all::<StorageClass, _>(&scope.client),
             given: UserSecrets::default(),
+            pull_secrets: PullSecrets::default(),
             passwords: RootPasswords::default(),
             usage: VolumeUsage::default(),
             problems: Problems::default(),

@@ -2,8 +2,10 @@
 //!
 //! Each audience has two Secrets: one with the authorities (`ca.crt`, from oldest to newest, and
 //! `ca.key` of the newest), and one with the certificate and a copy of the bundle for clients.
-//! The planner decides when to issue and renew.
+//! Those of clients repeat their content under the names that hosted control planes read. The
+//! planner decides when to issue and renew.
 
+pub(crate) mod clients;
 mod given;
 
 use std::collections::BTreeMap;
@@ -24,10 +26,10 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use x509_parser::pem::Pem;
 
-use crate::children::{is_owned, metadata};
+use crate::children::{inherited, is_owned, metadata, signed};
 use crate::names::{Site, ours};
 
-pub(crate) use given::flaw;
+pub(crate) use given::{flaw, missing_extra_name};
 
 /// Lifetime of an authority.
 const AUTHORITY_LIFE: Duration = Duration::from_hours(2 * 365 * 24);
@@ -42,6 +44,9 @@ const BUNDLE: &str = "ca.crt";
 const AUTHORITY_KEY: &str = "ca.key";
 const CERTIFICATE: &str = "tls.crt";
 const KEY: &str = "tls.key";
+
+/// The names under which HyperShift reads bundle, certificate and key of a client.
+const HYPERSHIFT: [&str; 3] = ["etcd-client-ca.crt", "etcd-client.crt", "etcd-client.key"];
 
 /// The Secrets of one audience.
 #[derive(Clone, Copy, Debug, Default)]
@@ -116,6 +121,14 @@ pub(crate) struct SecretSummary {
     pub(crate) root_password: Option<Box<str>>,
     /// First required key that is missing or empty.
     lacks: Option<&'static str>,
+    /// Whether the content is also there under the names that hosted control planes read.
+    has_other_names: bool,
+    /// Fingerprint of the labels from `spec.clients`, if the Secret was created for a client.
+    client_labels: Option<Fingerprint>,
+    /// Digest of the specification that the Secret was built from, if it is a child.
+    pub(crate) digest: Box<str>,
+    /// Record of the inherited metadata.
+    pub(crate) inherited: Option<String>,
 }
 
 /// First ten bytes of a SHA-256 hash in hexadecimal.
@@ -141,6 +154,11 @@ impl SecretSummary {
             is_owned: is_owned(&secret.metadata),
             root_password: noted("root-password"),
             lacks: [BUNDLE, CERTIFICATE, KEY].into_iter().find(|key| !holds(secret, key)),
+            has_other_names: HYPERSHIFT.iter().all(|key| holds(secret, key))
+                || [AUTHORITY_KEY, CERTIFICATE, KEY].iter().all(|key| holds(secret, key)),
+            client_labels: noted("client-labels"),
+            digest: signed(&secret.metadata).into(),
+            inherited: inherited::found(&secret.metadata),
         })
     }
 
@@ -176,13 +194,15 @@ pub(crate) fn observed(
 ) -> ObservedPki {
     let newest = authority.and_then(|authority| authority.newest.as_ref());
     let bundle = authority.and_then(|authority| authority.bundle.as_ref());
+    let is_whole =
+        |it: &SecretSummary| it.is_owned && (it.has_other_names || audience == Audience::Peer);
     let leaf = leaf.and_then(|leaf| {
         Some(ObservedLeaf {
             validity: leaf.leaf?,
             is_by_newest: leaf.signer.as_ref() == newest,
             is_complete: leaf.hosts.as_ref() == Some(&hosts_digest(site, audience)),
             // Writing the Secret also restores a missing owner reference.
-            is_bundle_shared: leaf.is_owned
+            is_bundle_shared: is_whole(leaf)
                 && leaf.bundle.is_some()
                 && leaf.bundle.as_ref() == bundle,
         })
@@ -190,7 +210,7 @@ pub(crate) fn observed(
     ObservedPki {
         authorities: authority.map(|it| it.authorities.clone()).unwrap_or_default(),
         bundle_since: authority.and_then(|authority| authority.bundle_since),
-        is_owned: authority.is_none_or(|authority| authority.is_owned),
+        is_owned: authority.is_none_or(is_whole),
         leaf,
     }
 }
@@ -256,7 +276,7 @@ pub(crate) fn make(
             let leaf = secrets.leaf.with_context(|| format!("Secret {name} does not exist"))?;
             let held =
                 |key: &str| text(leaf, key).with_context(|| format!("Secret {name} has no {key}"));
-            let data = [(BUNDLE, bundle), (CERTIFICATE, held(CERTIFICATE)?), (KEY, held(KEY)?)];
+            let data = leaf_data(audience, [bundle, held(CERTIFICATE)?, held(KEY)?]);
             let notes =
                 ["authority", "hosts"].map(|key| (key, note(leaf, key).unwrap_or_default()));
             Ok(secret(site, &name, "kubernetes.io/tls", &data, &notes))
@@ -281,26 +301,43 @@ fn make_leaf(
     site: &Site,
     audience: Audience,
     bundle: &str,
-    (authority, authority_key): (&str, &str),
+    authority: (&str, &str),
     now: SystemTime,
 ) -> Result<Value> {
     let mut params = CertificateParams::new(site.hosts(audience))?;
     params.distinguished_name = named(&site.name);
-    params.key_usages = vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment];
     // Members accept connections and open them.
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+    let (certificate, key) = issue(params, authority, now)?;
+    let data = leaf_data(audience, [bundle.to_owned(), certificate, key]);
+    let (signer, hosts) = (fingerprint(authority.0), hosts_digest(site, audience));
+    let notes = [("authority", &*signer), ("hosts", &*hosts)];
+    Ok(secret(site, &site.leaf_secret(audience), "kubernetes.io/tls", &data, &notes))
+}
+
+/// Returns a new certificate and its key.
+fn issue(
+    mut params: CertificateParams,
+    (authority, authority_key): (&str, &str),
+    now: SystemTime,
+) -> Result<(String, String)> {
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment];
     params.use_authority_key_identifier_extension = true;
     params.not_before = (now - CLOCK_SKEW).into();
     params.not_after = (now + LEAF_LIFE).into();
     let issuer = Issuer::from_ca_cert_pem(authority, KeyPair::from_pem(authority_key)?)?;
     let key = KeyPair::generate()?;
-    let certificate = params.signed_by(&key, &issuer)?;
-    let data =
-        [(BUNDLE, bundle.to_owned()), (CERTIFICATE, certificate.pem()), (KEY, key.serialize_pem())];
-    let (signer, hosts) = (fingerprint(authority), hosts_digest(site, audience));
-    let notes = [("authority", &*signer), ("hosts", &*hosts)];
-    Ok(secret(site, &site.leaf_secret(audience), "kubernetes.io/tls", &data, &notes))
+    Ok((params.signed_by(&key, &issuer)?.pem(), key.serialize_pem()))
+}
+
+/// Returns the content of a Secret with bundle, certificate and key.
+fn leaf_data(audience: Audience, texts: [String; 3]) -> Vec<(&'static str, String)> {
+    let mut data: Vec<_> = [BUNDLE, CERTIFICATE, KEY].into_iter().zip(texts.clone()).collect();
+    if audience == Audience::Client {
+        data.extend(HYPERSHIFT.into_iter().zip(texts));
+    }
+    data
 }
 
 fn named(name: &str) -> DistinguishedName {
@@ -317,7 +354,11 @@ fn authority_secret(
     key: &str,
     since: &str,
 ) -> Value {
-    let data = [(BUNDLE, bundle.to_owned()), (AUTHORITY_KEY, key.to_owned())];
+    let mut data = vec![(BUNDLE, bundle.to_owned()), (AUTHORITY_KEY, key.to_owned())];
+    if audience == Audience::Client {
+        // Kamaji and cert-manager's CA issuer read the newest pair alone.
+        data.extend([(CERTIFICATE, newest(bundle).unwrap_or_default()), (KEY, key.to_owned())]);
+    }
     let notes = [("bundle-since", since)];
     secret(site, &site.authority_secret(audience), "Opaque", &data, &notes)
 }
@@ -332,10 +373,10 @@ pub(crate) fn secret(
 ) -> Value {
     let data: BTreeMap<&str, ByteString> =
         data.iter().map(|(key, text)| (*key, ByteString(text.clone().into_bytes()))).collect();
-    let notes: BTreeMap<String, &str> =
-        notes.iter().map(|(key, text)| (ours(key), *text)).collect();
     let mut metadata = metadata(site, name);
-    metadata["annotations"] = json!(notes);
+    for (key, text) in notes {
+        metadata["annotations"][ours(key)] = json!(text);
+    }
     metadata["labels"] = json!(site.secret_labels());
     json!({
         "apiVersion": "v1",

@@ -6,7 +6,9 @@
 
 pub(crate) mod backup;
 mod follow;
+pub(crate) mod inherited;
 mod job;
+mod network_policy;
 mod pod;
 mod rehearsal;
 pub(crate) mod revert;
@@ -16,6 +18,7 @@ mod stateful_set;
 mod tests;
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use planner::crd::RaftCluster;
 use planner::observed::{Audience, Child};
@@ -33,7 +36,7 @@ pub(crate) use stateful_set::stateful_set;
 pub(crate) fn wanted(cluster: &RaftCluster, site: &Site) -> BTreeMap<Child, Value> {
     let mut wanted = BTreeMap::from([
         (Child::PeerService, peer_service(site)),
-        (Child::ClientService, client_service(site)),
+        (Child::ClientService, client_service(cluster, site)),
     ]);
     if cluster.spec.pod_template.service_account_name.is_none() {
         wanted.insert(Child::ServiceAccount, service_account(site));
@@ -42,21 +45,31 @@ pub(crate) fn wanted(cluster: &RaftCluster, site: &Site) -> BTreeMap<Child, Valu
         [(Audience::Client, Child::ClientCertificate), (Audience::Peer, Child::PeerCertificate)]
     {
         if let CertificateSource::Issuer(issuer) = source(cluster, audience) {
-            let spec = json!({
+            let (addresses, names): (Vec<String>, Vec<String>) =
+                site.hosts(audience).into_iter().partition(|host| host.parse::<IpAddr>().is_ok());
+            let mut spec = json!({
                 "secretName": site.leaf_secret(audience),
                 "secretTemplate": {"labels": site.secret_labels()},
                 "issuerRef": {"name": issuer.name, "kind": issuer.kind, "group": "cert-manager.io"},
                 "commonName": site.name,
-                "dnsNames": site.hosts(audience).iter()
-                    .filter(|host| host.parse::<std::net::IpAddr>().is_err())
-                    .collect::<Vec<_>>(),
+                "dnsNames": names,
                 "usages": ["digital signature", "key encipherment", "server auth", "client auth"],
             });
+            // Many issuers refuse addresses, so only those that the user has asked for are named.
+            let asked: Vec<&String> =
+                addresses.iter().filter(|address| site.extra_names.contains(address)).collect();
+            if !asked.is_empty() {
+                spec["ipAddresses"] = json!(asked);
+            }
+            if !site.inherited.annotations.is_empty() {
+                spec["secretTemplate"]["annotations"] = json!(site.inherited.annotations);
+            }
             let name = site.leaf_secret(audience);
             let object = object(site, "cert-manager.io/v1", "Certificate", &name, ("spec", spec));
             wanted.insert(child, object);
         }
     }
+    wanted.extend(network_policy::policies(cluster, site));
     wanted.extend(revert::job(cluster, site).map(|job| (Child::Revert, job)));
     wanted.extend(rehearsal::cron_job(cluster, site).map(|job| (Child::Rehearsal, job)));
     wanted
@@ -77,7 +90,9 @@ pub(crate) fn budget(site: &Site, available_min: u32) -> Value {
 #[must_use]
 pub(crate) fn child_name(site: &Site, child: Child) -> String {
     match child {
-        Child::ServiceAccount | Child::ClientService => site.name.clone(),
+        Child::ServiceAccount | Child::ClientService | Child::NetworkPolicy => site.name.clone(),
+        Child::JobNetworkPolicy => format!("{}.jobs", site.name),
+        Child::PullSecret => site.pull_secret(),
         Child::PeerService => site.peer_service(),
         Child::ClientCertificate => site.leaf_secret(Audience::Client),
         Child::PeerCertificate => site.leaf_secret(Audience::Peer),
@@ -104,12 +119,14 @@ fn object(
 /// Returns the metadata of an object that is deleted with the cluster.
 #[must_use]
 pub(crate) fn metadata(site: &Site, name: &str) -> Value {
-    json!({
+    let mut metadata = json!({
         "name": name,
         "namespace": site.namespace,
         "labels": site.labels(),
         "ownerReferences": [owner(site)],
-    })
+    });
+    inherited::add(site, &mut metadata);
+    metadata
 }
 
 /// Returns an owner reference to the `RaftCluster`.
@@ -148,11 +165,21 @@ fn peer_service(site: &Site) -> Value {
     object(site, "v1", "Service", &site.peer_service(), ("spec", spec))
 }
 
-fn client_service(site: &Site) -> Value {
-    let spec = json!({
-        "type": "ClusterIP",
+fn client_service(cluster: &RaftCluster, site: &Site) -> Value {
+    let given = &cluster.spec.service;
+    let mut spec = json!({
+        "type": given.r#type,
         "selector": site.selector(),
         "ports": [port("client", CLIENT_PORT)],
     });
-    object(site, "v1", "Service", &site.name, ("spec", spec))
+    if !given.load_balancer_source_ranges.is_empty() {
+        spec["loadBalancerSourceRanges"] = json!(given.load_balancer_source_ranges);
+    }
+    let mut service = object(site, "v1", "Service", &site.name, ("spec", spec));
+    for (field, pairs) in [("labels", &given.labels), ("annotations", &given.annotations)] {
+        for (name, value) in pairs {
+            service["metadata"][field][name] = json!(value);
+        }
+    }
+    service
 }

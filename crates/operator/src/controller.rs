@@ -31,6 +31,8 @@ use tracing::{debug, info, warn};
 use crate::apply::{Executor, StaleObservation};
 use crate::backoff::{Backoffs, Retry};
 use crate::cache::{Caches, PAGE_LEN, error_line, one_line};
+use crate::errors::describe;
+use crate::image::DefaultImage;
 use crate::members::{Dialer, TooEarly};
 use crate::metrics::{Metrics, Refusal};
 use crate::names::{MANAGER, Site};
@@ -55,6 +57,8 @@ pub struct Settings {
     pub domain: String,
     /// Whether the platform assigns each namespace its own range of user IDs, and refuses others.
     pub assigns_users: bool,
+    /// The image of clusters that name none.
+    pub image: DefaultImage,
     /// Number of clusters that are reconciled concurrently.
     pub workers: u16,
     /// Name of this operator in events.
@@ -70,16 +74,17 @@ struct Context {
     metrics: Arc<Metrics>,
     domain: String,
     assigns_users: bool,
+    image: DefaultImage,
 }
 
 /// An error of a reconciliation.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
-    #[error("the cluster cannot be observed: {0:#}")]
+    #[error("the cluster cannot be observed: {}", describe(&**.0))]
     Observe(anyhow::Error),
-    #[error("the status cannot be written: {0}")]
+    #[error("the status cannot be written: {}", describe(.0))]
     Status(kube::Error),
-    #[error("{0}: {1:#}")]
+    #[error("{}: {}", .0, describe(&**.1))]
     Step(String, anyhow::Error),
 }
 
@@ -140,6 +145,7 @@ pub async fn run(client: Client, settings: Settings, metrics: Arc<Metrics>) {
         metrics,
         domain: settings.domain,
         assigns_users: settings.assigns_users,
+        image: settings.image,
         client,
     });
     // This is the only waiter: if several tasks waited for one cache, only one would be woken.
@@ -216,6 +222,8 @@ impl Context {
             uid: cluster.uid().unwrap_or_default(),
             domain: self.domain.clone(),
             assigns_users: self.assigns_users,
+            inherited: cluster.spec.inherited_metadata.clone(),
+            extra_names: cluster.spec.service.extra_names.clone(),
         }
     }
 
@@ -314,10 +322,10 @@ async fn reconcile_cluster(cluster: &RaftCluster, context: &Context) -> Result<A
         return Ok(Action::requeue(AFTER_WRITE));
     }
     let retry = backoffs.failure(namespace, name);
-    let view = observe(client, caches, dialer, cluster, &site, retry).await;
+    let view = observe(client, caches, dialer, (cluster, &site, &context.image), retry).await;
     let view = view.map_err(Failure::Observe)?;
     let plan = plan(&cluster.spec, &view.observed);
-    context.metrics.show(namespace, name, cluster.spec.replicas, &plan.status);
+    context.metrics.show(namespace, name, &cluster.spec, &plan.status);
 
     if cluster.status.as_ref() != Some(&plan.status) {
         let written = write_status(client, cluster, namespace, plan.status.clone()).await?;

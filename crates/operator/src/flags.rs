@@ -31,6 +31,17 @@ pub struct Flags {
     /// DNS domain of the Kubernetes cluster. By default it is read from /etc/resolv.conf.
     #[arg(long, env = "HOLDFAST_CLUSTER_DOMAIN")]
     pub cluster_domain: Option<String>,
+    /// Registry and path with the image `holdfast`, for clusters that name no repository. Without
+    /// it, their pods use the image that the nodes have, and never pull one.
+    #[arg(long, env = "HOLDFAST_REGISTRY", value_parser = parse_registry)]
+    pub registry: Option<String>,
+    /// Digest of that image in the operator's own version.
+    #[arg(long, env = "HOLDFAST_MEMBER_IMAGE_DIGEST", requires = "registry")]
+    pub member_image_digest: Option<String>,
+    /// Secret in the operator's namespace with credentials for the registry. It is copied into the
+    /// namespace of each cluster that uses the registry. Can be repeated.
+    #[arg(long, env = "HOLDFAST_SHARE_PULL_SECRET", requires = "registry", value_delimiter = ',')]
+    pub share_pull_secret: Vec<String>,
     /// Install or upgrade the CustomResourceDefinitions at start. For installations without Helm:
     /// deleting their manifest then keeps the definitions and all clusters.
     #[arg(long, env = "HOLDFAST_INSTALL_KIND")]
@@ -78,6 +89,14 @@ pub struct TrialFlags {
     /// Specification of the cluster, as JSON.
     #[arg(long, default_value = "{}", value_parser = parse_spec)]
     pub spec: Box<RaftClusterSpec>,
+}
+
+fn parse_registry(text: &str) -> Result<String, &'static str> {
+    let text = text.trim_end_matches('/');
+    let is_valid = !text.is_empty()
+        && !text.contains("//")
+        && text.chars().all(|c| c.is_ascii_alphanumeric() || "-._/:[]".contains(c));
+    is_valid.then(|| text.to_owned()).ok_or("write it like registry.example.com/holdfast")
 }
 
 fn parse_spec(text: &str) -> Result<Box<RaftClusterSpec>, serde_json::Error> {

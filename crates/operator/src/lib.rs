@@ -55,12 +55,14 @@ mod cert_manager;
 mod certificates;
 mod children;
 mod controller;
+mod errors;
 #[cfg(test)]
 mod fake_api;
 #[cfg(test)]
 mod fake_member;
 mod flags;
 mod http;
+mod image;
 mod lease;
 mod members;
 mod metrics;
@@ -73,8 +75,10 @@ mod reference;
 mod trial;
 
 pub use controller::{Settings, run};
+pub use errors::describe;
 pub use flags::{Command, Flags, LogFormat, TrialFlags};
 pub use http::{Pages, serve};
+pub use image::DefaultImage;
 pub use lease::LeaderElector;
 pub use metrics::Metrics;
 pub use platform::{assigns_users, install_kinds};

@@ -9,7 +9,10 @@ use anyhow::{Context as _, Result};
 use clap::Parser as _;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::{Api, Client};
-use operator::{Command, Flags, LeaderElector, LogFormat, Metrics, Settings, Trial, TrialFlags};
+use operator::{
+    Command, DefaultImage, Flags, LeaderElector, LogFormat, Metrics, Settings, Trial, TrialFlags,
+    describe,
+};
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::{error, info};
 
@@ -27,7 +30,7 @@ async fn main() -> ExitCode {
     match ended {
         Ok(code) => code,
         Err(error) => {
-            error!(error = format!("{error:#}"), "operator failed");
+            error!(error = describe(&*error), "operator failed");
             ExitCode::FAILURE
         }
     }
@@ -72,6 +75,12 @@ async fn run(flags: Flags) -> Result<ExitCode> {
         namespace: flags.namespace.clone(),
         domain: flags.cluster_domain.clone().unwrap_or_else(domain),
         assigns_users: operator::assigns_users(&client).await?,
+        image: DefaultImage {
+            registry: flags.registry.clone(),
+            digest: flags.member_image_digest.clone(),
+            namespace: flags.pod_namespace.clone(),
+            pull_secrets: flags.share_pull_secret.clone(),
+        },
         workers: flags.workers,
         identity: identity.clone(),
     };
@@ -88,7 +97,7 @@ async fn run(flags: Flags) -> Result<ExitCode> {
         if flags.install_kind
             && let Err(error) = operator::install_kinds(&client).await
         {
-            error!(error = format!("{error:#}"), "cannot install the definition of RaftCluster");
+            error!(error = describe(&*error), "cannot install the definition of RaftCluster");
             return;
         }
         metrics.lead(true);

@@ -28,6 +28,7 @@ use tonic::{Code, Request};
 
 use crate::cache::one_line;
 use crate::certificates::Identity;
+use crate::errors::describe;
 use crate::names::{CLIENT_PORT, Site};
 
 /// Timeout for establishing a connection.
@@ -171,7 +172,7 @@ impl Dialer {
                 Ok(connection) => connection,
                 Err(error) => {
                     let pod = ordinal.pod_name(&site.name);
-                    tracing::warn!(error = format!("{error:#}"), pod, "cannot connect to member");
+                    tracing::warn!(error = describe(&*error), pod, "cannot connect to member");
                     continue;
                 }
             };

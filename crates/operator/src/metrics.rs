@@ -7,7 +7,10 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use metrics::{Counter, Histogram, Page, Type, Unit};
 use parking_lot::Mutex;
-use planner::crd::{ConditionStatus, ConditionType, MemberStatus, RaftClusterStatus, Reason};
+use planner::crd::{
+    ConditionStatus, ConditionType, MemberStatus, RaftClusterSpec, RaftClusterStatus, Reason,
+    Rehearsal,
+};
 
 /// Upper bounds of the buckets for durations, in seconds.
 const BOUNDS: [f64; 8] = [0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0, 30.0];
@@ -97,11 +100,11 @@ impl Metrics {
         &self,
         namespace: &str,
         name: &str,
-        wanted: u32,
+        spec: &RaftClusterSpec,
         status: &RaftClusterStatus,
     ) {
         let key = (namespace.to_owned(), name.to_owned());
-        self.clusters.lock().insert(key, ClusterMetrics::of(wanted, status));
+        self.clusters.lock().insert(key, ClusterMetrics::of(spec, status));
     }
 
     /// Removes the metrics of a deleted cluster.
@@ -207,6 +210,11 @@ const CLUSTER_GAUGES: &[ClusterGauge] = &[
         |cluster| single(cluster.rehearsed_at),
     ),
     (
+        "holdfast_cluster_rehearsals_off",
+        "1 if spec.backup.rehearsal is Never. Absent otherwise.",
+        |cluster| single(cluster.never_rehearses.then_some(true)),
+    ),
+    (
         "holdfast_cluster_certificate_not_after_seconds",
         "Expiry of the client, peer or ca certificate, in seconds since 1970.",
         |cluster| {
@@ -254,6 +262,7 @@ struct ClusterMetrics {
     conditions: Box<[(ConditionType, ConditionStatus, Reason)]>,
     /// End of the last successful rehearsal, in seconds since 1970.
     rehearsed_at: Option<u64>,
+    never_rehearses: bool,
 }
 
 #[derive(Debug)]
@@ -264,7 +273,7 @@ struct QuorumMetrics {
 }
 
 impl ClusterMetrics {
-    fn of(wanted: u32, status: &RaftClusterStatus) -> ClusterMetrics {
+    fn of(spec: &RaftClusterSpec, status: &RaftClusterStatus) -> ClusterMetrics {
         let holds = |kind: ConditionType| {
             let found = status.conditions.iter().find(|found| found.r#type == kind);
             found.is_some_and(|found| found.status == ConditionStatus::True)
@@ -277,7 +286,11 @@ impl ClusterMetrics {
         ClusterMetrics {
             is_ready: holds(ConditionType::Ready),
             is_available: holds(ConditionType::Available),
-            wanted,
+            wanted: spec.replicas,
+            never_rehearses: spec
+                .backup
+                .as_ref()
+                .is_some_and(|it| it.rehearsal == Rehearsal::Never),
             quorum: status.quorum.as_ref().map(|quorum| QuorumMetrics {
                 voters: quorum.voters,
                 healthy: quorum.healthy_voters,
@@ -323,7 +336,9 @@ pub(crate) mod tests {
         });
         let status = serde_json::from_value(status).unwrap();
         let metrics = Metrics::default();
-        metrics.show("a", "x", 3, &planner::unknown(&status, 1, Default::default(), "why"));
+        let spec = json!({"backup": {"url": "pvc://b", "rehearsal": "Never"}});
+        let spec = serde_json::from_value(spec).unwrap();
+        metrics.show("a", "x", &spec, &planner::unknown(&status, 1, Default::default(), "why"));
         metrics.failed("a", "x", "step");
         metrics.refused(Refusal::TooEarly);
         metrics
@@ -354,8 +369,13 @@ pub(crate) mod tests {
         metrics.succeeded("b", "y");
         metrics.refused(Refusal::TooEarly);
         let status = RaftClusterStatus::default();
-        metrics.show("a", "x", 3, &planner::unknown(&status, 1, Default::default(), "why"));
-        metrics.show("b", "y", 3, &RaftClusterStatus::default());
+        metrics.show(
+            "a",
+            "x",
+            &RaftClusterSpec::default(),
+            &planner::unknown(&status, 1, Default::default(), "why"),
+        );
+        metrics.show("b", "y", &RaftClusterSpec::default(), &RaftClusterStatus::default());
         let text = metrics.text();
         for line in [
             "holdfast_operator_is_leader 1",

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kube::ResourceExt as _;
-use planner::crd::{RaftBackup, RaftCluster, TlsSource};
+use planner::crd::{InheritedMetadata, RaftBackup, RaftCluster, TlsSource};
 use planner::observed::{Audience, Ordinal};
 
 pub(crate) use planner::crd::ours;
@@ -40,6 +40,10 @@ pub(crate) struct Site {
     pub(crate) domain: String,
     /// Whether the platform assigns each namespace its own range of user IDs, and refuses others.
     pub(crate) assigns_users: bool,
+    /// Labels and annotations for all objects.
+    pub(crate) inherited: InheritedMetadata,
+    /// Further names and addresses by which clients reach the members.
+    pub(crate) extra_names: Vec<String>,
 }
 
 #[cfg(test)]
@@ -52,6 +56,8 @@ impl Site {
             uid: "u".into(),
             domain: "cluster.local".into(),
             assigns_users: false,
+            inherited: InheritedMetadata::default(),
+            extra_names: Vec::new(),
         }
     }
 }
@@ -180,6 +186,12 @@ impl Site {
         format!("{}-operator-token", self.name)
     }
 
+    /// Returns the name of the Secret with a copy of the operator's credentials for its registry.
+    #[must_use]
+    pub(crate) fn pull_secret(&self) -> String {
+        format!("{}-registry", self.name)
+    }
+
     /// Returns all names and addresses that a certificate for an audience must contain.
     #[must_use]
     pub(crate) fn hosts(&self, audience: Audience) -> Vec<String> {
@@ -203,6 +215,11 @@ impl Site {
                 "::1".to_owned(),
             ]),
         }
+        for name in self.extra_names.iter().filter(|_| audience == Audience::Client) {
+            if !hosts.contains(name) {
+                hosts.push(name.clone());
+            }
+        }
         hosts
     }
 
@@ -212,7 +229,7 @@ impl Site {
         BTreeMap::from([(ours("cluster"), self.name.clone())])
     }
 
-    /// Returns the labels of all objects of the cluster.
+    /// Returns the operator's labels for all objects of the cluster.
     #[must_use]
     pub(crate) fn labels(&self) -> BTreeMap<String, String> {
         let mut labels = self.selector();
@@ -230,7 +247,8 @@ impl Site {
     /// objects without an owner whose `instance` label names one of its applications.
     #[must_use]
     pub(crate) fn secret_labels(&self) -> BTreeMap<String, String> {
-        let mut labels = self.labels();
+        let mut labels = self.inherited.labels.clone();
+        labels.extend(self.labels());
         labels.remove("app.kubernetes.io/instance");
         labels
     }

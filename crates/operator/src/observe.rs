@@ -2,9 +2,11 @@
 
 mod auth;
 mod backup;
+mod clients;
 mod credentials;
 mod follow;
 mod leader_report;
+mod platform;
 mod pods;
 mod recover;
 mod revert;
@@ -27,8 +29,12 @@ use crate::cache::{Caches, Missing, Row as _, one_line};
 use crate::cert_manager::Certificate;
 use crate::certificates::{self, SecretSummary};
 use crate::children;
+use crate::errors::describe;
+use crate::image::DefaultImage;
 use crate::members::{Dialer, Member};
 use crate::names::{CertificateSource, Site, source};
+
+pub(crate) use platform::Inheritor;
 
 const AUDIENCES: [Audience; 2] = [Audience::Peer, Audience::Client];
 
@@ -40,6 +46,8 @@ pub(crate) struct View {
     pub(crate) wanted: BTreeMap<Child, Value>,
     /// The wanted StatefulSet, without its number of pods.
     pub(crate) wanted_pods: Value,
+    /// Kind, name and record of the objects that lack `spec.inheritedMetadata`.
+    pub(crate) outdated_metadata: Vec<(Inheritor, String, Option<String>)>,
     /// Connections to the members that answer.
     pub(crate) members: BTreeMap<Ordinal, Member>,
 }
@@ -54,21 +62,16 @@ pub(crate) async fn observe(
     client: &Client,
     caches: &Caches,
     dialer: &Dialer,
-    cluster: &RaftCluster,
-    site: &Site,
+    (cluster, site, default_image): (&RaftCluster, &Site, &DefaultImage),
     last_error: Option<String>,
 ) -> Result<View> {
     caches.ensure_complete()?;
-    let object = ObservedCluster {
-        name: site.name.clone(),
-        namespace: site.namespace.clone(),
-        uid: Uid(site.uid.clone()),
-        generation: cluster.metadata.generation.unwrap_or_default(),
-        is_deleting: cluster.metadata.deletion_timestamp.is_some(),
-        status: cluster.status.clone().unwrap_or_default(),
-    };
-    let wanted = children::wanted(cluster, site);
-    let wanted_pods = children::stateful_set(cluster, site, &object.token());
+    let object = observed_cluster(cluster, site);
+    let mut resolved = cluster.clone();
+    let image;
+    (resolved.spec.image, image) = default_image.resolve(cluster, site);
+    let mut wanted = children::wanted(&resolved, site);
+    let wanted_pods = children::stateful_set(&resolved, site, &object.token());
     for audience in AUDIENCES {
         if let CertificateSource::Secret(name) = source(cluster, audience) {
             caches.given.refresh(client, site, name, cluster.spec.replicas).await?;
@@ -93,20 +96,24 @@ pub(crate) async fn observe(
         None => leader_report::connect_in_the_clear(&pods.members).await,
     };
     let (mut children, issuer_error) = observed_children(client, caches, site, &wanted).await;
+    let (platform, found) =
+        platform::observe((client, caches), (cluster, site, default_image), image, &mut wanted)
+            .await;
+    children.extend(found);
     let (job, rehearsal) = backup::rehearsal(client, caches, cluster, site).await;
     children.extend(job.map(|job| (Child::Rehearsal, job)));
     let (job, revert) = revert::observe(client, caches, cluster, site).await?;
     children.extend(job.map(|job| (Child::Revert, job)));
     let recover =
         recover::observe((client, caches, site), known, &pods.members, pods.reports).await;
-    let observed = Observed {
+    let mut observed = Observed {
         now: Timestamp::now(),
         cluster: object,
         wanted: wanted.iter().map(|(child, body)| (*child, children::digest(body))).collect(),
         wanted_pods: children::digest(&wanted_pods),
         wanted_claims: children::digest(&wanted_pods["spec"]["volumeClaimTemplates"]),
         children,
-        budget: caches.budgets.get(site, &site.name),
+        budget: caches.budgets.get(site, &site.name).map(|row| row.observed),
         stateful_set,
         problems: caches.problems.ask(client, site, &missing).await,
         pods: pods.observed,
@@ -114,6 +121,8 @@ pub(crate) async fn observe(
         certificates: observed_certificates(caches, cluster, site),
         issued: external_certificates(caches, cluster, site),
         issuer_error,
+        clients: clients::observe(client, caches, cluster, site).await?,
+        platform,
         auth,
         follow,
         backup,
@@ -124,7 +133,20 @@ pub(crate) async fn observe(
         recover,
         leader_report,
     };
-    Ok(View { observed, wanted, wanted_pods, members: pods.members })
+    platform::explain(caches, &mut observed);
+    let outdated_metadata = platform::outdated_metadata(caches, site);
+    Ok(View { observed, wanted, wanted_pods, outdated_metadata, members: pods.members })
+}
+
+fn observed_cluster(cluster: &RaftCluster, site: &Site) -> ObservedCluster {
+    ObservedCluster {
+        name: site.name.clone(),
+        namespace: site.namespace.clone(),
+        uid: Uid(site.uid.clone()),
+        generation: cluster.metadata.generation.unwrap_or_default(),
+        is_deleting: cluster.metadata.deletion_timestamp.is_some(),
+        status: cluster.status.clone().unwrap_or_default(),
+    }
 }
 
 /// Returns the ordinals that have a pod or a member, and therefore a volume, unless it is lost.
@@ -188,7 +210,7 @@ async fn observed_children(
         if wanted.contains_key(&child) {
             match observed_certificate(client, caches, site, child).await {
                 Ok(found) => add(child, found),
-                Err(error) => issuer_error = Some(one_line(&format!("{error:#}"))),
+                Err(error) => issuer_error = Some(one_line(&describe(&*error))),
             }
         } else if secret.is_some_and(|secret| secret.is_issued) {
             // A Certificate that is no longer wanted writes into the Secret until it is deleted. If

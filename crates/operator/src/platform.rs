@@ -9,6 +9,7 @@ use planner::crd::{backup_definition, definition};
 use serde_json::Value;
 use tracing::warn;
 
+use crate::errors::describe;
 use crate::names::MANAGER;
 
 /// API group that exists only on OpenShift.
@@ -34,7 +35,7 @@ pub async fn assigns_users(client: &Client) -> Result<bool> {
 pub async fn install_kinds(client: &Client) -> Result<()> {
     install_kind(client, definition()).await?;
     if let Err(error) = install_kind(client, backup_definition()).await {
-        let error = format!("{error:#}");
+        let error = describe(&*error);
         warn!(error, "cannot install the definition of RaftBackup: apply install.yaml again");
     }
     Ok(())

@@ -9,6 +9,8 @@ use kube::{Client, ResourceExt as _};
 use planner::crd::{ConditionStatus, ConditionType, RaftCluster, RaftClusterSpec, Retention};
 use tokio::time::{Instant, sleep};
 
+use crate::errors::describe;
+
 /// Interval between requests for the status.
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -69,7 +71,7 @@ impl Trial {
             // The API server may be unavailable for a moment.
             let progress = match clusters.get(&self.name).await {
                 Ok(cluster) => Progress::of(&cluster),
-                Err(error) => Progress::Waits(error.to_string()),
+                Err(error) => Progress::Waits(describe(&error)),
             };
             let now = progress.to_string();
             if now != said {

@@ -7,9 +7,12 @@
 
 mod auth;
 mod backup;
+mod clients;
 mod condition;
 mod definition;
 mod follow;
+mod image;
+mod platform;
 mod raft_backup;
 mod recover;
 mod restore;
@@ -21,7 +24,7 @@ mod storage;
 mod tls;
 
 use k8s_openapi::api::core::v1::{
-    Affinity, LocalObjectReference, ResourceRequirements, Toleration, TopologySpreadConstraint,
+    Affinity, PodSecurityContext, ResourceRequirements, Toleration, TopologySpreadConstraint,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::CustomResource;
@@ -37,6 +40,7 @@ pub use backup::{
     EncryptionKeyRef, KeepSpec, KeysRef, OtherHistory, PlatformIdentity, Rehearsal,
     RestorableRange, ServerSideEncryption,
 };
+pub use clients::{ClientSecret, ClientSpec, client_secrets};
 pub use condition::{ConditionStatus, ConditionType, Reason};
 pub use definition::{
     DEFINITION_DIRECTORIES, backup_definition, definition, definition_yaml, definitions,
@@ -44,6 +48,8 @@ pub use definition::{
 pub use follow::{
     FollowLogin, FollowSpec, FollowState, FollowStatus, FollowTls, SourcePasswordRef,
 };
+pub use image::{ImageSpec, ImageStatus, PullPolicy};
+pub use platform::{InheritedMetadata, NetworkPolicySpec, ServiceSpec, ServiceType};
 pub use raft_backup::{
     BackupCondition, BackupReason, KeepReason, RaftBackup, RaftBackupSpec, RaftBackupStatus,
 };
@@ -173,18 +179,36 @@ pub struct RaftClusterSpec {
     /// Additions to the pods: labels, annotations and scheduling. The pods of rehearsals and
     /// reverts get them too, except for `topologySpreadConstraints`.
     pub pod_template: PodTemplateSpec,
+    /// Labels and annotations for every object that the operator creates for this cluster, also for
+    /// volume claims and pods. A change restarts the members, one at a time.
+    #[serde(skip_serializing_if = "is_default")]
+    pub inherited_metadata: InheritedMetadata,
+    /// The Service that clients connect to.
+    #[serde(skip_serializing_if = "is_default")]
+    pub service: ServiceSpec,
+    /// NetworkPolicies that allow the cluster's traffic in a namespace that denies all by default.
+    #[serde(skip_serializing_if = "is_default")]
+    pub network_policy: NetworkPolicySpec,
     /// How members are spread over nodes or zones.
     pub scheduling: SchedulingSpec,
     /// TLS of connections to clients and between members.
     pub tls: TlsSpec,
-    /// Authentication of clients. If it is removed, authentication stays as it is.
+    /// Clients that get a certificate of their own, which the operator renews.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
+    pub clients: Vec<ClientSpec>,
+    /// Authentication of clients. Adding it restarts the members, one at a time. The certificate in
+    /// the Secret `NAME-client-tls` then works only if there is a user `NAME`. If it is removed,
+    /// authentication stays as it is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auth: Option<AuthSpec>,
     /// Cluster to follow, the source: an etcd or Holdfast cluster. This cluster copies it revision
     /// by revision, and takes no writes until it is promoted. Only for new clusters.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub follow: Option<FollowSpec>,
-    /// Where and how the cluster is backed up: every moment can be restored.
+    /// Where and how the cluster is backed up: every moment can be restored. Adding or changing it
+    /// restarts the members, one at a time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupSpec>,
     /// The backup with which this cluster begins if it is created without volumes. `{}` means the
@@ -220,38 +244,6 @@ pub struct RaftClusterSpec {
     pub progress_deadline_seconds: u32,
 }
 
-/// Container image of the members.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
-#[serde(default, rename_all = "camelCase")]
-pub struct ImageSpec {
-    /// Registry and name of the image, without a tag.
-    #[schemars(length(max = 255))]
-    #[schemars(extend("x-kubernetes-validations" = rules(rule::REPOSITORY)))]
-    pub repository: String,
-    /// Digest of the image (`sha256:…`), used instead of a tag.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 128))]
-    #[schemars(extend("x-kubernetes-validations" = rules(rule::DIGEST)))]
-    pub digest: Option<String>,
-    /// When nodes pull the image.
-    pub pull_policy: PullPolicy,
-    /// Secrets with credentials for the registry.
-    #[schemars(length(max = 8))]
-    #[schemars(extend("x-kubernetes-validations" = rules(rule::PULL_SECRETS)))]
-    pub pull_secrets: Vec<LocalObjectReference>,
-}
-
-/// When nodes pull the image.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PullPolicy {
-    /// At every start of a container.
-    Always,
-    /// If the node does not have it.
-    IfNotPresent,
-    /// Never. The image must be on the node already.
-    Never,
-}
-
 /// Additions to the pods: labels, annotations and scheduling.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(default, rename_all = "camelCase")]
@@ -283,6 +275,10 @@ pub struct PodTemplateSpec {
     #[schemars(length(max = 253))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::SERVICE_ACCOUNT)))]
     pub service_account_name: Option<String>,
+    /// Fields of the pods' security context that replace the defaults. `runAsGroup` and `fsGroup`
+    /// follow `runAsUser` unless they are set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub security_context: Option<PodSecurityContext>,
 }
 
 /// Labels and annotations of the pods.
@@ -374,6 +370,11 @@ pub struct DisruptionBudgetSpec {
 
 // === Defaults: a cluster fit for production ===
 
+/// Keeps a field that is not used out of the stored object.
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
 impl Default for RaftClusterSpec {
     fn default() -> RaftClusterSpec {
         let quantities = |pairs: &[(&str, &str)]| {
@@ -395,8 +396,12 @@ impl Default for RaftClusterSpec {
                 claims: None,
             },
             pod_template: PodTemplateSpec::default(),
+            inherited_metadata: InheritedMetadata::default(),
+            service: ServiceSpec::default(),
+            network_policy: NetworkPolicySpec::default(),
             scheduling: SchedulingSpec::default(),
             tls: TlsSpec::default(),
+            clients: Vec::new(),
             auth: None,
             follow: None,
             backup: None,
@@ -410,17 +415,6 @@ impl Default for RaftClusterSpec {
             lost: Vec::new(),
             paused: false,
             progress_deadline_seconds: 600,
-        }
-    }
-}
-
-impl Default for ImageSpec {
-    fn default() -> ImageSpec {
-        ImageSpec {
-            repository: "ghcr.io/holdfast/holdfast".to_owned(),
-            digest: None,
-            pull_policy: PullPolicy::IfNotPresent,
-            pull_secrets: Vec::new(),
         }
     }
 }

@@ -5,6 +5,7 @@ pub(crate) mod auth;
 pub(crate) mod autogrow;
 pub(crate) mod canary;
 pub(crate) mod certificate;
+pub(crate) mod clients;
 pub(crate) mod follow;
 pub(crate) mod on_demand;
 pub(crate) mod recover;
@@ -19,8 +20,8 @@ pub(crate) mod versions;
 pub(crate) mod volumes;
 
 use crate::crd::Retention;
-use crate::observed::{Child, Identity, Mark, Membership, Ordinal, View, quorum};
-use crate::step::{Next, Step};
+use crate::observed::{Audience, Child, Identity, Mark, Membership, Ordinal, View, quorum};
+use crate::step::{CertificateStep, Next, Step};
 use refuse::Refusal;
 
 /// Seconds that a cluster waits for its first pod before another member may bootstrap it.
@@ -61,6 +62,9 @@ const SERVING: &[Check] = &[
     scale::surplus_volume,
     auth::switch,
     follow::promotion,
+    clients::step,
+    metadata,
+    access,
     jobs,
 ];
 
@@ -81,6 +85,9 @@ const LEADERLESS: &[Check] = &[
     volumes::growth,
     roll::broken_pod,
     roll::refused_pod,
+    clients::step,
+    metadata,
+    access,
     jobs,
 ];
 
@@ -95,6 +102,7 @@ const NOT_FORMED: &[Check] = &[
     stateful_set,
     roll::broken_pod,
     repair::pod_without_volume,
+    access,
     form,
 ];
 
@@ -194,8 +202,9 @@ fn children(view: &View<'_>) -> Next {
     let issuer_error = view.observed.issuer_error.as_ref();
     let is_possible = |child: &Child| match child {
         Child::ClientCertificate | Child::PeerCertificate => issuer_error.is_none(),
-        Child::ServiceAccount | Child::PeerService | Child::ClientService => true,
-        Child::Rehearsal | Child::Revert => false,
+        Child::ServiceAccount | Child::PeerService | Child::PullSecret => true,
+        Child::ClientService => !view.observed.children.contains_key(child),
+        Child::NetworkPolicy | Child::JobNetworkPolicy | Child::Rehearsal | Child::Revert => false,
     };
     let mut possible = view.observed.wanted.keys().filter(|child| is_possible(child));
     if let Some(child) = possible.find(|child| is_outdated(view, **child)) {
@@ -221,10 +230,20 @@ fn is_outdated(view: &View<'_>, child: Child) -> bool {
     view.observed.wanted.get(&child).is_some_and(|digest| found != Some(digest))
 }
 
+/// Applies the NetworkPolicies, and changes of the clients' Service. This comes late, because a
+/// quota or a policy may refuse them, which must hold up no repair and no renewal.
+fn access(view: &View<'_>) -> Next {
+    let children = [Child::NetworkPolicy, Child::JobNetworkPolicy, Child::ClientService];
+    let outdated = children.into_iter().find(|child| is_outdated(view, *child));
+    outdated.map_or(Next::Nothing, |child| Next::Step(Step::ApplyChild(child)))
+}
+
 /// Creates the Job of a revert, and applies the CronJob of the rehearsals. This is the last check,
 /// so that a policy or a quota that refuses them holds up no repair.
 fn jobs(view: &View<'_>) -> Next {
-    if is_outdated(view, Child::Revert) {
+    if refuse::beyond_version(view).is_some() {
+        Next::Nothing
+    } else if is_outdated(view, Child::Revert) {
         Next::Step(Step::ApplyChild(Child::Revert))
     } else if view.observed.rehearsal.is_possible && is_outdated(view, Child::Rehearsal) {
         Next::Step(Step::ApplyChild(Child::Rehearsal))
@@ -234,9 +253,19 @@ fn jobs(view: &View<'_>) -> Next {
 }
 
 fn certificates(view: &View<'_>) -> Next {
+    let retire = CertificateStep::RetireAuthorities(Audience::Client);
     match certificate::step(&view.observed.certificates, view.observed.now) {
+        Some(step) if step == retire && clients::uses_old_authority(view) => Next::Nothing,
         Some(step) => Next::Step(Step::Certificate(step)),
         None => Next::Nothing,
+    }
+}
+
+/// Updates labels and annotations of the objects that no other step rewrites for them.
+fn metadata(view: &View<'_>) -> Next {
+    match view.observed.platform.has_outdated_metadata {
+        true => Next::Step(Step::UpdateMetadata),
+        false => Next::Nothing,
     }
 }
 

@@ -22,12 +22,13 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 
 use k8s_openapi::jiff::Timestamp;
 
-use crate::crd::RaftClusterStatus;
+use crate::crd::{ImageStatus, RaftClusterStatus};
 
 pub use auth::{AppliedPassword, AuthReport, ObservedAuth, ObservedToken, Password, RootUser};
 pub use backup::{BackupReport, BackupState, ObservedRehearsal, RehearsalJob, reported_time};
 pub use certificate::{
-    Audience, ExternalCertificate, ObservedCertificates, ObservedLeaf, ObservedPki, Validity,
+    Audience, ExternalCertificate, ObservedCertificates, ObservedClientSecret, ObservedLeaf,
+    ObservedPki, Validity,
 };
 pub use child::{Child, ObservedBudget, ObservedChild, ObservedStatefulSet};
 pub use follow::{FollowReport, may_be_following};
@@ -40,6 +41,7 @@ pub use revert::{Counts, Differences, ObservedRevert, RevertJob, RevertOutcome};
 pub use volume::{Location, Mark, ObservedStorage, ObservedVolume, RefusedSize, Resize};
 
 pub(crate) use certificate::first_to_expire;
+pub(crate) use recover::recovery_due_at;
 pub(crate) use view::{Identity, Loss, View, has_former_data, quorum};
 
 /// The observed state of a cluster.
@@ -73,6 +75,10 @@ pub struct Observed {
     pub issued: BTreeMap<Audience, ExternalCertificate>,
     /// Why the operator cannot create Certificates for cert-manager, if it cannot.
     pub issuer_error: Option<String>,
+    /// Secrets for `spec.clients` that exist, by name.
+    pub clients: BTreeMap<String, ObservedClientSecret>,
+    /// What depends on the operator's own settings and rights.
+    pub platform: ObservedPlatform,
     /// Users and the operator's token.
     pub auth: ObservedAuth,
     /// A member's report about following. `None` if no member answers, or if the cluster does not
@@ -111,9 +117,21 @@ impl Observed {
         self.leader_report.is_some().hash(&mut hasher);
         self.follow.as_ref().map(|report| report.state).hash(&mut hasher);
         self.backup.as_ref().map(|report| report.state).hash(&mut hasher);
-        (&self.rehearsal, &self.revert).hash(&mut hasher);
+        (&self.rehearsal, &self.revert, &self.clients).hash(&mut hasher);
+        (self.platform.has_outdated_metadata, &self.platform.without_effect).hash(&mut hasher);
         hasher.finish()
     }
+}
+
+/// What depends on the operator's own settings and rights.
+#[derive(Clone, Debug, Default)]
+pub struct ObservedPlatform {
+    /// The image in the wanted pod template.
+    pub image: Option<ImageStatus>,
+    /// Whether Secrets, volume claims or the PodDisruptionBudget lack `spec.inheritedMetadata`.
+    pub has_outdated_metadata: bool,
+    /// Fields of the specification that the operator cannot follow, each with the reason.
+    pub without_effect: Vec<String>,
 }
 
 /// The `RaftCluster`, without its specification.

@@ -6,6 +6,7 @@ mod condition;
 mod events;
 mod follow;
 mod ignored;
+mod notices;
 mod operation;
 mod recover;
 mod rehearsal;
@@ -54,6 +55,9 @@ pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus 
         leader: leader(view).or_else(|| before.leader.clone()),
         quorum: quorum_status(view).or_else(|| quorum_without_leader(before.quorum.as_ref())),
         versions: version_status(view),
+        image: (observed.platform.image.clone())
+            .filter(|_| decide::versions::has_started(view))
+            .or_else(|| before.image.clone()),
         template: Some(before.template_for(&view.spec.version)),
         operation: operation::operation(view, decision),
         follow: follow::status(view),

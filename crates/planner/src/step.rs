@@ -15,7 +15,7 @@ use std::fmt;
 use crate::observed::{Child, Mark, MemberId, Ordinal, Uid};
 
 pub use auth::AuthStep;
-pub use certificate::CertificateStep;
+pub use certificate::{CertificateStep, ClientStep};
 pub use event::{Event, EventReason, PublishAfter, Severity};
 pub use follow::FollowStep;
 pub use recover::{RecoverStep, Survivor};
@@ -58,6 +58,10 @@ pub enum Step {
     DeleteBudget(Uid),
     /// Issue or renew a certificate.
     Certificate(CertificateStep),
+    /// Change a Secret for `spec.clients`.
+    Client(ClientStep),
+    /// Write `spec.inheritedMetadata` to Secrets, volume claims and the PodDisruptionBudget.
+    UpdateMetadata,
     /// Change authentication, or the operator's token.
     Auth(AuthStep),
     /// Promote a cluster that follows another one, or call that off.
@@ -125,6 +129,8 @@ impl fmt::Display for Step {
             }
             Step::DeleteBudget(_) => f.write_str("delete PodDisruptionBudget"),
             Step::Certificate(step) => write!(f, "{step}"),
+            Step::Client(step) => write!(f, "{step}"),
+            Step::UpdateMetadata => f.write_str("update labels and annotations"),
             Step::Auth(step) => write!(f, "{step}"),
             Step::Follow(step) => write!(f, "{step}"),
             Step::Storage(step) => write!(f, "{step}"),

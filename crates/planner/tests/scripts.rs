@@ -13,6 +13,8 @@
 //! | `volume 1 gone` | also `absent`, `deleting`, `unmarked`, `leftover`, `foreign`, … |
 //! | `member 1 silent` | also `absent`, `learner`, `unstarted`, `lag=5000`, `version=0.1.0` |
 //! | `issued 20` | certificates of others expire in 20 hours; also `nothing`, `half` |
+//! | `authority renewed` | the authority of clients; also `settled`, `added` |
+//! | `client demo-client-a due` | a Secret for `spec.clients`: see `client_secret` |
 //! | `auth on root=hidden …` | what members report of users, and what Secrets hold: see `auth` |
 //! | `follow following lag=5` | what members report of following another cluster: see `follow` |
 //! | `backup failing age=40` | what the leader reports about backups: see `backup` |

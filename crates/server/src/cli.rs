@@ -5,9 +5,11 @@
 //! Flags are parsed like those of a member, but an unknown flag is always an error.
 
 mod backup;
+mod completions;
 mod failure;
 mod follow;
 mod import;
+mod man;
 mod options;
 mod restore;
 mod snapshot;
@@ -40,7 +42,7 @@ pub(crate) struct Command {
 }
 
 /// All commands, in the order of the help.
-pub(crate) const COMMANDS: &[Command] = &[
+pub(crate) static COMMANDS: &[Command] = &[
     status::COMMAND,
     backup::pins::CREATE,
     backup::pins::RELEASE,
@@ -57,6 +59,18 @@ pub(crate) const COMMANDS: &[Command] = &[
     follow::CANCEL,
     follow::RESTART,
     verify::COMMAND,
+    completions::COMMAND,
+    Command {
+        name: "man",
+        arguments: "",
+        summary: "Print the manual page.",
+        flags: &[],
+        run: |options, out| {
+            no_words(options)?;
+            man::print(COMMANDS, out)?;
+            Ok(ExitCode::SUCCESS)
+        },
+    },
 ];
 
 /// The end of the list of commands in the help.
@@ -72,9 +86,14 @@ or ETCD_DATA_DIR.
 ";
 
 impl Command {
+    /// Returns the name with the arguments.
+    pub(crate) fn line(&self) -> String {
+        format!("{} {}", self.name, self.arguments).trim_end().to_owned()
+    }
+
     /// Returns the command line and the summary, as the help shows them.
     fn usage(&self) -> String {
-        format!("{} {}\n    {}", self.name, self.arguments, self.summary)
+        format!("{}\n    {}", self.line(), self.summary)
     }
 
     /// Returns the second word of the name, if the first one is `group`.
@@ -112,6 +131,11 @@ fn dispatch(
         [] | ["help"] | ["help", "help" | "version"] => print_help(out)?,
         ["help" | "version", word] if is_help(word) => print_help(out)?,
         ["version"] => print_version(out)?,
+        [completions::REQUEST, words @ ..] => {
+            for word in completions::candidates(COMMANDS, words) {
+                writeln!(out, "{word}")?;
+            }
+        }
         ["version", word, ..] => bail!("unexpected argument `{word}`: `version` takes none"),
         ["help", ..] => {
             return dispatch(&[&arguments[1..], &["--help".into()]].concat(), environment, out);

@@ -121,8 +121,8 @@ fn reference_of_commands_is_current() {
     let mut text = COMMANDS_INTRODUCTION.to_owned();
     let mut shared = BTreeMap::new();
     for command in COMMANDS {
-        let (name, arguments, summary) = (command.name, command.arguments, command.summary);
-        text += &format!("\n## {name}\n\n`holdfast {name} {arguments}`\n\n{summary}\n");
+        let (name, line, summary) = (command.name, command.line(), command.summary);
+        text += &format!("\n## {name}\n\n`holdfast {line}`\n\n{summary}\n");
         let (common, own): (Vec<&Group>, Vec<&Group>) =
             command.flags.iter().partition(|group| is_shared(group));
         if !own.is_empty() {

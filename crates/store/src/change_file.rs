@@ -106,7 +106,10 @@ pub enum ChangeFileError {
     #[error("it is no file with changes")]
     Other,
     /// This program does not support the format.
-    #[error("it has format {0}, but only format {FORMAT} is supported: use a newer release")]
+    #[error(
+        "it has format {0}, but version {version} supports only format {FORMAT}: use a later one",
+        version = env!("CARGO_PKG_VERSION")
+    )]
     Format(u32),
     /// It is incomplete or damaged.
     #[error("it is incomplete or damaged")]

@@ -27,7 +27,7 @@ use crate::ci::setup::Setup;
 use crate::ci::steps::{BUILD, STEPS};
 use crate::ci::summary::Summary;
 use crate::command::{CommandLine, exit_code};
-use crate::image::PROGRAMS;
+use crate::programs::PROGRAMS;
 use crate::record::{Verdict, skips_nothing};
 use crate::tools::FROM_SOURCE;
 use crate::workspace::Workspace;
@@ -145,7 +145,7 @@ mod tests {
     #[test]
     fn full_gate_has_every_step_once() {
         let mut all = names(true, &[]);
-        assert!(all.contains(&"dist") && !names(false, &[]).contains(&"dist"));
+        assert!(all.contains(&"release") && !names(false, &[]).contains(&"release"));
         all.sort_unstable();
         all.dedup();
         assert_eq!(all.len(), STEPS.len());

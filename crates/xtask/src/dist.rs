@@ -18,19 +18,22 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{ExitCode, Stdio};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 use serde_json::json;
-use sha2::{Digest as _, Sha256};
 
-use crate::command::cargo_command;
+use crate::arch::Arch;
+use crate::command::{cargo_command, quoted};
 use crate::dist::fit::Fit;
-use crate::workspace::Workspace;
+use crate::files::sha256;
+use crate::workspace::{Workspace, output};
 
 /// Path of the compiler profile, relative to the root of the workspace.
 pub const PROFILE: &str = ".cargo/holdfast.profdata";
-/// Platform of the shipped programs.
-const TARGET: &str = "x86_64-unknown-linux-gnu";
+/// Architecture on which the profile was recorded. It fits no other.
+const PROFILED: Arch = Arch::Amd64;
+/// Variable with the commit that the server shows.
+pub(crate) const COMMIT: &str = "HOLDFAST_GIT_SHA";
 /// Variables with which cargo would replace our flags.
 const FLAG_VARIABLES: [&str; 2] = ["RUSTFLAGS", "CARGO_ENCODED_RUSTFLAGS"];
 
@@ -42,6 +45,27 @@ pub(crate) struct Binary {
 }
 
 pub(crate) const SERVER: Binary = Binary { name: "holdfast", package: "server" };
+pub(crate) const OPERATOR: Binary = Binary { name: "holdfast-operator", package: "operator" };
+
+/// Whether a build uses the compiler profile.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Profile {
+    /// The build fails if the profile does not fit.
+    Required,
+    /// The build only warns then, as it does with another compiler.
+    Preferred,
+    /// It is not used.
+    Unused,
+}
+
+/// How programs are built.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Recipe<'a> {
+    pub(crate) arch: Arch,
+    pub(crate) profile: Profile,
+    /// The commit that `holdfast --version` shows. Another one means a new build.
+    pub(crate) commit: Option<&'a str>,
+}
 
 /// Build the server for images, packages and benchmarks
 ///
@@ -56,9 +80,9 @@ pub(crate) struct Options {
 
 /// Builds the server and prints its path.
 pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> {
-    let program =
-        if options.without_profile { unprofiled(workspace, SERVER) } else { server(workspace) };
-    println!("{}", program?.display());
+    let profile = if options.without_profile { Profile::Unused } else { Profile::Required };
+    let recipe = Recipe { arch: Arch::HOST, profile, commit: None };
+    println!("{}", program(workspace, SERVER, recipe)?.display());
     Ok(ExitCode::SUCCESS)
 }
 
@@ -68,20 +92,40 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> 
 ///
 /// If the build fails, or the profile does not fit it.
 pub fn server(workspace: &Workspace) -> Result<PathBuf> {
+    let recipe = Recipe { arch: Arch::HOST, profile: Profile::Required, commit: None };
+    program(workspace, SERVER, recipe)
+}
+
+/// Builds a static, fully optimised program, and returns its path.
+pub(crate) fn program(
+    workspace: &Workspace,
+    binary: Binary,
+    recipe: Recipe<'_>,
+) -> Result<PathBuf> {
+    if recipe.profile == Profile::Unused || recipe.arch != PROFILED {
+        return Ok(build(workspace, binary, recipe, &[])?.program);
+    }
     let unreadable = || format!("cannot read {PROFILE}; `cargo xtask bench --profile` records it");
     let profile = fs::read(workspace.root.join(PROFILE)).with_context(unreadable)?;
     let functions = profdata::functions(&profile).with_context(unreadable)?;
     let copy = copy_by_content(workspace, &profile)?;
     // The temporary files list the functions of each crate, before any of them is inlined.
     let flags = [format!("-Cprofile-use={}", copy.display()), "-Csave-temps".to_owned()];
-    let build = build(workspace, SERVER, &flags)?;
+    // The operator gets the same flags, or cargo would compile their common dependencies in turn.
+    let build = build(workspace, binary, recipe, &flags)?;
+    if binary != SERVER {
+        return Ok(build.program);
+    }
     let fit = Fit::measure(functions, &bitcode::units(&build)?, &build.mismatches);
+    if !fit.is_enough() && recipe.profile == Profile::Preferred {
+        eprintln!("dist: {PROFILE} does not fit this build ({fit}), so the server needs more CPU");
+        return Ok(build.program);
+    }
     ensure!(
         fit.is_enough(),
         "{PROFILE} does not fit this build: {fit}. The code, a version in Cargo.lock or the \
          compiler has changed since it was recorded. Record it again with `cargo xtask bench \
-         --profile`, or build a slower server with `--without-profile` of `cargo xtask dist` or \
-         `cargo xtask image`"
+         --profile`, or build a slower server with `--without-profile`"
     );
     eprintln!("dist: {PROFILE} fits: {fit}");
     Ok(build.program)
@@ -94,18 +138,15 @@ pub fn server(workspace: &Workspace) -> Result<PathBuf> {
 ///
 /// If the build fails.
 pub fn instrumented(workspace: &Workspace, counts: &Path) -> Result<PathBuf> {
-    let build = build(workspace, SERVER, &[format!("-Cprofile-generate={}", counts.display())])?;
+    let recipe = Recipe { arch: PROFILED, profile: Profile::Unused, commit: None };
+    let flags = [format!("-Cprofile-generate={}", counts.display())];
+    let build = build(workspace, SERVER, recipe, &flags)?;
     // It must not stay where people pick up the server to ship.
     let moved = build.program.with_extension("instrumented");
     remove_if_there(&moved)?;
     fs::rename(&build.program, &moved)
         .with_context(|| format!("cannot move {}", build.program.display()))?;
     Ok(moved)
-}
-
-/// Builds a program like the server, but without a compiler profile. Returns its path.
-pub(crate) fn unprofiled(workspace: &Workspace, binary: Binary) -> Result<PathBuf> {
-    Ok(build(workspace, binary, &[])?.program)
 }
 
 /// Removes a file. A rename onto a hard link of the same file would leave both names.
@@ -120,8 +161,7 @@ fn remove_if_there(path: &Path) -> Result<()> {
 /// flags, and cargo compiles all crates again, whatever the times of the files are.
 fn copy_by_content(workspace: &Workspace, profile: &[u8]) -> Result<PathBuf> {
     let directory = workspace.target.join("profile");
-    let digest: String = Sha256::digest(profile).iter().map(|byte| format!("{byte:02x}")).collect();
-    let copy = directory.join(format!("{digest}.profdata"));
+    let copy = directory.join(format!("{}.profdata", sha256(profile)));
     // Writing it again would cause a rebuild.
     if !fs::read(&copy).is_ok_and(|content| content == profile) {
         fs::create_dir_all(&directory)
@@ -166,21 +206,42 @@ struct Diagnostic {
 ///
 /// Because of `--target`, the flags do not apply to build scripts and procedural macros, so all
 /// builds share those.
-fn build(workspace: &Workspace, binary: Binary, flags: &[String]) -> Result<Build> {
-    let flags = [&["-Ctarget-feature=+crt-static".to_owned()], flags].concat();
+fn build(
+    workspace: &Workspace,
+    binary: Binary,
+    recipe: Recipe<'_>,
+    flags: &[String],
+) -> Result<Build> {
+    if let Some(missing) = recipe.arch.lacks() {
+        bail!("{missing}");
+    }
+    // The directory of the dependencies must exist before it can be named.
+    output(cargo_command().args(["fetch", "--locked"]).current_dir(&workspace.root))?;
+    let (target, paths) = (recipe.arch.target(), neutral_paths(workspace));
+    let mut flags = [&["-Ctarget-feature=+crt-static".to_owned()], flags].concat();
+    flags.extend(paths.iter().map(|pair| format!("--remap-path-prefix={pair}")));
+    let c_flags = paths.iter().map(|pair| quoted(&format!("-ffile-prefix-map={pair}")));
+    let linker =
+        recipe.arch.cross_linker().map(|it| format!("--config=target.{target}.linker='{it}'"));
     let mut cargo = cargo_command();
     cargo
-        .args(["build", "--profile", "dist", "--target", TARGET, "--message-format=json"])
-        .args(["--package", binary.package, "--bin", binary.name])
+        .args(["build", "--locked", "--profile", "dist", "--message-format=json"])
+        .args(["--target", &target, "--package", binary.package, "--bin", binary.name])
         // An array of strings in JSON is one in TOML too.
-        .args(["--config", &format!("target.{TARGET}.rustflags={}", json!(flags))])
+        .args(["--config", &format!("target.{target}.rustflags={}", json!(flags))])
+        .args(linker)
+        .env(format!("CFLAGS_{}", target.replace('-', "_")), Vec::from_iter(c_flags).join(" "))
+        .env("CC_SHELL_ESCAPED_FLAGS", "1")
+        // mimalloc contains the time of its build.
+        .env("SOURCE_DATE_EPOCH", "0")
+        .envs(recipe.commit.map(|commit| (COMMIT, commit)))
         .current_dir(&workspace.root)
         .stdout(Stdio::piped());
     for variable in FLAG_VARIABLES {
         ensure!(
             std::env::var_os(variable).is_none(),
             "{variable} is set, and would replace the flags of this build; unset it, or move its \
-             flags to `target.{TARGET}.rustflags` in cargo's configuration"
+             flags to `target.{target}.rustflags` in cargo's configuration"
         );
     }
     let mut process = cargo.spawn().context("cannot run cargo")?;
@@ -189,6 +250,20 @@ fn build(workspace: &Workspace, binary: Binary, flags: &[String]) -> Result<Buil
     let status = process.wait().context("cannot wait for cargo")?;
     ensure!(status.success(), "the build of {} failed with {status}", binary.name);
     build
+}
+
+/// Returns `FROM=TO` for each directory of this machine that would appear in a program, so that
+/// other machines build the same bytes.
+fn neutral_paths(workspace: &Workspace) -> Vec<String> {
+    let home = std::env::var_os("CARGO_HOME").map(PathBuf::from);
+    let home = home.or_else(|| Some(std::env::home_dir()?.join(".cargo"))).unwrap_or_default();
+    let sources = fs::read_dir(home.join("registry/src")).into_iter().flatten().flatten();
+    let mut pairs: Vec<String> =
+        sources.map(|entry| format!("{}=crates.io", entry.path().display())).collect();
+    pairs.sort();
+    pairs.push(format!("{}=.", workspace.root.display()));
+    pairs.push(format!("{}=target", workspace.target.display()));
+    pairs
 }
 
 /// Collects cargo's messages, and prints the compiler's, except those about the profile.

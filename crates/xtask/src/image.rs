@@ -1,48 +1,40 @@
 //! `cargo xtask image`: builds images that contain only one program, as OCI archives.
 //!
-//! ```text
-//! NAME.tar   oci-layout                the version of this layout
-//!            index.json                one manifest, with the name of the image
-//!            manifest.json             the same for `docker load`
-//!            blobs/sha256/…            the layer (a tar), the configuration, the manifest
-//! ```
-//!
-//! `docker load`, `kind load image-archive` and containerd's import accept these archives. The same
-//! binary gives the same bytes. With Docker, the `Containerfile` of the crate works as well.
+//! `docker load`, `kind load image-archive` and containerd's import accept these archives. With
+//! Docker, the `Containerfile` of the crate works as well.
 
 mod libraries;
-mod tar;
+pub(crate) mod oci;
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail, ensure};
-use serde_json::json;
-use sha2::{Digest as _, Sha256};
+use serde_json::{Value, json};
 
+use crate::arch::Arch;
 use crate::command::{CommandLine, step};
-use crate::dist::{self, Binary, SERVER};
-use crate::image::libraries::Library;
-use crate::image::tar::Archive;
-use crate::kubernetes::{self, PAUSE_IMAGE};
+use crate::dist::{self, Binary, OPERATOR, Profile, Recipe, SERVER};
+use crate::image::oci::Image;
+use crate::programs::{PROGRAMS, built_for_tests};
+use crate::tar::Archive;
 use crate::workspace::Workspace;
+use crate::{files, kubernetes};
 
 /// Build container images of the server and the operator
 ///
 /// Builds static binaries and writes an image of each to target/images/NAME.tar, for `docker load`,
-/// `kind load image-archive` and `ctr -n k8s.io images import`.
+/// `kind load image-archive` and `ctr -n k8s.io images import`. They have the names that the chart
+/// uses without a registry.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
     /// holdfast or holdfast-operator (default: both)
     names: Vec<String>,
-    /// Build in a third of the time, for a try; the binaries are slower, and come with the
-    /// libraries of this machine
-    #[arg(long)]
-    fast: bool,
-    /// Build the server without the compiler profile; it then needs more CPU
-    #[arg(long, conflicts_with = "fast")]
-    without_profile: bool,
+    #[command(flatten)]
+    quality: Quality,
+    /// Architectures (default: that of this machine)
+    #[arg(long, value_delimiter = ',')]
+    arch: Vec<Arch>,
     /// Load the images on the nodes of the local Kubernetes
     #[arg(long)]
     load: bool,
@@ -51,81 +43,122 @@ pub(crate) struct Options {
     state: Option<String>,
 }
 
-/// Registry path of the images, without the binary's name.
-const REPOSITORY: &str = "ghcr.io/holdfast";
+/// How much the programs are optimised.
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub struct Quality {
+    /// Build in a third of the time, for a try; the binaries are slower, and come with the
+    /// libraries of this machine
+    #[arg(long)]
+    pub fast: bool,
+    /// Build the server without the compiler profile; it then needs more CPU
+    #[arg(long, conflicts_with = "fast")]
+    pub without_profile: bool,
+}
+
+/// What the names of images begin with if there is no registry. Nodes never pull them.
+pub const NO_REGISTRY: &str = "localhost";
+/// The version of everything that is built.
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// User and group that the programs run as.
 const USER: &str = "65532:65532";
 
-const BINARIES: [Binary; 2] = [SERVER, Binary { name: "holdfast-operator", package: "operator" }];
+pub(crate) const BINARIES: [Binary; 2] = [SERVER, OPERATOR];
+
+/// An image that was written to a file.
+#[derive(Debug)]
+pub struct Written {
+    /// Path of the archive.
+    pub archive: PathBuf,
+    /// The digest under which a registry serves it.
+    pub digest: String,
+}
+
+impl Quality {
+    /// As in tests, whose dependencies are then the same.
+    pub const FAST: Quality = Quality { fast: true, without_profile: false };
+
+    /// Returns why the programs cannot be built for an architecture here.
+    pub(crate) fn obstacle(self, arch: Arch) -> Option<String> {
+        let is_foreign = self.fast && !arch.is_native();
+        let foreign = is_foreign.then(|| format!("--fast cannot build for Linux on {arch} here"));
+        foreign.or_else(|| arch.lacks())
+    }
+
+    /// Builds programs for the architecture of `recipe`, and returns their paths.
+    pub(crate) fn build(
+        self,
+        workspace: &Workspace,
+        binaries: &[Binary],
+        mut recipe: Recipe<'_>,
+    ) -> Result<Vec<PathBuf>> {
+        let names: Vec<&str> = binaries.iter().map(|binary| binary.name).collect();
+        step(&format!("building {} for {}", names.join(" and "), recipe.arch), || {
+            if let Some(obstacle) = self.obstacle(recipe.arch) {
+                bail!("{obstacle}");
+            }
+            if self.fast {
+                build_fast(workspace, binaries)?;
+                return binaries.iter().map(|binary| built_fast(workspace, *binary)).collect();
+            }
+            if self.without_profile {
+                recipe.profile = Profile::Unused;
+            }
+            let build = |&binary| ensure_static(dist::program(workspace, binary, recipe)?);
+            binaries.iter().map(build).collect()
+        })
+    }
+}
 
 /// Builds the named images.
 pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
-    let Options { names, fast, without_profile, load, state } = options;
-    let speed = match (fast, without_profile) {
-        (true, _) => Speed::Fast,
-        (false, true) => Speed::Unprofiled,
-        (false, false) => Speed::Release,
-    };
-    let archives = build(workspace, &names, speed)?;
-    for archive in &archives {
-        println!("{}", archive.display());
-    }
+    let Options { names, quality, mut arch, load, state } = options;
+    arch.extend(arch.is_empty().then_some(Arch::HOST));
+    arch.sort();
+    arch.dedup();
+    let written = build_for(workspace, &selected(&names)?, (quality, &arch), None)?;
+    let archives: Vec<PathBuf> = written.into_iter().map(|image| image.archive).collect();
+    archives.iter().for_each(|archive| println!("{}", archive.display()));
     if load {
-        return kubernetes::load(&archives, state);
+        kubernetes::load(workspace, &archives, state)?;
     }
     Ok(ExitCode::SUCCESS)
 }
 
-/// How much the binaries are optimised.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Speed {
-    /// Like the published binaries.
-    Release,
-    /// Like the published binaries, but the server without its compiler profile.
-    Unprofiled,
-    /// As little as in tests, whose dependencies are then the same.
-    Fast,
+/// Builds the named images, or all, for tests. Returns the paths of their archives.
+pub fn build(workspace: &Workspace, names: &[String]) -> Result<Vec<PathBuf>> {
+    let written = build_for(workspace, &selected(names)?, (Quality::FAST, &[Arch::HOST]), None)?;
+    Ok(written.into_iter().map(|image| image.archive).collect())
 }
 
-/// Environment variable with a directory of programs that were already built for tests. `ci` sets
-/// it: `cargo test --workspace` builds them too, but with other features of their dependencies than
-/// `cargo build`, which would compile all of these again.
-pub(crate) const PROGRAMS: &str = "HOLDFAST_PROGRAMS";
-
-/// Builds the named images, or all, and returns the paths of their archives.
-pub fn build(workspace: &Workspace, names: &[String], speed: Speed) -> Result<Vec<PathBuf>> {
-    let binaries = selected(names)?;
-    let names: Vec<&str> = binaries.iter().map(|binary| binary.name).collect();
-    let message = format!("image: building {}", names.join(" and "));
-    let programs = step(&message, || build_binaries(workspace, &binaries, speed))?;
-    let mut archives = Vec::new();
-    for (binary, program) in binaries.into_iter().zip(programs) {
-        if speed != Speed::Fast {
-            ensure_static(&program)?;
-        }
-        let name = format!("{REPOSITORY}/{}:{}", binary.name, env!("CARGO_PKG_VERSION"));
-        let archive = place(workspace, binary);
-        write(&program, &name, binary.name, &archive)?;
-        archives.push(archive);
+/// Builds images for a registry, or for nodes that load them.
+pub(crate) fn build_for(
+    workspace: &Workspace,
+    binaries: &[Binary],
+    (quality, architectures): (Quality, &[Arch]),
+    registry: Option<&str>,
+) -> Result<Vec<Written>> {
+    let mut programs = Vec::new();
+    for &arch in architectures {
+        let recipe = Recipe { arch, profile: Profile::Preferred, commit: None };
+        programs.push((arch, quality.build(workspace, binaries, recipe)?));
     }
-    Ok(archives)
+    let write = |(at, binary): (usize, &Binary)| {
+        let images =
+            programs.iter().map(|(arch, paths)| of_program(&paths[at], binary.name, *arch));
+        let images = images.collect::<Result<Vec<Image>>>()?;
+        let name = format!("{}/{}:{VERSION}", registry.unwrap_or(NO_REGISTRY), binary.name);
+        let mut archive = place(workspace, *binary);
+        if registry.is_some() {
+            archive.set_extension("pushed.tar");
+        }
+        write(&name, &images, registry.map(|_| if quality.fast { 1 } else { 9 }), archive)
+    };
+    binaries.iter().enumerate().map(write).collect()
 }
 
 /// Returns the paths of the archives of the named images, or of all, without building them.
 pub fn archives(workspace: &Workspace, names: &[String]) -> Result<Vec<PathBuf>> {
     Ok(selected(names)?.into_iter().map(|binary| place(workspace, binary)).collect())
-}
-
-/// Writes images of the binaries that were last built quickly, tagged with another version.
-pub fn renamed(workspace: &Workspace, version: &str) -> Result<Vec<PathBuf>> {
-    let mut archives = Vec::new();
-    for binary in BINARIES {
-        let program = built_fast(workspace, binary)?;
-        let archive = place(workspace, binary).with_extension(format!("{version}.tar"));
-        write(&program, &format!("{REPOSITORY}/{}:{version}", binary.name), binary.name, &archive)?;
-        archives.push(archive);
-    }
-    Ok(archives)
 }
 
 fn place(workspace: &Workspace, binary: Binary) -> PathBuf {
@@ -141,26 +174,10 @@ pub fn server(workspace: &Workspace) -> Result<PathBuf> {
     built_fast(workspace, SERVER)
 }
 
-/// Returns the program `name` that was already built for tests, if there are any.
-pub fn built_for_tests(name: &str) -> Result<Option<PathBuf>> {
-    let Some(directory) = std::env::var_os(PROGRAMS) else { return Ok(None) };
-    let path = std::path::absolute(Path::new(&directory).join(name))
-        .with_context(|| format!("{PROGRAMS} is not a path"))?;
-    ensure!(
-        path.is_file(),
-        "{PROGRAMS} is set, but {} does not exist; unset it to build the program",
-        path.display()
-    );
-    Ok(Some(path))
-}
-
-/// Writes the pause image, which every pod runs beside its own containers.
-pub fn pause(program: &Path, directory: &Path) -> Result<PathBuf> {
-    let archive = directory.join("pause.tar");
-    if !archive.is_file() {
-        write(program, PAUSE_IMAGE, "pause", &archive)?;
-    }
-    Ok(archive)
+/// Writes the image `name` of any program of this machine.
+pub fn write_program(program: &Path, name: &str, archive: PathBuf) -> Result<PathBuf> {
+    let entry = program.file_name().unwrap_or_default().to_string_lossy();
+    Ok(write(name, &[of_program(program, &entry, Arch::HOST)?], None, archive)?.archive)
 }
 
 fn selected(names: &[String]) -> Result<Vec<Binary>> {
@@ -178,31 +195,14 @@ fn selected(names: &[String]) -> Result<Vec<Binary>> {
         .collect()
 }
 
-/// Builds the binaries and returns their paths.
-fn build_binaries(
-    workspace: &Workspace,
-    binaries: &[Binary],
-    speed: Speed,
-) -> Result<Vec<PathBuf>> {
-    if speed == Speed::Fast {
-        build_fast(workspace, binaries)?;
-    }
-    let program = |&binary| match speed {
-        Speed::Fast => built_fast(workspace, binary),
-        Speed::Release if binary == SERVER => dist::server(workspace),
-        Speed::Release | Speed::Unprofiled => dist::unprofiled(workspace, binary),
-    };
-    binaries.iter().map(program).collect()
-}
-
 /// Builds all binaries for tests in one run of cargo, so that they share the dependencies.
 fn build_fast(workspace: &Workspace, binaries: &[Binary]) -> Result<()> {
     if std::env::var_os(PROGRAMS).is_some() {
         return Ok(());
     }
-    let mut line = CommandLine::new(["cargo", "build"]);
+    let mut line = CommandLine::new(["cargo", "build", "--workspace"]);
     for binary in binaries {
-        line = line.with(["--package", binary.package, "--bin", binary.name]);
+        line = line.with(["--bin", binary.name]);
     }
     let status = line.status(&workspace.root)?;
     ensure!(status.success(), "`{line}` failed with {status}");
@@ -215,18 +215,11 @@ fn built_fast(workspace: &Workspace, binary: Binary) -> Result<PathBuf> {
     Ok(built.unwrap_or_else(|| workspace.target.join("debug").join(binary.name)))
 }
 
-/// Fails if a binary needs a dynamic loader, because the image has none.
-fn ensure_static(program: &Path) -> Result<()> {
-    let bytes = fs::read(program).with_context(|| format!("cannot read {}", program.display()))?;
-    match loader(&bytes) {
-        None => Ok(()),
-        Some(loader) => {
-            bail!(
-                "{} is not static: it needs the loader {loader}, which the image does not have",
-                program.display()
-            )
-        }
-    }
+/// Fails if a program needs a dynamic loader, because the image has none.
+fn ensure_static(program: PathBuf) -> Result<PathBuf> {
+    let loader = loader(&files::read(&program)?);
+    ensure!(loader.is_none(), "{} is not static: it needs {loader:?}", program.display());
+    Ok(program)
 }
 
 /// Returns the path of the dynamic loader that a 64-bit ELF binary needs; `None` if it is static.
@@ -252,108 +245,53 @@ fn loader(elf: &[u8]) -> Option<String> {
     None
 }
 
-/// Writes the image `name`, which runs `program` as `/entry`. It contains the program's shared
-/// libraries, if it has any.
-fn write(program: &Path, name: &str, entry: &str, archive: &Path) -> Result<()> {
-    let binary = fs::read(program).with_context(|| format!("cannot read {}", program.display()))?;
-    if let Some(directory) = archive.parent() {
-        fs::create_dir_all(directory)
-            .with_context(|| format!("cannot create the directory {}", directory.display()))?;
-    }
-    let libraries = match loader(&binary) {
-        Some(_) => libraries::of(program)?,
-        None => Vec::new(),
-    };
-    let bytes = image(&binary, &libraries, name, entry).context("cannot write as JSON")?;
-    fs::write(archive, bytes).with_context(|| format!("cannot write {}", archive.display()))
+/// Writes the archive of an image. `level` is that of its compression.
+pub(crate) fn write(
+    name: &str,
+    images: &[Image],
+    level: Option<u8>,
+    archive: PathBuf,
+) -> Result<Written> {
+    let packed = oci::pack(name, images, level)?;
+    files::write(&archive, packed.bytes)?;
+    Ok(Written { archive, digest: packed.digest })
 }
 
-/// Builds the archive of an image.
-fn image(
-    binary: &[u8],
-    libraries: &[Library],
-    name: &str,
-    entry: &str,
-) -> serde_json::Result<Vec<u8>> {
+/// Returns the image that runs `program` as `/entry`.
+pub(crate) fn of_program(program: &Path, entry: &str, arch: Arch) -> Result<Image> {
     let mut layer = Archive::default();
-    layer.file(entry, 0o755, binary);
-    for library in libraries {
-        layer.file(&library.path, 0o755, &library.content);
-    }
+    add_program(&mut layer, program, entry)?;
     // Writable even if the container has no volumes.
     layer.directory("tmp", 0o1777);
-    let layer = layer.finish();
-    let layer_digest = digest(&layer);
-    let config = serde_json::to_vec(&json!({
-        "architecture": "amd64",
-        "os": "linux",
-        "config": {
-            "User": USER,
-            "Entrypoint": [format!("/{entry}")],
-            "Env": ["PATH=/"],
-            "WorkingDir": "/",
-            "Labels": {
-                "org.opencontainers.image.title": entry,
-                "org.opencontainers.image.version": env!("CARGO_PKG_VERSION"),
-                "org.opencontainers.image.licenses": "Apache-2.0",
-            },
-        },
-        "rootfs": { "type": "layers", "diff_ids": [format!("sha256:{layer_digest}")] },
-    }))?;
-    let config_digest = digest(&config);
-    let manifest = serde_json::to_vec(&json!({
-        "schemaVersion": 2,
-        "mediaType": "application/vnd.oci.image.manifest.v1+json",
-        "config": {
-            "mediaType": "application/vnd.oci.image.config.v1+json",
-            "digest": format!("sha256:{config_digest}"),
-            "size": config.len(),
-        },
-        "layers": [{
-            "mediaType": "application/vnd.oci.image.layer.v1.tar",
-            "digest": format!("sha256:{layer_digest}"),
-            "size": layer.len(),
-        }],
-    }))?;
-    let manifest_digest = digest(&manifest);
-    let index = serde_json::to_vec(&json!({
-        "schemaVersion": 2,
-        "manifests": [{
-            "mediaType": "application/vnd.oci.image.manifest.v1+json",
-            "digest": format!("sha256:{manifest_digest}"),
-            "size": manifest.len(),
-            "platform": { "architecture": "amd64", "os": "linux" },
-            "annotations": {
-                "io.containerd.image.name": name,
-                "org.opencontainers.image.ref.name": tag(name),
-            },
-        }],
-    }))?;
-    let blob = |digest: &str| format!("blobs/sha256/{digest}");
-    let docker = serde_json::to_vec(&json!([{
-        "Config": blob(&config_digest),
-        "RepoTags": [name],
-        "Layers": [blob(&layer_digest)],
-    }]))?;
-    let mut archive = Archive::default();
-    archive.file("oci-layout", 0o644, br#"{"imageLayoutVersion":"1.0.0"}"#);
-    archive.file("index.json", 0o644, &index);
-    archive.file("manifest.json", 0o644, &docker);
-    archive.directory("blobs", 0o755);
-    archive.directory("blobs/sha256", 0o755);
-    archive.file(&blob(&config_digest), 0o644, &config);
-    archive.file(&blob(&manifest_digest), 0o644, &manifest);
-    archive.file(&blob(&layer_digest), 0o644, &layer);
-    Ok(archive.finish())
+    let config = json!({
+        "User": USER,
+        "Entrypoint": [format!("/{entry}")],
+        "Env": ["PATH=/"],
+        "WorkingDir": "/",
+        "Labels": labels(entry),
+    });
+    Ok(Image { arch, layer: layer.finish(), config })
 }
 
-/// Returns the tag of an image: the part after the last colon.
-fn tag(name: &str) -> &str {
-    name.rsplit_once(':').map_or("latest", |(_, tag)| tag)
+/// Adds a program to a layer, with its shared libraries if it has any.
+pub(crate) fn add_program(layer: &mut Archive, program: &Path, path: &str) -> Result<()> {
+    let binary = files::read(program)?;
+    layer.file(path, 0o755, &binary);
+    if loader(&binary).is_some() {
+        for library in libraries::of(program)? {
+            layer.file(&library.path, 0o755, &library.content);
+        }
+    }
+    Ok(())
 }
 
-fn digest(bytes: &[u8]) -> String {
-    Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
+/// Returns the labels of an image.
+pub(crate) fn labels(title: &str) -> Value {
+    json!({
+        "org.opencontainers.image.title": title,
+        "org.opencontainers.image.version": VERSION,
+        "org.opencontainers.image.licenses": "Apache-2.0",
+    })
 }
 
 #[cfg(test)]
@@ -361,16 +299,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn image_has_the_binary_as_its_only_file_and_is_no_root() {
-        let bytes = image(b"program", &[], "example.com/a/b:1", "b").unwrap();
-        let text = String::from_utf8_lossy(&bytes);
-        assert!(text.contains(r#""io.containerd.image.name":"example.com/a/b:1""#));
-        assert!(text.contains(r#""Entrypoint":["/b"]"#));
-        assert!(text.contains(r#""User":"65532:65532""#));
+    fn image_runs_its_program_and_is_no_root() {
+        let image = of_program(Path::new("Cargo.toml"), "b", Arch::Arm64).unwrap();
+        assert!(image.layer.starts_with(b"b\0"));
         assert_eq!(
-            bytes,
-            image(b"program", &[], "example.com/a/b:1", "b").unwrap(),
-            "the same input gives the same bytes"
+            (&image.config["Entrypoint"], &image.config["User"]),
+            (&json!(["/b"]), &json!(USER))
         );
     }
 

@@ -1,14 +1,18 @@
 //! What images and the tests share about Kubernetes. `tests/kubernetes` runs the local cluster.
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
-use crate::command::{CommandLine, exit_code};
+use crate::command::CommandLine;
+use crate::programs::program;
+use crate::workspace::Workspace;
+
+/// The program behind `cluster`, `demo` and `e2e`.
+pub(crate) const TESTS: &str = "kubernetes-tests";
 
 /// Image of the pause container, which every pod has.
-pub const PAUSE_IMAGE: &str = "holdfast.local/pause:1";
+pub const PAUSE_IMAGE: &str = "localhost/pause:1";
 
 /// The settings that every `kube-apiserver` of the tests has. Callers add authentication and TLS.
 #[derive(Clone, Copy, Debug)]
@@ -52,11 +56,19 @@ impl ApiServer<'_> {
     }
 }
 
-/// Loads images on all nodes. `state` is the cluster's directory, if it is not the default.
-pub(crate) fn load(archives: &[PathBuf], state: Option<String>) -> Result<ExitCode> {
-    let line = CommandLine::new(["cargo", "xtask", "cluster", "load"])
+/// Loads images on all nodes of the local Kubernetes. `state` is its directory, if it is not the
+/// default.
+pub(crate) fn load(
+    workspace: &Workspace,
+    archives: &[PathBuf],
+    state: Option<String>,
+) -> Result<()> {
+    let program = program(workspace, TESTS)?.display().to_string();
+    let line = CommandLine::new([&program, "cluster", "load"])
         .with(archives.iter().map(|archive| archive.display().to_string()))
         .with(state.into_iter().flat_map(|state| ["--state".to_owned(), state]));
     let directory = std::env::current_dir().context("cannot find the current directory")?;
-    Ok(exit_code(line.status(&directory)?))
+    let status = line.status(&directory)?;
+    ensure!(status.success(), "`{line}` failed with {status}");
+    Ok(())
 }

@@ -6,31 +6,35 @@
 //! run.
 
 mod api;
+pub mod arch;
 mod ci;
 pub mod command;
 pub mod dist;
+pub mod files;
 pub mod image;
+pub mod install;
 pub mod kubernetes;
 mod mutants;
+pub mod programs;
 pub mod record;
+pub mod registry;
+pub mod release;
+pub mod run;
 mod simulator;
 mod suites;
+mod tar;
 mod tidy;
 pub mod tools;
 pub mod workspace;
 
 use std::os::unix::process::CommandExt as _;
-use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use clap::Parser;
 
-use crate::command::CommandLine;
+use crate::kubernetes::TESTS as KUBERNETES;
 use crate::workspace::Workspace;
-
-/// The program behind `cluster`, `demo` and `e2e`.
-const KUBERNETES: &str = "kubernetes-tests";
 
 /// Automation of the Holdfast repository.
 #[derive(Debug, Parser)]
@@ -61,6 +65,8 @@ enum Subcommand {
     Suites(suites::Options),
     Dist(dist::Options),
     Image(image::Options),
+    Install(install::Options),
+    Release(release::Options),
     /// Compare the performance of etcd and Holdfast
     Bench(Passed),
 }
@@ -91,6 +97,8 @@ impl Task {
             Subcommand::Suites(options) => suites::run(&workspace()?, &options),
             Subcommand::Dist(options) => dist::run(&workspace()?, &options),
             Subcommand::Image(options) => image::run(&workspace()?, options),
+            Subcommand::Install(options) => install::run(&workspace()?, &options),
+            Subcommand::Release(options) => release::run(&workspace()?, &options),
             Subcommand::Bench(passed) => become_program("bench", None, passed),
         }
     }
@@ -105,26 +113,9 @@ fn as_typed() -> Vec<String> {
 /// Replaces this process by the program `name` of a package below `tests/`, and builds it first if
 /// necessary.
 fn become_program(name: &str, subcommand: Option<&str>, passed: Passed) -> Result<ExitCode> {
-    let workspace = Workspace::find()?;
-    let program = match image::built_for_tests(name)? {
-        Some(program) => program,
-        None => build_program(&workspace, name)?,
-    };
+    let program = programs::program(&Workspace::find()?, name)?;
     let error = Command::new(&program).args(subcommand).args(passed.args).exec();
     Err(error).with_context(|| format!("cannot run {}", program.display()))
-}
-
-fn build_program(workspace: &Workspace, name: &str) -> Result<PathBuf> {
-    let program = workspace.target.join("debug").join(name);
-    if !program.exists() {
-        eprintln!("building `{name}`; the first build takes about a minute");
-    }
-    // With `--workspace`, dependencies get the same features as for `cargo xtask test`, and are
-    // built only once.
-    let build = CommandLine::new(["cargo", "build", "--quiet", "--workspace", "--bin", name]);
-    let status = build.status(&workspace.root)?;
-    ensure!(status.success(), "`{build}` failed with {status}");
-    Ok(program)
 }
 
 #[cfg(test)]

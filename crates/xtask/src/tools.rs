@@ -17,6 +17,7 @@
 
 mod build;
 mod cache;
+pub mod debian;
 mod prebuilt;
 mod set;
 
@@ -25,13 +26,15 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail, ensure};
 
+use crate::arch::Arch;
 use crate::command::on_path;
 pub use crate::tools::cache::directory as cache_directory;
+pub use crate::tools::prebuilt::KUBERNETES_VERSION;
 use crate::tools::prebuilt::Package;
 use crate::tools::set::{SETS, Set, Tool};
 
-/// Environment variable. If it is set, Kubernetes, Helm and CoreDNS are built from Go modules, in
-/// newer versions than conda-forge has.
+/// Environment variable. If it is set, Kubernetes is built from its Go module, in a newer version
+/// than conda-forge has.
 pub const FROM_SOURCE: &str = "TOOLS_FROM_SOURCE";
 
 /// `GOFLAGS` for the programs in `tests/suite/go`. With `-trimpath`, they share the compiled
@@ -41,7 +44,8 @@ pub const GO_FLAGS: &str = "-mod=readonly -trimpath";
 /// Build etcd, etcdctl, etcdutl and etcd's benchmark, or the named tools, into a cache
 ///
 /// Prints the name and path of each. Tools in the cache are not built again. If micromamba is
-/// installed, Kubernetes, Helm and CoreDNS come from conda-forge, unless TOOLS_FROM_SOURCE is set.
+/// installed, Kubernetes, Helm and CoreDNS come from conda-forge. TOOLS_KUBERNETES_VERSION chooses
+/// another Kubernetes of conda-forge, and TOOLS_FROM_SOURCE builds the newest one.
 #[derive(Debug, clap::Args)]
 #[command(after_help = names())]
 pub(crate) struct Options {
@@ -93,6 +97,30 @@ pub fn path_or_build(name: &str) -> Result<PathBuf> {
     find_or_build(set, tool)
 }
 
+/// Returns the user's own program `name` on `PATH`, or else the tool of that name.
+pub fn users_or_ours(name: &str) -> Result<PathBuf> {
+    let is_named = std::env::var_os(find(name)?.1.variable).is_some();
+    on_path(name).filter(|_| !is_named).map_or_else(|| path_or_build(name), Ok)
+}
+
+/// Builds the tool `name` for Linux on an architecture, and returns its path.
+pub(crate) fn build_for(name: &str, arch: Arch) -> Result<PathBuf> {
+    let (set, tool) = find(name)?;
+    let mut path = place(set, tool)?;
+    if !arch.is_native() {
+        path.set_extension(arch.to_string());
+    }
+    if !path.is_file() {
+        build::build(set, tool, &path, Some(arch))?;
+    }
+    Ok(path)
+}
+
+/// Returns whether the tool `name` comes from conda-forge.
+pub fn is_prebuilt(name: &str) -> Result<bool> {
+    Ok(prebuilt_of(find(name)?.1)?.is_some())
+}
+
 /// Returns the path of a linter, a test runner or etcd 3.4. It comes from conda-forge, or from
 /// `PATH` where `micromamba` is not installed.
 pub fn checker(name: &str) -> Result<PathBuf> {
@@ -127,7 +155,8 @@ fn vet_sources() -> Result<()> {
 /// Returns the package of conda-forge from which `tool` comes, unless it is built with Go.
 fn prebuilt_of(tool: &Tool) -> Result<Option<&'static Package>> {
     let Some(package) = prebuilt::package_of(tool.name) else { return Ok(None) };
-    let is_wanted = std::env::var_os(FROM_SOURCE).is_none();
+    let is_set = |variable| std::env::var_os(variable).is_some();
+    let is_wanted = !package.is_kubernetes() || !is_set(FROM_SOURCE) || is_set(KUBERNETES_VERSION);
     let is_available = prebuilt::is_possible() || package.installed(tool.name)?.is_some();
     Ok((is_wanted && is_available).then_some(package))
 }
@@ -184,12 +213,19 @@ fn find_or_build(set: &'static Set, tool: &'static Tool) -> Result<PathBuf> {
     }
     if let Some(package) = prebuilt_of(tool)? {
         return package.install(tool.name).with_context(|| {
-            format!("cannot install {}; set {FROM_SOURCE}=1 to build it with Go", tool.name)
+            format!("cannot install {}; install it yourself, and set {}", tool.name, tool.variable)
         });
     }
+    ensure!(
+        set.name != "kubernetes" || std::env::var_os(KUBERNETES_VERSION).is_none(),
+        "{KUBERNETES_VERSION} needs micromamba on PATH"
+    );
     let path = place(set, tool)?;
     if !path.is_file() {
-        build::build(set, tool, &path)
+        if tool.name == "kube-apiserver" && !prebuilt::is_possible() {
+            eprintln!("tools: with micromamba on PATH, Kubernetes is downloaded instead of built");
+        }
+        build::build(set, tool, &path, None)
             .with_context(|| format!("cannot build {} {}", tool.name, set.version))?;
     }
     Ok(path)

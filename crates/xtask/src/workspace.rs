@@ -81,7 +81,7 @@ impl Workspace {
     /// Returns the checked-out commit, marked `-dirty` if files differ from it.
     pub fn commit(&self) -> Result<String> {
         let mut git = Command::new("git");
-        git.current_dir(&self.root).args(["describe", "--always", "--dirty"]);
+        git.current_dir(&self.root).args(["describe", "--always", "--dirty", "--exclude=*"]);
         Ok(output(&mut git)?.trim().to_owned())
     }
 

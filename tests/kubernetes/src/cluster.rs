@@ -18,10 +18,10 @@ mod files;
 pub(crate) mod layout;
 mod network;
 mod node;
+mod pause;
 pub(crate) mod plane;
 mod process;
 pub(crate) mod programs;
-pub(crate) mod run;
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -32,6 +32,7 @@ use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
 use xtask::command::step;
 use xtask::image;
+use xtask::run::{Kubectl, wait_for};
 use xtask::tools;
 use xtask::workspace::Workspace;
 
@@ -39,7 +40,6 @@ use crate::cluster::layout::{Node, State};
 use crate::cluster::plane::Store;
 use crate::cluster::process::Stop;
 use crate::cluster::programs::Programs;
-use crate::cluster::run::{Kubectl, wait_for};
 
 /// Time limit for nodes to become ready.
 const NODES_LIMIT: Duration = Duration::from_secs(90);
@@ -51,7 +51,7 @@ const FOREIGN: [&str; 4] =
 
 /// Run a real Kubernetes on this machine, without Docker
 ///
-/// Nodes are network namespaces. Needs root.
+/// Nodes are network namespaces. Needs root. With TESTS_IPV6=1 it has only IPv6 addresses.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
     #[command(subcommand)]
@@ -136,6 +136,8 @@ pub(crate) fn is_up(state: &State) -> bool {
 struct Description {
     nodes: u64,
     store: Store,
+    #[serde(default)]
+    is_ipv6: bool,
     /// The host's IP forwarding setting before the cluster started, to be restored.
     forwarding: String,
     /// Directories that did not exist before, and that the runtime creates regardless of its
@@ -172,7 +174,8 @@ pub(crate) fn up(
         Store::Holdfast => image::server(workspace)?,
     };
     let foreign = FOREIGN.map(PathBuf::from).into_iter().filter(|path| !path.exists()).collect();
-    let description = Description { nodes, store, forwarding: network::forwarding()?, foreign };
+    let (is_ipv6, forwarding) = (layout::addresses().is_ipv6, network::forwarding()?);
+    let description = Description { nodes, store, is_ipv6, forwarding, foreign };
     let nodes = Node::all(nodes)?;
     write_description(state, &description)?;
     if let Err(error) = start(state, &programs, &nodes, (store, &server)) {
@@ -187,7 +190,7 @@ pub(crate) fn up(
 }
 
 fn start(state: &State, programs: &Programs, nodes: &[Node], store: (Store, &Path)) -> Result<()> {
-    let kubectl = Kubectl::of(&programs.kubectl, state);
+    let kubectl = state.kubectl(&programs.kubectl);
     step("cluster: certificates and networks", || {
         certificates::write_all(state, nodes)?;
         let path = state.kubeconfig();
@@ -318,7 +321,7 @@ fn status(state: &State) -> Result<()> {
     }
     println!("export KUBECONFIG={}", state.kubeconfig().display());
     if let Some(program) = tools::path_if_there("kubectl")? {
-        print!("{}", Kubectl::of(&program, state).must(&["get", "nodes", "-o", "wide"])?);
+        print!("{}", state.kubectl(&program).must(&["get", "nodes", "-o", "wide"])?);
     }
     Ok(())
 }
@@ -343,8 +346,13 @@ impl Cluster {
                 state.directory.display()
             )
         })?;
+        ensure!(
+            description.is_ipv6 == layout::addresses().is_ipv6,
+            "{} must be as it was when the cluster was started",
+            layout::IPV6
+        );
         let programs = Programs::find_or_build()?;
-        let kubectl = Kubectl::of(&programs.kubectl, state);
+        let kubectl = state.kubectl(&programs.kubectl);
         Ok(Cluster { state: state.clone(), description, programs, kubectl, _lock: lock })
     }
 
@@ -373,6 +381,11 @@ impl Cluster {
             }
         }
         Ok(())
+    }
+
+    /// Removes the images of Holdfast from all nodes.
+    pub(crate) fn unload(&self) -> Result<()> {
+        self.nodes()?.into_iter().try_for_each(|node| node::unload(&self.state, node))
     }
 
     /// Fails a node. With `disk`, its local volumes are deleted too.

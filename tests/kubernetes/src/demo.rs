@@ -1,37 +1,43 @@
 //! `cargo xtask demo`: installs the operator and a cluster, and shows failover and scaling.
 
+mod containers;
+
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use xtask::command::step;
-use xtask::image::{self, Speed};
+use xtask::command::{on_path, step};
+use xtask::image::{self, Quality};
+use xtask::install::{self, Kubernetes, RELEASE, Source};
+use xtask::run::{must, wait_for};
 use xtask::tools;
 use xtask::workspace::Workspace;
 
-use crate::cluster::layout::State;
 use crate::cluster::plane::Store;
-use crate::cluster::programs;
-use crate::cluster::run::{Kubectl, must, wait_for};
-use crate::cluster::{self, Cluster};
+use crate::cluster::{self, programs};
+use crate::demo::containers::Tool;
 
 /// Install the operator and a cluster, and show failover and scaling
 ///
-/// Starts a local Kubernetes, installs the operator with Helm, and creates a RaftCluster with three
+/// Starts a Kubernetes, installs the operator with Helm, and creates a RaftCluster with three
 /// members. Then writes and reads a key, deletes the leader's pod, and scales to five members and
 /// back to three. Everything keeps running afterwards, for you to try.
+///
+/// With Docker, the Kubernetes is kind or k3d. Without, it runs on this machine, which needs root
+/// and Debian.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// Use the Kubernetes of this kubectl context instead of starting a local one; its nodes must
-    /// already have both images (run `cargo xtask image`, then `kind load image-archive` or
-    /// similar)
+    /// Use the Kubernetes of this kubectl context instead of starting one. Unless it is kind, k3d or
+    /// minikube, it needs --registry, or nodes that have the images of `cargo xtask image`
     #[arg(long, value_name = "NAME")]
     context: Option<String>,
+    #[command(flatten)]
+    source: Source,
     /// Remove everything that the demo created
     #[arg(long)]
     down: bool,
-    /// Directory of the local Kubernetes (default CACHE/cluster)
+    /// Run the Kubernetes on this machine, in this directory (default CACHE/cluster)
     #[arg(long, value_name = "DIRECTORY")]
     state: Option<String>,
 }
@@ -41,9 +47,6 @@ const NAMESPACE: &str = "default";
 const NAME: &str = "demo";
 /// Name of the CustomResourceDefinition of `RaftCluster`.
 const KIND: &str = "raftclusters.raft.holdfast.dev";
-/// Name and namespace of the operator's Helm release.
-const RELEASE: &str = "holdfast-operator";
-const RELEASE_NAMESPACE: &str = "holdfast-system";
 /// Time limit for the cluster to reach the desired state.
 const LIMIT: Duration = Duration::from_secs(300);
 /// Local port that is forwarded to the members.
@@ -51,26 +54,70 @@ const PORT: u16 = 23790;
 
 /// Runs the demo, or removes what it created.
 pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
-    let Options { context, down, state } = options;
-    let state = cluster::state(state)?;
+    let Options { context, source, down, state } = options;
     if down && context.is_none() {
-        cluster::down(&state)?;
+        Tool::running()?.filter(|_| state.is_none()).map(Tool::down).transpose()?;
+        cluster::down(&cluster::state(state)?)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let demo = match context {
-        Some(context) => Demo::elsewhere(&context)?,
-        None => {
-            offer_context();
-            programs::check(true)?;
-            Demo::here(workspace, &state)?
-        }
-    };
+    let kubeconfig = if context.is_none() { Some(start(workspace, state)?) } else { None };
+    let demo = Demo(Kubernetes::open(kubeconfig.clone(), context.clone(), install::NAMESPACE)?);
     if down {
         demo.remove()?;
-    } else {
-        demo.tell(workspace)?;
+        return Ok(ExitCode::SUCCESS);
     }
+    let (select, remove) = match (&kubeconfig, &context) {
+        (Some(path), _) => (format!("export KUBECONFIG={}", path.display()), String::new()),
+        (None, name) => {
+            let name = name.as_deref().unwrap_or_default();
+            (format!("kubectl config use-context {name}"), format!(" --context {name}"))
+        }
+    };
+    if source.registry.is_some() || install::can_load(&demo.0)? {
+        let (namespace, quality) = (install::NAMESPACE.to_owned(), Quality::FAST);
+        let (arch, helm, no_test) = (Vec::new(), Vec::new(), true);
+        let options = install::Options {
+            context,
+            kubeconfig,
+            source,
+            namespace,
+            quality,
+            arch,
+            no_test,
+            helm,
+        };
+        install::install(workspace, &options)?;
+    } else {
+        demo.0.install(&workspace.root.join("charts/holdfast-operator"), &[])?;
+    }
+    demo.tell(workspace)?;
+    let kubectl = tools::users_or_ours("kubectl")?;
+    let directory = kubectl.parent().filter(|_| on_path("kubectl").is_none());
+    let path = directory.map(|it| format!(" PATH=$PATH:{}", it.display())).unwrap_or_default();
+    println!(
+        "\nThe cluster keeps running. To try next:\n  {select}{}\n  kubectl get raftcluster {NAME} \
+         -o wide --watch\n  kubectl delete pod {NAME}-0\n  kubectl describe raftcluster {NAME}\n  \
+         cargo xtask demo --down{remove}",
+        if remove.is_empty() { &path } else { "" }
+    );
     Ok(ExitCode::SUCCESS)
+}
+
+/// Starts a Kubernetes unless the demo has one, and returns its kubeconfig.
+fn start(workspace: &Workspace, directory: Option<String>) -> Result<PathBuf> {
+    offer_context();
+    let (is_chosen, state) = (directory.is_some(), cluster::state(directory)?);
+    if cluster::is_up(&state) {
+        return Ok(state.kubeconfig());
+    }
+    if !is_chosen && let Some(tool) = Tool::running()?.or_else(Tool::available) {
+        return tool.up();
+    }
+    programs::check(true).context("the demo needs Docker with kind or k3d, or root on Debian")?;
+    // A running Kubernetes would slow the build down. Its store is then built too, unlike etcd.
+    step("demo: building the server and the operator", || image::server(workspace))?;
+    cluster::up(workspace, &state, 3, Store::Holdfast, true)?;
+    Ok(state.kubeconfig())
 }
 
 /// Prints how to use the current context of kubectl, if it leads to a Kubernetes that answers.
@@ -88,60 +135,10 @@ fn offer_context() {
 }
 
 /// The Kubernetes in which the demo runs.
-struct Demo {
-    kubectl: Kubectl,
-    /// Options that select this Kubernetes for Helm.
-    helm_options: Vec<String>,
-    /// Command that the reader must run before the other commands that are printed.
-    preamble: String,
-    /// Commands that are printed last: more to try, and how to remove everything.
-    postscript: String,
-}
+struct Demo(Kubernetes);
 
 impl Demo {
-    /// Uses the existing Kubernetes of a kubectl context.
-    fn elsewhere(context: &str) -> Result<Demo> {
-        let program = tools::path_or_build("kubectl")?;
-        let kubectl = Kubectl::with_context(&program, context);
-        kubectl.must(&["get", "--raw", "/readyz"]).with_context(|| {
-            format!(
-                "the Kubernetes of context {context} does not answer; check `kubectl config \
-                 get-contexts`"
-            )
-        })?;
-        Ok(Demo {
-            kubectl,
-            helm_options: vec!["--kube-context".to_owned(), context.to_owned()],
-            preamble: format!("kubectl config use-context {context}"),
-            postscript: format!("cargo xtask demo --down --context {context}"),
-        })
-    }
-
-    /// Uses the local Kubernetes, and starts it if necessary.
-    fn here(workspace: &Workspace, state: &State) -> Result<Demo> {
-        let archives = image::build(workspace, &[], Speed::Fast)?;
-        if !cluster::is_up(state) {
-            // Its store is built already, unlike etcd.
-            cluster::up(workspace, state, 3, Store::Holdfast, true)?;
-        }
-        let cluster = Cluster::open(state)?;
-        step("demo: loading the images on the nodes", || cluster.load(&archives))?;
-        let config = state.kubeconfig().display().to_string();
-        Ok(Demo {
-            kubectl: cluster.kubectl.clone(),
-            preamble: format!("export KUBECONFIG={config}"),
-            helm_options: vec!["--kubeconfig".to_owned(), config],
-            postscript: "cargo xtask cluster lose node-2    # and: cargo xtask cluster return \
-                         node-2\n  cargo xtask demo --down"
-                .to_owned(),
-        })
-    }
-
     fn tell(&self, workspace: &Workspace) -> Result<()> {
-        let chart = workspace.root.join("charts/holdfast-operator").display().to_string();
-        step("demo: helm install", || {
-            self.helm(&["upgrade", "--install", RELEASE, &chart, "--create-namespace", "--wait"])
-        })?;
         let example = workspace.root.join("manifests/examples/minimal.yaml");
         let example = example.display().to_string();
         step("demo: kubectl apply -f manifests/examples/minimal.yaml", || {
@@ -173,14 +170,7 @@ impl Demo {
             })?;
             self.show()?;
         }
-        self.expect_greeting()?;
-        println!(
-            "\nThe cluster keeps running. To try next:\n  {}\n  kubectl get raftcluster {NAME} -o \
-             wide --watch\n  kubectl delete pod {NAME}-0\n  kubectl describe raftcluster {NAME}\n  \
-             {}",
-            self.preamble, self.postscript
-        );
-        Ok(())
+        self.expect_greeting()
     }
 
     /// Removes the cluster and the operator from a Kubernetes that keeps running.
@@ -195,8 +185,8 @@ impl Demo {
             }
             let app = format!("raft.holdfast.dev/cluster={NAME}");
             self.ask(&["delete", "persistentvolumeclaims", "-l", &app])?;
-            self.helm(&["uninstall", RELEASE, "--wait", "--ignore-not-found"])?;
-            self.ask(&["delete", "namespace", RELEASE_NAMESPACE, "--ignore-not-found"])?;
+            self.0.helm(&["uninstall", RELEASE, "--wait", "--ignore-not-found"])?;
+            self.ask(&["delete", "namespace", install::NAMESPACE, "--ignore-not-found"])?;
             // Helm keeps the definition of RaftCluster, because deleting it deletes all clusters.
             // If there are no other clusters, the demo installed it.
             if is_there && self.ask(&["get", "raftclusters", "-A", "-o", "name"])?.trim().is_empty()
@@ -207,17 +197,8 @@ impl Demo {
         })
     }
 
-    fn helm(&self, words: &[&str]) -> Result<()> {
-        let program = tools::path_or_build("helm")?.display().to_string();
-        let mut line = vec![program.as_str()];
-        line.extend(self.helm_options.iter().map(String::as_str));
-        line.extend(words);
-        line.extend(["-n", RELEASE_NAMESPACE]);
-        must(&line).map(drop)
-    }
-
     fn ask(&self, words: &[&str]) -> Result<String> {
-        self.kubectl.must(&[&["-n", NAMESPACE], words].concat())
+        self.0.kubectl.must(&[&["-n", NAMESPACE], words].concat())
     }
 
     fn field(&self, path: &str) -> Result<String> {
@@ -245,7 +226,9 @@ impl Demo {
 
     /// Runs etcdctl through a tunnel, with the client certificate that the operator created.
     fn etcdctl(&self, words: &[&str]) -> Result<String> {
-        let program = tools::path_or_build("etcdctl")?.display().to_string();
+        // conda-forge's is old, but needs no Go.
+        let program = tools::checker("etcdctl-3.4").or_else(|_| tools::users_or_ours("etcdctl"))?;
+        let program = program.display().to_string();
         let files = Certificates::fetch(self)?;
         let endpoint = format!("--endpoints=https://127.0.0.1:{PORT}");
         let mut line = vec![program.as_str(), &endpoint, "--command-timeout=5s"];
@@ -301,7 +284,7 @@ impl Tunnel {
     fn open(demo: &Demo) -> Result<Tunnel> {
         let service = format!("service/{NAME}");
         let port = format!("{PORT}:2379");
-        let mut command: Command = demo.kubectl.command();
+        let mut command: Command = demo.0.kubectl.command();
         command.args(["-n", NAMESPACE, "port-forward", &service, &port]);
         let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn();
         Ok(Tunnel(child.context("cannot run kubectl port-forward")?))

@@ -11,8 +11,10 @@ mod behaviour;
 mod certificates;
 mod certified;
 mod helm;
+mod installed;
 mod local_cluster;
 mod losses;
+mod platform;
 mod probe_client;
 mod restores;
 mod target;
@@ -25,13 +27,13 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use xtask::command::{CommandLine, step};
-use xtask::image::{self, Speed};
+use xtask::command::step;
+use xtask::image;
 use xtask::record::{self, SKIPPED_STATUS, Verdict};
 use xtask::tools;
 use xtask::workspace::Workspace;
 
-use crate::cluster::layout::State;
+use crate::cluster::layout::{self, State};
 use crate::cluster::plane::Store;
 use crate::cluster::programs;
 use crate::cluster::{self, Cluster};
@@ -88,7 +90,11 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
     let Options { names, quick, rounds, plain, store, built, keep, state } = options;
     let managed_by = if plain { ManagedBy::StatefulSet } else { ManagedBy::Operator };
     let state = cluster::state(state)?;
-    let selected = selected(&names, quick, managed_by)?;
+    let mut selected = selected(&names, quick, managed_by)?;
+    if layout::addresses().is_ipv6 {
+        selected.retain(|one| one.name != "installed");
+        record::add("installed", Verdict::LeftOut("its registry has no name in DNS".to_owned()))?;
+    }
     let problems = programs::problems();
     if !problems.is_empty() {
         eprintln!("e2e: cannot start a cluster here:\n- {}", problems.join("\n- "));
@@ -110,9 +116,12 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
     let archives = if built {
         image::archives(workspace, &images)?
     } else {
-        image::build(workspace, &images, Speed::Fast)?
+        image::build(workspace, &images)?
     };
-    let program = probe_client(workspace)?;
+    let program = xtask::programs::program(workspace, "probe-client")?;
+    if selected.iter().any(|one| one.name == "upgraded") {
+        upgraded::prepare(workspace)?;
+    }
     let local_cluster = LocalCluster::prepare(workspace, &state, store)?;
     let cluster = Cluster::open(&state)?;
     let directory = workspace.target.join("e2e");
@@ -278,17 +287,6 @@ impl Run<'_> {
         }
         step("e2e: reading back all writes", || probe_client.end())
     }
-}
-
-/// Builds the probe client, unless there is one.
-fn probe_client(workspace: &Workspace) -> Result<PathBuf> {
-    if let Some(built) = image::built_for_tests("probe-client")? {
-        return Ok(built);
-    }
-    let line = CommandLine::new(["cargo", "build", "--workspace", "--bin", "probe-client"]);
-    let status = line.status(&workspace.root)?;
-    ensure!(status.success(), "`{line}` failed with {status}");
-    Ok(workspace.target.join("debug").join("probe-client"))
 }
 
 /// Head of the report's table.

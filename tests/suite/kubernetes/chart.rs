@@ -11,6 +11,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use tests::programs::{self, or_skip};
+use xtask::release::INSTALL_VALUES;
 
 use super::control_plane::{ControlPlane, Programs};
 
@@ -57,10 +58,6 @@ subjects:
     namespace: holdfast-system
 ";
 
-/// Helm options for the rest of that file.
-const INSTALL_VALUES: [&str; 3] =
-    ["--skip-tests", "--set", "crds.enabled=false,extraArgs={--install-kind}"];
-
 /// Permissions that the operator needs.
 const MAY: &[&str] = &[
     "watch raftclusters.raft.holdfast.dev",
@@ -74,6 +71,7 @@ const MAY: &[&str] = &[
     "patch persistentvolumeclaims",
     "create events.events.k8s.io",
     "list nodes",
+    "create networkpolicies.networking.k8s.io",
     // Needed on OpenShift to take over objects from another owner.
     "delete secrets",
     "delete statefulsets.apps",
@@ -206,6 +204,8 @@ fn chart_refuses_values_that_it_does_not_know() {
         "monitoring.rules.enable=true",
         "extraArgs[0]=x",
         "image.digest=latest",
+        "registry=holdfast",
+        "registry=https://r.example",
     ];
     for values in bad {
         let refused = helm.on_chart("template", &["--set", values]);
@@ -215,15 +215,48 @@ fn chart_refuses_values_that_it_does_not_know() {
 }
 
 #[test]
+fn without_a_registry_nothing_is_pulled_or_linked() {
+    let Some(helm) = or_skip("chart", Helm::find()) else { return };
+    // As `helm upgrade --reuse-values` passes them from version 0.1.0.
+    let reused = "image.repository=ghcr.io/holdfast/holdfast-operator,registry=null,members=null,\
+                  networkPolicy=null,monitoring.rules.runbooks=\
+                  https://github.com/holdfast/holdfast/blob/main/charts/holdfast-operator/runbooks";
+    for values in ["replicas=2", reused] {
+        let values = ["--set", values, "--set", "monitoring.rules.enabled=true"];
+        let made = helm.on_chart("template", &values).expect("it is rendered");
+        assert_eq!(made.matches("imagePullPolicy: Never").count(), 2, "operator and test");
+        assert!(!made.contains("ghcr.io") && !made.contains("runbook_url"));
+        assert!(!made.contains("//holdfast.dev"));
+    }
+}
+
+#[test]
+fn chart_can_be_a_dependency_on_openshift() {
+    let Some(helm) = or_skip("chart", Helm::find()) else { return };
+    let parent = tempfile::tempdir().expect("there is a directory");
+    let description = "{apiVersion: v2, name: parent, version: 1.0.0, dependencies: \
+                       [{name: holdfast-operator, version: '*', condition: holdfast-operator.enabled}]}";
+    fs::write(parent.path().join("Chart.yaml"), description).expect("it can be written");
+    let [chart, charts] =
+        [&helm.chart, &parent.path().join("charts")].map(|path| path.display().to_string());
+    helm.run(&["package", &chart, "--destination", &charts]).expect("it is packed");
+    let parent = Helm { chart: parent.path().to_owned(), ..helm };
+    let render = |is_enabled: bool| {
+        let enabled = format!("--set=holdfast-operator.enabled={is_enabled},global.a=b");
+        let words = [&enabled, "--api-versions=security.openshift.io/v1", "--skip-crds"];
+        parent.on_chart("template", &words).expect("it is rendered")
+    };
+    let made = render(true);
+    assert!(made.contains("kind: Deployment") && made.contains("kind: Pod\n"));
+    assert!(!made.contains("65532"), "OpenShift refuses a fixed user");
+    assert_eq!(render(false).trim(), "");
+}
+
+#[test]
 fn chart_has_the_version_of_the_workspace() {
     let version = env!("CARGO_PKG_VERSION");
     let chart = text_of("charts/holdfast-operator/Chart.yaml");
-    for line in [
-        format!("\nversion: {version}\n"),
-        format!("\nappVersion: {version}\n"),
-        format!("image: ghcr.io/holdfast/holdfast:{version}\n"),
-        format!("image: ghcr.io/holdfast/holdfast-operator:{version}\n"),
-    ] {
+    for line in [format!("\nversion: {version}\n"), format!("\nappVersion: {version}\n")] {
         assert!(chart.contains(&line), "Chart.yaml lacks `{}`", line.trim());
     }
 }

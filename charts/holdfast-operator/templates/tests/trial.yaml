@@ -1,4 +1,8 @@
 {{- /* `helm test`: the operator's image creates a cluster, waits until it is ready, and deletes it. */}}
+{{- $spec := deepCopy .Values.trial.spec }}
+{{- if (.Values.networkPolicy).enabled }}
+{{- $spec = merge $spec (dict "networkPolicy" (dict "enabled" true)) }}
+{{- end }}
 {{- $name := printf "%s-trial" (include "holdfast.fullname" .) }}
 apiVersion: v1
 kind: ServiceAccount
@@ -63,6 +67,9 @@ metadata:
     app.kubernetes.io/name: {{ include "holdfast.name" . }}-trial
     app.kubernetes.io/instance: {{ .Release.Name }}
     app.kubernetes.io/part-of: holdfast
+    {{- with .Values.podLabels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -75,17 +82,24 @@ spec:
     {{- toYaml . | nindent 4 }}
   {{- end }}
   securityContext:
-    {{- toYaml .Values.podSecurityContext | nindent 4 }}
+    {{- include "holdfast.podSecurityContext" . | nindent 4 }}
+  {{- with .Values.nodeSelector }}
+  nodeSelector:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with .Values.tolerations }}
+  tolerations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
   containers:
     - name: trial
-      image: {{ include "holdfast.image" . }}
-      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      {{- include "holdfast.image" . | nindent 6 }}
       args:
         - trial
         - --namespace={{ .Release.Namespace }}
         - --name=trial
         - --timeout-seconds={{ .Values.trial.timeoutSeconds }}
-        - {{ printf "--spec=%s" (.Values.trial.spec | toJson) | quote }}
+        - {{ printf "--spec=%s" ($spec | toJson) | quote }}
       resources:
         {{- toYaml .Values.resources | nindent 8 }}
       securityContext:

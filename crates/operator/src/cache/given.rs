@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
 use parking_lot::Mutex;
 
-use crate::certificates::{SecretSummary, flaw};
+use crate::certificates::{SecretSummary, flaw, missing_extra_name};
 use crate::names::Site;
 
 /// Age at which a Secret is read again. Nodes take longer than this to update it in pods.
@@ -39,6 +39,8 @@ pub(crate) struct UserSecret {
     pub(crate) summary: SecretSummary,
     /// Why members cannot use the Secret, if that is known.
     pub(crate) flaw: Option<String>,
+    /// One of `spec.service.extraNames` that its certificate lacks.
+    pub(crate) missing_name: Option<String>,
 }
 
 impl UserSecrets {
@@ -65,11 +67,14 @@ impl UserSecrets {
         let found = api.get_opt(name).await;
         let found = found.with_context(|| format!("cannot read Secret {name}"))?;
         let mut read = self.read.lock();
-        match found
-            .and_then(|secret| Some((SecretSummary::of(&secret)?, flaw(&secret, site, replicas))))
-        {
-            Some((summary, flaw)) => {
-                read.insert(key, UserSecret { read_at: Instant::now(), summary, flaw });
+        match found.and_then(|secret| Some((SecretSummary::of(&secret)?, secret))) {
+            Some((summary, secret)) => {
+                let flaw = flaw(&secret, site, replicas);
+                let missing_name = missing_extra_name(&secret, site);
+                read.insert(
+                    key,
+                    UserSecret { read_at: Instant::now(), summary, flaw, missing_name },
+                );
             }
             None => drop(read.remove(&key)),
         }

@@ -19,7 +19,7 @@ use planner::observed::{
 
 use super::storage::storage_of;
 use crate::certificates::SecretSummary;
-use crate::children::{self, is_owned};
+use crate::children::{self, inherited, is_owned};
 use crate::names::{CONTAINER, ours};
 
 /// The fields of an object that the operator uses. Only changes of these matter.
@@ -68,6 +68,17 @@ pub(crate) struct ClaimRow {
     pub(crate) size: Option<String>,
     /// Requested size and StorageClass.
     pub(crate) storage: ObservedStorage,
+    /// Record of the inherited metadata.
+    pub(crate) inherited: Option<String>,
+}
+
+/// A PodDisruptionBudget.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct BudgetRow {
+    /// The object.
+    pub(crate) observed: ObservedBudget,
+    /// Record of the inherited metadata.
+    pub(crate) inherited: Option<String>,
 }
 
 /// A node.
@@ -154,8 +165,8 @@ impl Row<CronJob> for RehearsalRow {
     }
 }
 
-impl Row<PodDisruptionBudget> for ObservedBudget {
-    fn of(budget: &PodDisruptionBudget) -> Option<ObservedBudget> {
+impl Row<PodDisruptionBudget> for BudgetRow {
+    fn of(budget: &PodDisruptionBudget) -> Option<BudgetRow> {
         let spec = budget.spec.as_ref();
         let available_min = match spec.and_then(|spec| spec.min_available.as_ref()) {
             Some(IntOrString::Int(count)) => u32::try_from(*count).ok(),
@@ -163,7 +174,8 @@ impl Row<PodDisruptionBudget> for ObservedBudget {
         };
         let is_ours = is_owned(&budget.metadata) && children::others(&budget.metadata).is_none();
         let available_min = available_min.filter(|_| is_ours);
-        Some(ObservedBudget { uid: Uid(budget.uid()?), available_min })
+        let observed = ObservedBudget { uid: Uid(budget.uid()?), available_min };
+        Some(BudgetRow { observed, inherited: inherited::found(&budget.metadata) })
     }
 }
 
@@ -212,6 +224,7 @@ impl Row<PersistentVolumeClaim> for ClaimRow {
             selected_node: claim.annotations().get(SELECTED_NODE).cloned(),
             size: capacity.and_then(|sizes| sizes.get("storage").cloned()).map(|size| size.0),
             storage: storage_of(claim),
+            inherited: inherited::found(&claim.metadata),
         })
     }
 }
@@ -237,6 +250,7 @@ impl Row<Pod> for PodRow {
             domain: Domain::Unknown,
             ready_since,
             node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
+            is_node_silent: silent_node(pod).is_some(),
             is_restoring: false,
             membership: Membership::Silent,
         };

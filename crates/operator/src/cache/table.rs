@@ -74,6 +74,11 @@ impl<R> Table<R> {
         self.was_denied.load(Ordering::Relaxed) && !self.is_complete()
     }
 
+    /// Returns all keys.
+    pub(crate) fn keys(&self) -> Vec<String> {
+        self.rows.read().keys().map(|key| key.to_string()).collect()
+    }
+
     /// Returns whether a predicate holds for any row. It also receives the key, which for objects
     /// without a namespace is their name.
     pub(crate) fn any(&self, mut is_it: impl FnMut(&str, &R) -> bool) -> bool {
@@ -229,13 +234,7 @@ mod tests {
     }
 
     fn site(name: &str) -> Site {
-        Site {
-            name: name.into(),
-            namespace: "n".into(),
-            uid: "u".into(),
-            domain: "d".into(),
-            assigns_users: false,
-        }
+        Site { name: name.into(), namespace: "n".into(), uid: "u".into(), ..Site::demo() }
     }
 
     /// Applies watch events, and returns the reported keys.

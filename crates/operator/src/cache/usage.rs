@@ -12,6 +12,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use crate::errors::describe;
 use crate::names::{METRICS_PORT, Site};
 
 /// Interval between requests to the members of a cluster.
@@ -61,7 +62,7 @@ impl VolumeUsage {
             match page {
                 Ok(page) if is_nearly_full(&page) => drop(nearly_full.insert(ordinal)),
                 Ok(_) => {}
-                Err(error) => tracing::debug!(error = format!("{error:#}"), "no metrics"),
+                Err(error) => tracing::debug!(error = describe(&*error), "no metrics"),
             }
         }
         let answer = Answer { asked: Instant::now(), nearly_full: nearly_full.clone() };

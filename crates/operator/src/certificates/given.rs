@@ -1,5 +1,7 @@
 //! Checks certificates that users provide.
 
+use std::net::IpAddr;
+
 use planner::observed::Ordinal;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
@@ -34,16 +36,38 @@ fn unnamed(certificate: &X509Certificate<'_>, site: &Site, replicas: u32) -> Opt
         })
         .collect();
     let mut hosts = (0..replicas.max(1)).map(|ordinal| site.host(Ordinal(ordinal)));
-    let missing = hosts.find(|host| {
-        let any = host.split_once('.').map(|(_, domain)| format!("*.{domain}"));
-        !names.iter().any(|name| name == host || Some(name) == any.as_ref())
-    })?;
+    let missing = hosts.find(|host| !names.iter().any(|name| covers(name, host)))?;
     Some(format!(
         "{CERTIFICATE} is not valid for {missing}, the name of a member: add the DNS name \
          *.{}.{}.svc to it",
         site.peer_service(),
         site.namespace
     ))
+}
+
+/// Returns the first of `spec.service.extraNames` that the certificate in a Secret lacks.
+#[must_use]
+pub(crate) fn missing_extra_name(secret: &Secret, site: &Site) -> Option<String> {
+    let blocks = blocks(&text(secret, CERTIFICATE)?);
+    let certificate = blocks.first()?.parse_x509().ok()?;
+    let found = certificate.subject_alternative_name().ok().flatten();
+    let names = || found.iter().flat_map(|found| &found.value.general_names);
+    let is_named = |host: &str| match host.parse() {
+        Ok(IpAddr::V4(address)) => {
+            names().any(|it| *it == GeneralName::IPAddress(&address.octets()))
+        }
+        Ok(IpAddr::V6(address)) => {
+            names().any(|it| *it == GeneralName::IPAddress(&address.octets()))
+        }
+        Err(_) => names().any(|it| matches!(it, GeneralName::DNSName(name) if covers(name, host))),
+    };
+    site.extra_names.iter().find(|host| !is_named(host)).cloned()
+}
+
+/// Returns whether a name in a certificate, which may be a wildcard, is valid for a host.
+fn covers(name: &str, host: &str) -> bool {
+    let any = host.split_once('.').map(|(_, domain)| format!("*.{domain}"));
+    name.eq_ignore_ascii_case(host) || any.is_some_and(|any| name.eq_ignore_ascii_case(&any))
 }
 
 /// Checks the usages of the certificate: members accept connections and open them, and the operator
@@ -67,13 +91,7 @@ mod tests {
     use super::*;
 
     fn site() -> Site {
-        Site {
-            name: "own".into(),
-            namespace: "ex".into(),
-            uid: "u".into(),
-            domain: "cluster.local".into(),
-            assigns_users: false,
-        }
+        Site { name: "own".into(), namespace: "ex".into(), uid: "u".into(), ..Site::demo() }
     }
 
     /// Returns a Secret with a certificate for these names and usages, except for the keys in

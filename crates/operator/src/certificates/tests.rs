@@ -5,13 +5,7 @@ use planner::certificate_step;
 use super::*;
 
 fn site() -> Site {
-    Site {
-        name: "demo".into(),
-        namespace: "default".into(),
-        uid: "u".into(),
-        domain: "cluster.local".into(),
-        assigns_users: false,
-    }
+    Site { name: "demo".into(), namespace: "default".into(), uid: "u".into(), ..Site::demo() }
 }
 
 fn secret(mut value: Value) -> Secret {
@@ -144,4 +138,36 @@ fn secrets_that_were_left_behind_are_owned_again_and_stay_as_they_are() {
     let secrets = Secrets { authority: Some(&owned), leaf: Some(&leaf) };
     let shared = make(&site, CertificateStep::ShareBundle(audience), secrets, now);
     assert_eq!(planned(&owned, &secret(shared.expect("made"))), None);
+}
+
+#[test]
+fn clients_get_their_name_and_never_the_key_of_the_authority() {
+    use planner::observed::ObservedClientSecret::Own;
+
+    let (site, now) = (site(), SystemTime::now());
+    let step = CertificateStep::AddAuthority(Audience::Client);
+    let authority = secret(make(&site, step, Secrets::default(), now).expect("made"));
+    assert_eq!(text(&authority, KEY), text(&authority, AUTHORITY_KEY));
+    let listed = json!([{"name": "apiserver", "authoritySecretName": "a", "labels": {"b": "c"}}]);
+    let listed: Vec<_> = serde_json::from_value(listed).expect("it is valid");
+    for wanted in planner::crd::client_secrets("demo", &listed) {
+        let made = secret(clients::make(&site, &wanted, (&authority, None), now).expect("made"));
+        assert_eq!(made.labels()["b"], "c");
+        assert_ne!(text(&made, KEY), text(&authority, AUTHORITY_KEY));
+        let [found, authorities] = [&made, &authority].map(|it| SecretSummary::of(it).unwrap());
+        let observed = clients::observed(&found, Some(&wanted), Some(&authorities));
+        let Some(Own { is_current: true, leaf, .. }) = observed else { panic!("{observed:?}") };
+        assert_eq!(
+            leaf.is_some_and(|it| it.is_complete && it.is_by_newest),
+            wanted.has_certificate
+        );
+        let certificate = text(&made, CERTIFICATE).expect("both have one");
+        if wanted.has_certificate {
+            let subject = blocks(&certificate)[0].parse_x509().unwrap().subject().to_string();
+            assert!(subject.ends_with("CN=apiserver"), "{subject}");
+            assert_eq!(text(&made, "etcd-client.crt"), Some(certificate));
+        } else {
+            assert_eq!(Some(certificate), text(&authority, BUNDLE));
+        }
+    }
 }

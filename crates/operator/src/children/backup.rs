@@ -3,7 +3,7 @@
 //! Keys and certificates are files, which members read again when they change, so no pod restarts.
 //! They are optional, so that a missing one stops the backups and not the members.
 
-use planner::crd::{BackupAuth, BackupSpec, BucketLookup, RaftClusterStatus, ServerSideEncryption};
+use planner::crd::{BackupAuth, BackupSpec, BucketLookup, RaftCluster, ServerSideEncryption};
 use serde_json::{Value, json};
 
 use crate::names::Site;
@@ -51,11 +51,13 @@ pub(super) fn repository_arguments(backup: &BackupSpec, site: &Site) -> Vec<Stri
     arguments
 }
 
-/// Returns the flag with which a command selects the cluster's own backups. Versions without
-/// histories do not know `--history`, and report none.
-pub(super) fn selection(status: &RaftClusterStatus) -> Option<String> {
+/// Returns the flag with which a command selects the cluster's own backups. Version 0.1.0 does not
+/// know `--history`.
+pub(super) fn selection(cluster: &RaftCluster) -> Option<String> {
+    let status = cluster.status.as_ref()?;
     let cluster_id = status.cluster_id.as_ref()?;
-    Some(match status.backup.as_ref().and_then(|backup| backup.history.as_ref()) {
+    let history = status.backup.as_ref().and_then(|backup| backup.history.as_ref());
+    Some(match history.filter(|_| !cluster.spec.version.starts_with("0.1.")) {
         Some(history) => format!("--history={history}"),
         None => format!("--cluster-id={cluster_id}"),
     })
@@ -92,7 +94,7 @@ fn access(backup: &BackupSpec) -> Vec<String> {
     arguments
 }
 
-/// Returns the flags for S3 that differ from their defaults. Earlier versions refuse all of them.
+/// Returns the flags for S3 that differ from their defaults. Version 0.1.0 refuses all of them.
 fn s3_options(backup: &BackupSpec) -> impl Iterator<Item = String> {
     let lookup = backup.bucket_lookup.and_then(|lookup| match lookup {
         BucketLookup::Auto => None,

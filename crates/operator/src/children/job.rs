@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{Affinity, WeightedPodAffinityTerm};
-use planner::crd::{RaftCluster, RaftClusterStatus};
+use planner::crd::{InheritedMetadata, RaftCluster, RaftClusterStatus};
 use planner::observed::JOB_DEADLINE_SECONDS;
 use serde_json::{Value, json};
 
-use super::{backup, pod};
+use super::{backup, network_policy, pod};
 use crate::names::{Site, ours};
 
 /// What the pod has in common with that of a member.
@@ -44,7 +44,8 @@ pub(super) fn labels(
     site: &Site,
     own: &[(&str, &str)],
 ) -> BTreeMap<String, String> {
-    let mut labels = cluster.spec.pod_template.metadata.labels.clone();
+    let mut labels = site.inherited.labels.clone();
+    labels.extend(cluster.spec.pod_template.metadata.labels.clone());
     labels.extend(site.labels());
     labels.extend(own.iter().map(|(name, value)| (ours(name), (*value).to_owned())));
     labels
@@ -58,7 +59,12 @@ pub(super) fn spec(
     arguments: &[String],
 ) -> Value {
     let given = cluster.spec.pod_template.metadata.clone();
-    let (mut labels, mut annotations) = (given.labels, given.annotations);
+    let InheritedMetadata { mut labels, mut annotations } = site.inherited.clone();
+    labels.extend(given.labels);
+    annotations.extend(given.annotations);
+    if cluster.spec.network_policy.enabled {
+        labels.insert(ours(network_policy::JOB_LABEL), site.name.clone());
+    }
     // The proxy of a service mesh would keep the pod from ending.
     let (mesh_labels, mesh_annotations) = pod::outside_the_mesh(RaftClusterStatus::TEMPLATE);
     labels.extend(mesh_labels);

@@ -22,6 +22,7 @@ use planner::observed::Audience;
 use serde_json::{Map, Value, json};
 
 use super::{backup, follow};
+use crate::image::LOADED;
 use crate::names::{CLIENT_PORT, CertificateSource, METRICS_PORT, PEER_PORT, Site, ours, source};
 
 /// Mount path of the volume.
@@ -31,14 +32,16 @@ const VOLUME_PATH: &str = "/var/lib/holdfast";
 pub(super) const TOKEN_PATH: &str = "/etc/holdfast/operator-token";
 
 /// User ID of the server.
-const USER: u32 = 65532;
+const USER: i64 = 65532;
 
 /// Returns the pod template.
 pub(super) fn template(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
     let given = &cluster.spec.pod_template;
     let (mut labels, mut annotations) = outside_the_mesh(generation(cluster));
+    labels.extend(site.inherited.labels.clone());
     labels.extend(given.metadata.labels.clone());
     labels.extend(site.labels());
+    annotations.extend(site.inherited.annotations.clone());
     annotations.extend(given.metadata.annotations.clone());
     annotations.insert(ours("version"), cluster.spec.version.clone());
     annotations.insert("kubectl.kubernetes.io/default-container".into(), "holdfast".into());
@@ -89,20 +92,11 @@ pub(super) fn pod(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
         "enableServiceLinks": false,
         // A leader first stores the last changes, for up to 20 seconds.
         "terminationGracePeriodSeconds": if cluster.spec.backup.is_some() { 60 } else { 30 },
-        "securityContext": {
-            "runAsNonRoot": true,
-            "fsGroupChangePolicy": "OnRootMismatch",
-            "seccompProfile": {"type": "RuntimeDefault"},
-        },
+        "securityContext": security_context(cluster, site),
         "containers": [container(cluster, site, token)],
         "volumes": volumes(cluster, site),
         "topologySpreadConstraints": spread(cluster, site),
     });
-    if generation < 2 || !site.assigns_users {
-        for id in ["runAsUser", "runAsGroup", "fsGroup"] {
-            pod["securityContext"][id] = json!(USER);
-        }
-    }
     let mut set = |key: &str, value: Value| pod[key] = value;
     if let Some(affinity) = affinity(cluster, site) {
         set("affinity", affinity);
@@ -126,11 +120,31 @@ pub(super) fn pod(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
     pod
 }
 
+fn security_context(cluster: &RaftCluster, site: &Site) -> Value {
+    let given = cluster.spec.pod_template.security_context.clone().unwrap_or_default();
+    let mut context = json!({
+        "runAsNonRoot": true,
+        "fsGroupChangePolicy": "OnRootMismatch",
+        "seccompProfile": {"type": "RuntimeDefault"},
+    });
+    if generation(cluster) < 2 || !site.assigns_users {
+        // With another `fsGroup`, Kubernetes makes the existing files accessible to the new user.
+        for id in ["runAsUser", "runAsGroup", "fsGroup"] {
+            context[id] = json!(given.run_as_user.unwrap_or(USER));
+        }
+    }
+    for (name, value) in json!(given).as_object().into_iter().flatten() {
+        context[name] = value.clone();
+    }
+    context
+}
+
 fn container(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
     let image = &cluster.spec.image;
+    let repository = image.repository.as_deref().unwrap_or(LOADED);
     let full = match &image.digest {
-        Some(digest) => format!("{}@{digest}", image.repository),
-        None => format!("{}:{}", image.repository, cluster.spec.version),
+        Some(digest) => format!("{repository}@{digest}"),
+        None => format!("{repository}:{}", cluster.spec.version),
     };
     let policy = match image.pull_policy {
         PullPolicy::Always => "Always",

@@ -6,7 +6,7 @@ use planner::observed::{Child, hash};
 use serde_json::{Value, json};
 
 use super::job::{self, Access};
-use super::{backup, child_name, object};
+use super::{backup, child_name, inherited, object};
 use crate::names::Site;
 
 /// Returns the CronJob. `None` if there is nothing to restore.
@@ -22,18 +22,20 @@ pub(super) fn cron_job(cluster: &RaftCluster, site: &Site) -> Option<Value> {
     };
     let mut arguments = vec!["backup".to_owned(), "verify".to_owned()];
     arguments.extend(backup::repository_arguments(backup, site));
-    arguments.push(backup::selection(cluster.status.as_ref()?)?);
+    arguments.push(backup::selection(cluster)?);
     let own = [("rehearsal", &*site.name)];
     let labels = job::labels(cluster, site, &own);
     let mut job = job::spec((cluster, site), &own, Access::Backups, &arguments);
     job["backoffLimit"] = json!(1);
+    let mut job_metadata = json!({"labels": labels});
+    inherited::add(site, &mut job_metadata);
     let spec = json!({
         "schedule": schedule,
         // A Job without a deadline, from an earlier operator, must not hold up all later ones.
         "concurrencyPolicy": "Replace",
         "successfulJobsHistoryLimit": 1,
         "failedJobsHistoryLimit": 1,
-        "jobTemplate": {"metadata": {"labels": labels}, "spec": job},
+        "jobTemplate": {"metadata": job_metadata, "spec": job},
     });
     let name = child_name(site, Child::Rehearsal);
     let mut cron_job = object(site, "batch/v1", "CronJob", &name, ("spec", spec));

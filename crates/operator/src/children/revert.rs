@@ -21,7 +21,7 @@ pub(super) fn job(cluster: &RaftCluster, site: &Site) -> Option<Value> {
     let task = progress.task(&request(revert), cluster.spec.approve.as_deref())?;
     let mut arguments = vec!["backup".to_owned(), "revert".to_owned()];
     arguments.extend(backup::repository_arguments(backup, site));
-    arguments.push(backup::selection(status)?);
+    arguments.push(backup::selection(cluster)?);
     arguments.extend(revert.time.as_ref().map(|time| format!("--time={}", time.0)));
     arguments.extend(revert.revision.as_ref().map(|revision| format!("--revision={revision}")));
     arguments.extend(revert.accept_loss.then(|| "--accept-loss=true".to_owned()));

@@ -4,7 +4,7 @@
 use planner::crd::RaftCluster;
 use serde_json::{Value, json};
 
-use super::{metadata, pod};
+use super::{inherited, metadata, pod};
 use crate::names::Site;
 
 /// Returns the StatefulSet, without the number of pods, which depends on the members.
@@ -19,6 +19,8 @@ pub(crate) fn stateful_set(cluster: &RaftCluster, site: &Site, token: &str) -> V
     if let Some(class) = &storage.storage_class_name {
         claim["storageClassName"] = json!(class);
     }
+    let mut claim_metadata = json!({"name": "data", "labels": site.selector()});
+    inherited::add(site, &mut claim_metadata);
     json!({
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",
@@ -39,7 +41,7 @@ pub(crate) fn stateful_set(cluster: &RaftCluster, site: &Site, token: &str) -> V
             "volumeClaimTemplates": [{
                 "apiVersion": "v1",
                 "kind": "PersistentVolumeClaim",
-                "metadata": {"name": "data", "labels": site.selector()},
+                "metadata": claim_metadata,
                 "spec": claim,
             }],
         },

@@ -1,23 +1,19 @@
 //! Compares the built objects with the files in `golden`.
 
-use planner::crd::{AuthSpec, RaftCluster, RaftClusterSpec, RaftClusterStatus};
+use planner::crd::{AuthSpec, ImageStatus, RaftCluster, RaftClusterSpec, RaftClusterStatus};
 
 use super::*;
 
 fn site() -> Site {
-    Site {
-        name: "demo".into(),
-        namespace: "shop".into(),
-        uid: "0a1b".into(),
-        domain: "cluster.local".into(),
-        assigns_users: false,
-    }
+    Site { name: "demo".into(), namespace: "shop".into(), uid: "0a1b".into(), ..Site::demo() }
 }
 
 /// Returns the specification that the API server has stored for a cluster that was created with
 /// the defaults of version 0.1.0. If its objects change, an upgrade of the operator restarts pods.
 fn stored_spec() -> RaftClusterSpec {
-    RaftClusterSpec { version: "0.1.0".to_owned(), ..RaftClusterSpec::default() }
+    let mut spec = RaftClusterSpec { version: "0.1.0".to_owned(), ..RaftClusterSpec::default() };
+    spec.image.repository = Some(ImageStatus::UNPUBLISHED.to_owned());
+    spec
 }
 
 /// Compares an object with its golden file. `UPDATE_GOLDENFILES=1` writes the file instead: read
@@ -170,4 +166,43 @@ fn addresses_name_pods() {
     }
     assert_eq!(site.ordinal_of("https://demo-0.other.shop.svc:2380"), None);
     assert_eq!(site.ordinal_of("https://10.0.0.1:2380"), None);
+}
+
+#[test]
+fn every_object_and_every_template_inherits_metadata() {
+    let inherited = json!({"labels": {"team": "shop"}, "annotations": {"cost": "7"}});
+    let spec = json!({"backup": {"url": "pvc://b"}, "networkPolicy": {"enabled": true},
+        "tls": {"peer": {"certManager": {"name": "ca"}}}});
+    let mut cluster = RaftCluster::new("demo", serde_json::from_value(spec).unwrap());
+    cluster.status.get_or_insert_default().cluster_id = Some("c1".to_owned());
+    let site = Site { inherited: serde_json::from_value(inherited).unwrap(), ..site() };
+    let (wanted, set) = (wanted(&cluster, &site), stateful_set(&cluster, &site, "token"));
+    let job = &wanted[&Child::Rehearsal]["spec"]["jobTemplate"];
+    let others = [
+        &budget(&site, 2),
+        &crate::certificates::secret(&site, "s", "Opaque", &[], &[]),
+        &set,
+        &set["spec"]["template"],
+        &set["spec"]["volumeClaimTemplates"][0],
+        job,
+        &job["spec"]["template"],
+    ];
+    assert_eq!(wanted.len(), 7);
+    let metadata = wanted.values().chain(others).map(|object| &object["metadata"]);
+    for found in metadata.chain([&wanted[&Child::PeerCertificate]["spec"]["secretTemplate"]]) {
+        assert!(
+            found["labels"]["team"] == "shop" && found["annotations"]["cost"] == "7",
+            "{found}"
+        );
+    }
+}
+
+#[test]
+fn groups_follow_the_user_unless_they_are_set() {
+    let given = json!({"runAsUser": 1000, "fsGroup": 7, "runAsNonRoot": false});
+    let spec = serde_json::from_value(json!({"podTemplate": {"securityContext": given}})).unwrap();
+    let set = stateful_set(&RaftCluster::new("demo", spec), &site(), "token");
+    let found = &set["spec"]["template"]["spec"]["securityContext"];
+    assert_eq!([&found["runAsUser"], &found["runAsGroup"], &found["fsGroup"]], [1000, 1000, 7]);
+    assert!(found["runAsNonRoot"] == false && found["seccompProfile"].is_object(), "{found}");
 }

@@ -25,6 +25,7 @@ use tracing::{debug, info};
 
 use super::Context;
 use crate::cache::{PAGE_LEN, one_line};
+use crate::errors::describe;
 use crate::members::Member;
 use crate::names::{MANAGER, snapshot_name};
 use crate::observe::observe;
@@ -72,7 +73,7 @@ async fn reconcile(backup: Arc<RaftBackup>, context: Arc<Context>) -> Result<Act
     }
     let answer = match backup_request(&backup, Timestamp::now()) {
         Some(request) => Some(ask(&context, &backup, request).await.unwrap_or_else(|error| {
-            let error = one_line(&format!("{error:#}"));
+            let error = one_line(&describe(&*error));
             debug!(namespace, name, error, "request for a backup failed");
             BackupAnswer::Failed(error)
         })),
@@ -134,7 +135,7 @@ async fn release(context: Arc<Context>, backup: RaftBackup) {
         leader(&context, &backup).await?.member.release_backup(&snapshot_name(&backup)).await
     };
     if let Err(error) = released.await {
-        let error = format!("{error:#}");
+        let error = describe(&*error);
         info!(namespace, name, error, "deleted RaftBackup: its backup is kept until it expires");
     }
 }
@@ -155,7 +156,7 @@ async fn leader(context: &Context, backup: &RaftBackup) -> Result<Leader> {
     })?;
     let site = context.site(&cluster);
     let Context { client, caches, dialer, .. } = context;
-    let mut view = observe(client, caches, dialer, &cluster, &site, None).await?;
+    let mut view = observe(client, caches, dialer, (&cluster, &site, &context.image), None).await?;
     let report = view.observed.leader_report.as_ref();
     let leader = report.and_then(|report| report.members.get(&report.leader)?.ordinal);
     let member = leader.and_then(|leader| view.members.remove(&leader));

@@ -9,6 +9,7 @@ use planner::observed::{AuthReport, LeaderReport, ObservedAuth, ObservedToken, O
 
 use crate::auth;
 use crate::cache::Caches;
+use crate::errors::describe;
 use crate::members::Member;
 use crate::names::Site;
 
@@ -54,7 +55,7 @@ pub(super) async fn report(
     match member.auth_report().await {
         Ok(report) => Some(report),
         Err(error) => {
-            tracing::debug!(error = format!("{error:#}"), "no report about users");
+            tracing::debug!(error = describe(&*error), "no report about users");
             None
         }
     }

@@ -10,6 +10,7 @@ use planner::observed::{
 
 use crate::cache::Caches;
 use crate::children;
+use crate::errors::describe;
 use crate::members::Member;
 use crate::names::Site;
 
@@ -26,7 +27,7 @@ pub(super) async fn report(
     match member.backup_report().await {
         Ok(report) => Some(report),
         Err(error) => {
-            tracing::debug!(error = format!("{error:#}"), "no report about backups");
+            tracing::debug!(error = describe(&*error), "no report about backups");
             None
         }
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use planner::crd::{RaftClusterSpec, RaftClusterStatus};
 use planner::observed::{FollowReport, LeaderReport, Ordinal, may_be_following};
 
+use crate::errors::describe;
 use crate::members::Member;
 
 /// Asks the leader if possible, because it reads the source. Clusters that follow nothing are not
@@ -23,7 +24,7 @@ pub(super) async fn report(
     match member.follow_report().await {
         Ok(report) => Some(report),
         Err(error) => {
-            tracing::debug!(error = format!("{error:#}"), "no report about following");
+            tracing::debug!(error = describe(&*error), "no report about following");
             None
         }
     }

@@ -9,6 +9,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use planner::observed::{ClusterId, Health, LeaderReport, MemberId, ObservedMember, Ordinal};
 
 use super::pods::Pods;
+use crate::errors::describe;
 use crate::members::{Denied, Member};
 use crate::names::Site;
 
@@ -28,7 +29,7 @@ pub(super) async fn ask(site: &Site, pods: &mut Pods) -> (Option<LeaderReport>, 
         while let Some(list) = lists.next().await {
             match list {
                 Ok(list) => return Some(list),
-                Err(error) => tracing::debug!(error = format!("{error:#}"), "no list of members"),
+                Err(error) => tracing::debug!(error = describe(&*error), "no list of members"),
             }
         }
         None

@@ -11,6 +11,7 @@ use planner::observed::{ClusterId, Domain, LogReport, MemberId, Membership, Obse
 
 use super::credentials;
 use crate::cache::{Caches, error_line};
+use crate::errors::describe;
 use crate::members::recover::log_report;
 use crate::members::{Dialer, Member, TlsFailure};
 use crate::names::Site;
@@ -69,7 +70,7 @@ pub(super) async fn observe(
                 pods.members.insert(ordinal, member);
             }
             Err(error) => {
-                tracing::debug!(error = format!("{error:#}"), "member state request failed");
+                tracing::debug!(error = describe(&*error), "member state request failed");
                 observed.tls_error = error.downcast_ref::<TlsFailure>().map(TlsFailure::to_string);
             }
         }

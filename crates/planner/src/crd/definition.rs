@@ -12,8 +12,14 @@ pub const DEFINITION_DIRECTORIES: [&str; 2] = ["manifests/crd", "charts/holdfast
 
 /// Fields with types of Kubernetes. Their descriptions are left out, since Kubernetes documents
 /// them and they would make up most of the definition.
-const EMBEDDED: &[&str] =
-    &["affinity", "resources", "tolerations", "topologySpreadConstraints", "pullSecrets"];
+const EMBEDDED: &[&str] = &[
+    "affinity",
+    "resources",
+    "tolerations",
+    "topologySpreadConstraints",
+    "pullSecrets",
+    "securityContext",
+];
 
 /// Description of the kind.
 const DESCRIPTION: &str = "A replicated key-value store with etcd's API, which replaces lost \
@@ -118,7 +124,11 @@ fn strip(value: &mut Value, is_embedded: bool) {
                 fields.remove("nullable");
             }
             for (name, value) in fields {
+                let own = (name == "securityContext").then(|| value["description"].clone());
                 strip(value, is_embedded || EMBEDDED.contains(&name.as_str()));
+                if let Some(Value::String(own)) = own {
+                    value["description"] = own.replace('\n', " ").into();
+                }
             }
         }
         Value::Array(values) => values.iter_mut().for_each(|value| strip(value, is_embedded)),
@@ -168,6 +178,10 @@ fn bound(definition: &mut Value) {
         template["nodeSelector"]["additionalProperties"]["maxLength"] = LABEL_MAX.into();
         let metadata = &mut template["metadata"]["properties"];
         metadata["labels"]["additionalProperties"]["maxLength"] = LABEL_MAX.into();
+        for owner in ["/inheritedMetadata", "/service", "/clients/items"] {
+            let owner = spec.pointer_mut(owner).expect("the field exists");
+            owner["properties"]["labels"]["additionalProperties"]["maxLength"] = LABEL_MAX.into();
+        }
         let secret = &mut spec["image"]["properties"]["pullSecrets"]["items"]["properties"];
         secret["name"]["maxLength"] = NAME_MAX.into();
     }

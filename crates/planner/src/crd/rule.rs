@@ -2,7 +2,7 @@
 //!
 //! Every version of Kubernetes since 1.30 must accept them, which limits them:
 //!
-//! - The library `format` exists only since 1.32, so names are matched by regular expressions.
+//! - The libraries for formats and addresses are newer, so names and networks are matched by regular expressions.
 //! - Before 1.34, the cost estimate of a rule ignores `maxLength` of values that are a number or a
 //!   string, so each rule iterates over such values only once.
 
@@ -18,6 +18,10 @@ pub(super) use backup::{
     RESTORE_NAME, RESTORE_REVISION, REVERT, REVERT_PREFIX,
 };
 pub(super) use changes::changes;
+pub(super) use platform::{
+    CLIENT_NAME, CLIENT_SECRET, EXTRA_NAMES, OBJECT_ANNOTATIONS, OBJECT_LABELS, SERVICE,
+    SOURCE_RANGES,
+};
 pub(super) use server::{AUTO_COMPACTION, ELECTION, EXTRA_ARGS};
 pub(super) use storage::{MAX_SIZE, SIZE, STORAGE};
 
@@ -53,6 +57,9 @@ macro_rules! is_label_value {
         concat!($text, ".matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')")
     };
 }
+
+// After the macros, which it uses.
+mod platform;
 
 /// `spec.replicas`.
 pub(super) const REPLICAS: &[Rule] = &[
@@ -122,6 +129,12 @@ pub(super) const SPEC: &[Rule] = &[
         "!has(self.restore) || !has(self.follow)",
         "restore and follow are both set, and each fills the new cluster: keep one of them",
     ),
+    (
+        "!has(self.clients) || self.clients.size() == 0 || !(has(self.tls.client.secretRef) || \
+         has(self.tls.client.certManager) || has(self.tls.client.disabled))",
+        "clients is set, but the operator issues their certificates only with tls.client.auto: \
+         issue them as you issue that of the members, and remove clients",
+    ),
 ];
 
 /// `spec.resources`.
@@ -154,7 +167,7 @@ pub(super) const REPOSITORY: &[Rule] = &[
     (
         "self.matches('^[a-z0-9]([-a-z0-9._/:@]*[a-z0-9])?$')",
         "image.repository is not a valid image name: use registry and name in lower-case letters, \
-         like ghcr.io/holdfast/holdfast",
+         like registry.example.com/holdfast",
     ),
     (
         "!self.matches('^.*:[^/]*$') && !self.contains('@')",

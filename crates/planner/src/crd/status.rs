@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::backup::BackupStatus;
 use super::condition::{ConditionStatus, ConditionType, Reason};
 use super::follow::FollowStatus;
+use super::image::ImageStatus;
 use super::recover::{ProposalStatus, RecoveryStatus};
 use super::restore::{OriginStatus, RestoreStatus};
 use super::revert::RevertStatus;
@@ -49,6 +50,9 @@ pub struct RaftClusterStatus {
     pub quorum: Option<QuorumStatus>,
     /// Versions of the members.
     pub versions: VersionStatus,
+    /// The image that the members run, or with which the first changed member has started.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub image: Option<ImageStatus>,
     /// Generation of the pod template. It is raised only when `spec.version` changes, so that an
     /// upgrade of the operator does not restart pods.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -155,6 +155,8 @@ pub(super) fn is_refused(view: &View<'_>, step: &Step) -> bool {
         | Step::ApplyBudget { .. }
         | Step::DeleteBudget(_)
         | Step::Certificate(_)
+        | Step::Client(_)
+        | Step::UpdateMetadata
         | Step::ApplyStatefulSet { .. }
         | Step::DeleteStatefulSet(_)
         | Step::MarkVolume { .. }

@@ -19,6 +19,11 @@ use crate::step::CertificateStep;
 /// Time within which every node updates a changed Secret in its pods, and every pod reads it.
 const SETTLE: SignedDuration = SignedDuration::from_mins(5);
 
+/// Time for which an aged authority of clients stays in the bundle after the next one was added.
+/// Others may have issued certificates with its key, as Kamaji does, and must issue them again. An
+/// authority that the user deleted does not stay, because it may be compromised.
+const CLIENT_GRACE: SignedDuration = SignedDuration::from_hours(7 * 24);
+
 /// Returns the next step for the certificates, if one is due.
 pub(super) fn step(observed: &ObservedCertificates, now: Timestamp) -> Option<CertificateStep> {
     observed.iter().find_map(|(audience, observed)| step_for(*audience, observed, now))
@@ -51,7 +56,15 @@ pub fn step_for(
         observed.bundle_since.is_none_or(|since| now.duration_since(since) >= SETTLE);
     if leaf.is_by_newest {
         let is_leaf_read = now.duration_since(leaf.validity.not_before) >= SETTLE;
-        if observed.authorities.len() > 1 && is_bundle_read && is_leaf_read && leaf.is_complete {
+        let is_in_grace = match observed.authorities.as_slice() {
+            [.., previous, _] if audience == Audience::Client => {
+                newest.not_before.checked_add(SETTLE).is_ok_and(|added| previous.is_due(added))
+                    && now.duration_since(newest.not_before) < CLIENT_GRACE
+            }
+            _ => false,
+        };
+        let is_unused = is_bundle_read && is_leaf_read && leaf.is_complete && !is_in_grace;
+        if observed.authorities.len() > 1 && is_unused {
             return Some(CertificateStep::RetireAuthorities(audience));
         }
         let is_renewed = leaf.validity.is_due(now) || !leaf.is_complete;

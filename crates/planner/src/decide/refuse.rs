@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::versions;
-use crate::crd::Reason;
-use crate::observed::{ClusterId, Identity, View};
+use crate::crd::{BucketLookup, Reason};
+use crate::observed::{ClusterId, Identity, RootUser, View};
 
 /// Why the operator does not follow the specification.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,6 +70,9 @@ pub(super) fn refusal(view: &View<'_>) -> Option<Refusal> {
             ),
         ));
     }
+    if let Some(text) = beyond_version(view) {
+        return Some(Refusal::Version(Reason::UnsupportedVersion, text));
+    }
     let floor = versions::floor(view)?;
     (wanted < floor).then(|| {
         let (wanted, floor) = (versions::text(&wanted), versions::text(&floor));
@@ -79,6 +82,32 @@ pub(super) fn refusal(view: &View<'_>) -> Option<Refusal> {
         );
         Refusal::Version(Reason::DowngradeForbidden, text)
     })
+}
+
+/// Describes a field that the requested version does not support. Its members or Jobs would not
+/// start.
+///
+/// Two builds call themselves 0.1.0. The first has neither users nor backups, and is recognized by
+/// its answer about users.
+pub(crate) fn beyond_version(view: &View<'_>) -> Option<String> {
+    let spec = view.spec;
+    versions::parse(&spec.version).filter(|version| *version < [0, 2, 0])?;
+    let is_first_build =
+        view.observed.auth.report.is_some_and(|report| report.root == RootUser::Unsupported);
+    let backup = spec.backup.as_ref()?;
+    let fields = [
+        (is_first_build, "backup"),
+        (backup.bucket_lookup.is_some_and(|it| it != BucketLookup::Auto), "backup.bucketLookup"),
+        (backup.sse.is_some() || backup.sse_kms_key_id.is_some(), "backup.sse"),
+        (backup.checksums == Some(false), "backup.checksums"),
+        (spec.revert.as_ref().is_some_and(|revert| revert.accept_loss), "revert.acceptLoss"),
+    ];
+    let (_, field) = fields.into_iter().find(|(is_set, _)| *is_set)?;
+    Some(format!(
+        "the members of version {} do not support spec.{field}: set spec.version to 0.2.0, or \
+         remove the field",
+        spec.version
+    ))
 }
 
 /// Refuses to switch TLS between members on or off while they have data: the stored addresses of

@@ -39,7 +39,7 @@ pub(crate) fn floor(view: &View<'_>) -> Option<Version> {
 
 /// Returns whether a process of the requested version has run, and may have written data, although
 /// it does not answer.
-fn has_started(view: &View<'_>) -> bool {
+pub(crate) fn has_started(view: &View<'_>) -> bool {
     let ran = |pod: &ObservedPod| match &pod.state {
         PodState::Running => true,
         PodState::Waiting(why) => matches!(why.as_str(), "CrashLoopBackOff" | "Error"),

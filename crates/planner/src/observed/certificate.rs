@@ -6,6 +6,8 @@ use std::hash::Hash;
 
 use k8s_openapi::jiff::Timestamp;
 
+use super::id::Uid;
+
 /// A certificate is renewed when a third of its lifetime is left.
 const RENEWAL_PART: i32 = 3;
 
@@ -28,8 +30,8 @@ pub struct ObservedPki {
     pub authorities: Vec<Validity>,
     /// When the bundle last changed. `None` if it does not exist.
     pub bundle_since: Option<Timestamp>,
-    /// Whether the Secret with the authorities is deleted with the cluster. True if it does not
-    /// exist.
+    /// Whether the Secret with the authorities is deleted with the cluster, and has all its keys.
+    /// True if it does not exist.
     pub is_owned: bool,
     /// The certificate, if it exists.
     pub leaf: Option<ObservedLeaf>,
@@ -52,6 +54,22 @@ pub struct ObservedLeaf {
     pub is_complete: bool,
     /// Whether its Secret contains the current bundle, which clients read there.
     pub is_bundle_shared: bool,
+}
+
+/// An observed Secret with a name from `spec.clients`, or one that was created for it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum ObservedClientSecret {
+    /// It belongs to another application.
+    Foreign,
+    /// The operator created it.
+    Own {
+        /// UID of the Secret.
+        uid: Uid,
+        /// Whether it has the current bundle of authorities, the labels and the owner.
+        is_current: bool,
+        /// Its certificate, if it has one. `is_complete` says whether that names the client.
+        leaf: Option<ObservedLeaf>,
+    },
 }
 
 /// Validity of a certificate.

@@ -55,6 +55,12 @@ pub enum Child {
     ClientCertificate,
     /// The cert-manager Certificate for connections between members.
     PeerCertificate,
+    /// The copy of the operator's credentials for its registry.
+    PullSecret,
+    /// The NetworkPolicy of the members.
+    NetworkPolicy,
+    /// The NetworkPolicy of the Jobs.
+    JobNetworkPolicy,
     /// The CronJob that rehearses restores.
     Rehearsal,
     /// The Job that puts keys back to an earlier moment.
@@ -69,6 +75,9 @@ impl fmt::Display for Child {
             Child::ClientService => "client-service",
             Child::ClientCertificate => "client-certificate",
             Child::PeerCertificate => "peer-certificate",
+            Child::PullSecret => "pull-secret",
+            Child::NetworkPolicy => "network-policy",
+            Child::JobNetworkPolicy => "job-network-policy",
             Child::Rehearsal => "rehearsal",
             Child::Revert => "revert",
         })

@@ -28,6 +28,8 @@ pub struct ObservedPod {
     pub ready_since: Option<Timestamp>,
     /// Node of the pod, if it has one.
     pub node: Option<String>,
+    /// Whether Kubernetes has lost contact with the node. `state` is then the last known one.
+    pub is_node_silent: bool,
     /// The process's report about itself.
     pub membership: Membership,
     /// Whether the process is restoring the backup with which the cluster begins.

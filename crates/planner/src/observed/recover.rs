@@ -93,10 +93,17 @@ pub enum NodeState {
 /// Returns whether the cluster has had no leader for `repair.replaceAfterSeconds`.
 #[must_use]
 pub fn is_recovery_due(spec: &RaftClusterSpec, status: &RaftClusterStatus, now: Timestamp) -> bool {
+    recovery_due_at(spec, status).is_some_and(|due| due <= now)
+}
+
+/// Returns when the cluster will have had no leader for `repair.replaceAfterSeconds`.
+pub(crate) fn recovery_due_at(
+    spec: &RaftClusterSpec,
+    status: &RaftClusterStatus,
+) -> Option<Timestamp> {
     let members = status.members.iter().filter(|member| member.member_id.is_some());
     let silent: Option<Vec<Timestamp>> =
         members.map(|member| member.last_seen.as_ref().map(|time| time.0)).collect();
     let patience = SignedDuration::from_secs(i64::from(spec.repair.replace_after_seconds));
-    let since = silent.and_then(|silent| silent.into_iter().max());
-    since.is_some_and(|since| patience <= now.duration_since(since))
+    silent?.into_iter().max()?.checked_add(patience).ok()
 }

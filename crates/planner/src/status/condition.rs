@@ -13,8 +13,8 @@ use crate::crd::{
 use crate::decide::refuse::Refusal;
 use crate::decide::{self, Decision};
 use crate::observed::{
-    Audience, Domain, ExternalCertificate, Identity, LogReport, Ordinal, View, first_to_expire,
-    quorum,
+    Audience, Domain, ExternalCertificate, Identity, LogReport, Membership, ObservedPod, Ordinal,
+    View, first_to_expire, quorum,
 };
 
 /// Remaining lifetime at which a certificate counts as expiring.
@@ -35,7 +35,7 @@ pub(super) fn conditions(
 ) -> Vec<Condition> {
     let from_parts = |(state, reason, text)| State(state, reason, text);
     let State(state, reason, text) = available(view);
-    let available = from_parts(recover::explain(view, (state, reason, text)));
+    let available = from_parts(recover::explain(view, status, (state, reason, text)));
     let state_of = |kind| {
         Some(match kind {
             ConditionType::Ready => ready(view, decision, status, &available),
@@ -200,7 +200,6 @@ fn available(view: &View<'_>) -> State {
     let known = &view.observed.cluster.status.quorum;
     let voters = known.as_ref().map_or(view.spec.replicas, |quorum| quorum.voters);
     let voters = usize::try_from(voters).unwrap_or(usize::MAX).max(1);
-    let pods = || view.observed.pods.values();
     // A pod that has not joined yet has lost nothing.
     let is_member = |ordinal: Ordinal| {
         known.is_none() || view.before(ordinal).is_none_or(|before| before.member_id.is_some())
@@ -215,25 +214,45 @@ fn available(view: &View<'_>) -> State {
         );
         return no(Reason::DataLost, &text);
     }
-    let runs = pods().filter(|pod| pod.state.is_running() && !pod.is_deleting).count();
-    if runs < quorum(voters) {
+    without_leader(view, voters)
+}
+
+/// Tells why members that have their data have no leader.
+fn without_leader(view: &View<'_>, voters: usize) -> State {
+    let is_silent = |pod: &ObservedPod| pod.membership == Membership::Silent;
+    let running = || {
+        view.observed.pods.iter().filter(|(_, pod)| {
+            pod.state.is_running() && !pod.is_deleting && !(pod.is_node_silent && is_silent(pod))
+        })
+    };
+    let (runs, needed, problems) = (running().count(), quorum(voters), pod_problems(view));
+    if runs < needed {
         let text = format!(
-            "{runs} of {voters} members run, and a quorum needs {}: waiting for more members to \
-             start{}",
-            quorum(voters),
-            pod_problems(view)
+            "{runs} of {voters} members run, and a quorum needs {needed}: waiting for more members \
+             to start{problems}"
         );
         return no(Reason::QuorumLost, &text);
     }
-    let serving = pods().filter(|pod| pod.ready_since.is_some() && !pod.is_deleting).count();
-    if quorum(voters) <= serving && view.observed.recover.reports.values().all(LogReport::can_vote)
-    {
-        let text = "the members are ready, but none answers the operator: check whether a \
-                    NetworkPolicy blocks it";
-        let text = format!("{text}{}", pod_problems(view));
+    let is_reachable = running().any(|(_, pod)| !is_silent(pod));
+    // Kubernetes shows the pods of a failed node as ready until it has noticed the failure.
+    let lost = running().filter(|(_, pod)| is_silent(pod) && pod.ready_since.is_some());
+    let lost: Vec<String> = lost.map(|(ordinal, _)| view.pod_name(*ordinal)).collect();
+    if is_reachable && runs - lost.len() < needed {
+        let text = format!(
+            "{} do not answer, and a quorum needs {needed} of {voters} members: check their \
+             nodes{problems}",
+            lost.join(", ")
+        );
+        return no(Reason::QuorumLost, &text);
+    }
+    if needed <= lost.len() && view.observed.recover.reports.values().all(LogReport::can_vote) {
+        let text = format!(
+            "the members are ready, but none answers the operator: their nodes have just failed, \
+             or a NetworkPolicy blocks it (spec.networkPolicy allows it){problems}"
+        );
         return State(ConditionStatus::Unknown, Reason::Unreachable, text);
     }
-    no(Reason::NoLeader, &format!("the members run, but have no leader{}", pod_problems(view)))
+    no(Reason::NoLeader, &format!("the members run, but have no leader{problems}"))
 }
 
 /// Returns whether the first member has been bootstrapped, but has not led yet. The empty volumes
@@ -391,6 +410,9 @@ fn tls(view: &View<'_>) -> State {
     let certificates = &view.observed.certificates;
     if certificates.values().any(|observed| observed.leaf.is_none()) {
         return no(Reason::Missing, "waiting for the operator to issue certificates");
+    }
+    if let Some(text) = decide::clients::problem(view) {
+        return no(Reason::Invalid, &text);
     }
     let mut ends = Vec::new();
     for (audience, issued) in &view.observed.issued {

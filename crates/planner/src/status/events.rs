@@ -1,6 +1,6 @@
 //! Derives the events to publish from changes of the status and from the step.
 
-use super::{recover, restore, revert, volumes};
+use super::{notices, recover, restore, revert, volumes};
 use crate::crd::{ConditionStatus, ConditionType, OperationType, RaftClusterStatus, Reason};
 use crate::observed::View;
 use crate::step::{AuthStep, Event, EventReason, PublishAfter, Severity, Step};
@@ -37,7 +37,8 @@ pub(crate) fn events(
     step: Option<&Step>,
     status: &RaftClusterStatus,
 ) -> Vec<Event> {
-    let mut events = changes(&view.observed.cluster.status, status);
+    let mut events = notices::changes(view, status);
+    events.extend(changes(&view.observed.cluster.status, status));
     events.extend(recover::changes(view, status));
     events.extend(step.and_then(|step| step_event(view, step)));
     events
@@ -212,6 +213,8 @@ fn step_event(view: &View<'_>, step: &Step) -> Option<Event> {
         | Step::ApplyBudget { .. }
         | Step::DeleteBudget(_)
         | Step::Certificate(_)
+        | Step::Client(_)
+        | Step::UpdateMetadata
         | Step::ApplyStatefulSet { .. }
         | Step::DeleteStatefulSet(_)
         | Step::MarkVolume { .. }

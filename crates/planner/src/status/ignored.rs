@@ -14,6 +14,7 @@ const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 /// Returns the message of the condition. `None` if all fields have an effect.
 pub(super) fn message(view: &View<'_>, status: &RaftClusterStatus) -> Option<String> {
     let mut found: Vec<String> = overridden(view.spec).map(str::to_owned).collect();
+    found.extend(view.observed.platform.without_effect.iter().cloned());
     let approvable = [
         status.proposal.as_ref().map(|proposal| &proposal.id),
         status.recovery.as_ref().map(|recovery| &recovery.id),

@@ -139,6 +139,8 @@ fn of(step: &Step) -> Option<Ordinal> {
         | Step::ApplyBudget { .. }
         | Step::DeleteBudget(_)
         | Step::Certificate(_)
+        | Step::Client(_)
+        | Step::UpdateMetadata
         | Step::Auth(_)
         | Step::Follow(_)
         | Step::Recover(_)

@@ -2,7 +2,7 @@
 
 use crate::crd::{ConditionStatus, MemberStatus, RaftClusterStatus, Reason, RecoveryStatus};
 use crate::decide::recover::{Assessment, assess, continued, new_id, step};
-use crate::observed::{Membership, ObservedPod, Ordinal, View, has_former_data};
+use crate::observed::{Membership, ObservedPod, Ordinal, View, has_former_data, recovery_due_at};
 use crate::step::{Event, EventReason, Next, PublishAfter, Severity};
 
 /// Fills in the fields of the status about a recovery.
@@ -49,6 +49,7 @@ pub(super) fn data_node(
 /// Adds what can be done about a lost majority to the condition `Available`.
 pub(super) fn explain(
     view: &View<'_>,
+    status: &RaftClusterStatus,
     (state, reason, text): (ConditionStatus, Reason, String),
 ) -> (ConditionStatus, Reason, String) {
     if state == ConditionStatus::True {
@@ -64,7 +65,15 @@ pub(super) fn explain(
         return (ConditionStatus::False, Reason::Recovering, text);
     }
     let text = match assess(view) {
-        Assessment::None => text,
+        Assessment::None => match (reason, recovery_due_at(view.spec, status)) {
+            (Reason::QuorumLost | Reason::DataLost, Some(due)) if view.observed.now < due => {
+                format!(
+                    "{text}; if this lasts until {due:.0} (repair.replaceAfterSeconds), the \
+                     operator shows how the cluster can continue without the missing members"
+                )
+            }
+            _ => text,
+        },
         Assessment::Uncertain(what) => format!("{text}; {what}"),
         Assessment::Proposal(proposal, _) => match &view.spec.approve {
             Some(other) if *other != proposal.id => format!(

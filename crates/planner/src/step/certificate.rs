@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::observed::Audience;
+use crate::observed::{Audience, Uid};
 
 /// A step that changes certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +29,27 @@ impl fmt::Display for CertificateStep {
                 write!(f, "retire authorities {audience}")
             }
             CertificateStep::OwnAuthorities(audience) => write!(f, "own authorities {audience}"),
+        }
+    }
+}
+
+/// A step that changes the Secret with this name for `spec.clients`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ClientStep {
+    /// Write it with a new certificate.
+    Issue(String),
+    /// Write it with the current authorities and labels, and keep its certificate.
+    Update(String),
+    /// Delete it.
+    Delete(String, Uid),
+}
+
+impl fmt::Display for ClientStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ClientStep::Issue(name) => write!(f, "issue the client certificate in Secret {name}"),
+            ClientStep::Update(name) => write!(f, "update Secret {name}"),
+            ClientStep::Delete(name, _) => write!(f, "delete Secret {name}"),
         }
     }
 }

@@ -89,6 +89,12 @@ pub enum EventReason {
     CertificateExpiring,
     /// A certificate cannot be used, or TLS fails between the operator and a member.
     CertificateInvalid,
+    /// Authentication is about to be turned on. Says which clients it will refuse.
+    AuthPending,
+    /// A change of the specification is about to restart the members.
+    RestartPending,
+    /// The members run the default image of version 0.1.0, whose name Holdfast does not own.
+    ImageNotPublished,
     /// Authentication was turned on.
     AuthEnabled,
     /// Authentication was turned off.
@@ -160,6 +166,9 @@ impl EventReason {
             EventReason::LearnerStuck => "LearnerStuck",
             EventReason::CertificateExpiring => "CertificateExpiring",
             EventReason::CertificateInvalid => "CertificateInvalid",
+            EventReason::AuthPending => "AuthPending",
+            EventReason::RestartPending => "RestartPending",
+            EventReason::ImageNotPublished => "ImageNotPublished",
             EventReason::AuthEnabled => "AuthEnabled",
             EventReason::AuthDisabled => "AuthDisabled",
             EventReason::RootUserChanged => "RootUserChanged",

@@ -66,6 +66,8 @@ impl World {
             | Step::ApplyBudget { .. }
             | Step::DeleteBudget(_)
             | Step::Certificate(_)
+            | Step::Client(_)
+            | Step::UpdateMetadata
             | Step::Auth(_)
             | Step::Follow(_)
             | Step::Storage(_)

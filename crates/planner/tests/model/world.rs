@@ -208,6 +208,8 @@ impl World {
             certificates: BTreeMap::new(),
             issued: BTreeMap::new(),
             issuer_error: None,
+            clients: BTreeMap::new(),
+            platform: Default::default(),
             auth: self.auth_seen(cache),
             problems: BTreeMap::new(),
             last_error: None,
@@ -274,6 +276,7 @@ impl World {
                 state: PodState::Running,
                 problem: None,
                 tls_error: None,
+                is_node_silent: false,
                 domain: Domain::Unknown,
                 ready_since: None,
                 node: Some(self.node_of(ordinal)),
@@ -377,7 +380,7 @@ impl World {
                     Some(ObservedBudget { uid, available_min: Some(*available_min) });
             }
             Step::DeleteBudget(_) => self.objects.budget = None,
-            Step::Certificate(_) => {}
+            Step::Certificate(_) | Step::Client(_) | Step::UpdateMetadata => {}
             Step::Auth(step) => return self.change_auth(*step),
             Step::Follow(step) => return self.end_following(*step),
             Step::Recover(step) => return self.recover(step),

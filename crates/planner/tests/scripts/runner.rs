@@ -1,6 +1,7 @@
 //! Runs the commands of scripts on an observed state.
 
 mod backup;
+mod clients;
 mod revert;
 mod volumes;
 
@@ -83,6 +84,8 @@ impl ScriptRunner {
             certificates: BTreeMap::new(),
             issued: BTreeMap::new(),
             issuer_error: None,
+            clients: BTreeMap::new(),
+            platform: Default::default(),
             auth: ObservedAuth { report: Some(OFF), ..ObservedAuth::default() },
             follow: None,
             backup: None,
@@ -129,6 +132,7 @@ impl ScriptRunner {
             state: PodState::Running,
             problem: None,
             tls_error: None,
+            is_node_silent: false,
             domain: Domain::Is(format!("node-{ordinal}")),
             ready_since: None,
             node: Some(format!("node-{ordinal}")),
@@ -228,6 +232,12 @@ impl ScriptRunner {
                 match word {
                     "awaiting" => *pod = new,
                     "silent" => pod.membership = Membership::Silent,
+                    "on-silent-node" => {
+                        pod.is_node_silent = true;
+                        pod.problem = Some(format!("node node-{ordinal} does not answer"));
+                        pod.membership = Membership::Silent;
+                        pod.ready_since = None;
+                    }
                     "restoring" => {
                         pod.is_restoring = true;
                         pod.membership = Membership::Awaiting("restoring revision 7".to_owned());
@@ -540,6 +550,8 @@ impl Runner for ScriptRunner {
             "revert" => words.iter().for_each(|word| self.revert(*word)),
             "backup" => words.iter().for_each(|word| self.backup(*word)),
             "rehearsal" => words.iter().for_each(|word| self.rehearsal(*word)),
+            "client" => self.client_secret(first, words[1].1),
+            "authority" => self.client_authority(first),
             "restorable" => return Ok(self.restorable()),
             "founded" => self.founded(),
             "token" => return Ok(self.observed.cluster.token()),

@@ -113,8 +113,8 @@ fn flags_alone_are_not_a_subcommand() {
     for (words, text) in [
         (
             &["serve"][..],
-            "unknown command `serve`; commands are backup, follow, help, import, snapshot, status, \
-             verify and version",
+            "unknown command `serve`; commands are backup, completions, follow, help, import, man, \
+             snapshot, status, verify and version",
         ),
         (
             &["follow", "now"],
@@ -345,7 +345,7 @@ fn help_of(words: &[&str]) -> String {
 fn every_command_is_in_the_help_of_every_level() {
     for command in COMMANDS {
         let name: Vec<&str> = command.name.split(' ').collect();
-        let line = format!("  holdfast {} {}\n", command.name, command.arguments);
+        let line = format!("  holdfast {}\n", command.line());
         for level in [&name[..1], &name] {
             let help = help_of(&[level, &["--help"]].concat());
             assert!(help.contains(&line), "{level:?}: {help}");

@@ -12,19 +12,22 @@ use crate::ci::output::Format;
 use crate::ci::runner::{Job, Lane, Step};
 use crate::ci::setup::{self, Need, text};
 use crate::command::{CommandLine, on_path};
-use crate::image::PROGRAMS;
+use crate::image::VERSION;
+use crate::programs::PROGRAMS;
 use crate::suites::CLIENT_THREADS;
+use crate::tools::KUBERNETES_VERSION;
 
 /// Name of the step that builds the tests and the programs that they start.
 pub(super) const BUILD: &str = "build";
 
 /// Programs that tests start.
-const BINARIES: [&str; 4] = ["holdfast", "holdfast-operator", "probe-client", "kubernetes-tests"];
+const BINARIES: [&str; 6] =
+    ["holdfast", "holdfast-operator", "probe-client", "kubernetes-tests", "registry", "xtask"];
 /// The program that uses the crate `etcd-client`, which needs `protoc` to compile.
 const RUST_CLIENT: &str = "client-in-rust";
 /// The tests that start the server's process. Those of the chart and the definition do not.
 const SERVER_TESTS: &str = "binary_id(=server::program) or (binary_id(=tests::suite) \
-                            and not test(/^kubernetes::(chart|definition|server_says)/))";
+                            and not test(/^kubernetes::(alerts|chart|definition|server_says)/))";
 
 /// Number of parts of the process tests, of which the plain gate runs one with client threads.
 const THREADS_PARTS: u32 = 3;
@@ -35,6 +38,7 @@ const NEXTEST: Need = Need::Checker("cargo-nextest");
 const MACHETE: Need = Need::Checker("cargo-machete");
 const DENY: Need = Need::Checker("cargo-deny");
 const SHELLCHECK: Need = Need::Checker("shellcheck");
+const ACTIONLINT: Need = Need::Checker("actionlint");
 const ETCDCTL: Need = Need::Tool("etcdctl");
 const ETCDUTL: Need = Need::Tool("etcdutl");
 /// What the tests of processes use.
@@ -62,6 +66,7 @@ pub(super) const STEPS: &[Step] = &[
     first("unused", "unused dependencies", unused).needing(&[MACHETE]),
     first("licences", "licences and sources of dependencies", licences).needing(&[DENY]),
     first("shell", "shellcheck", shell).needing(&[SHELLCHECK]),
+    first("workflows", "actionlint", workflows).needing(&[ACTIONLINT, SHELLCHECK]),
     first(BUILD, "compiling the tests and programs", build),
     foreground("tests", "all tests, with clients on the driver's thread", tests)
         .wanting(TEST_TOOLS),
@@ -78,6 +83,15 @@ pub(super) const STEPS: &[Step] = &[
         ETCDUTL,
     ]),
     foreground("kubernetes", "the operator on a local Kubernetes", kubernetes),
+    foreground("kubernetes-1.33", "the short behaviours on Kubernetes 1.33", |job| {
+        let line = cargo("xtask e2e --quick").with_variable(KUBERNETES_VERSION, "1.33.4");
+        job.check(with_programs(job, line))
+    })
+    .long(),
+    foreground("kubernetes-ipv6", "the short behaviours with IPv6 only", |job| {
+        job.check(with_programs(job, cargo("xtask e2e --quick").with_variable("TESTS_IPV6", "1")))
+    })
+    .long(),
     background("python", "ruff and mypy", python).needing(&[Need::Python]),
     background("javascript", "oxlint and tsc", javascript).needing(&[Need::Npm]),
     background("clippy", "clippy on all code, with the fuzz targets", clippy),
@@ -103,9 +117,11 @@ pub(super) const STEPS: &[Step] = &[
     })
     .needing(&[Need::Go])
     .long(),
-    background("dist", "the shipped server and its compiler profile", |job| {
-        job.check(cargo("xtask dist"))
-    })
+    background(
+        "release",
+        "a release, with the compiler profile, and its packages at work",
+        release,
+    )
     .long(),
 ];
 
@@ -164,6 +180,17 @@ fn shell(job: &mut Job<'_>) -> Result<()> {
     let mut scripts = job.gate.workspace.files()?;
     scripts.retain(|path| path == ".ci/run" || path.ends_with(".sh"));
     job.check(CommandLine::new([text(&job.path(SHELLCHECK)?)]).with(scripts))
+}
+
+fn workflows(job: &mut Job<'_>) -> Result<()> {
+    let (actionlint, shellcheck) = (text(&job.path(ACTIONLINT)?), text(&job.path(SHELLCHECK)?));
+    job.check(CommandLine::new([&actionlint, "-shellcheck", &shellcheck]))
+}
+
+fn release(job: &mut Job<'_>) -> Result<()> {
+    job.check(cargo("xtask release --registry registry.example.com/holdfast"))?;
+    let directory = job.gate.workspace.target.join(format!("release-{VERSION}"));
+    job.check(CommandLine::new(["bash", "tests/release.sh", &text(&directory)]))
 }
 
 fn python(job: &mut Job<'_>) -> Result<()> {

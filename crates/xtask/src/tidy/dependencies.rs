@@ -207,6 +207,7 @@ const ALLOWED: &[Allowed] = &[
         ],
         outside: Outside::Any,
     },
+    Allowed { name: "registry", workspace: &["xtask"], outside: Outside::Any },
     Allowed { name: "load", workspace: &[], outside: Outside::Blocking },
     Allowed { name: "tests", workspace: &["etcd-api", "launcher", "xtask"], outside: Outside::Any },
     Allowed {

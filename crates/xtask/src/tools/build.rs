@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 
+use crate::arch::Arch;
 use crate::tools::cache;
 use crate::tools::set::{Makes, Replaces, Set, Tool, replaced_by_directories};
 
@@ -19,8 +20,9 @@ const BUILDING: &str = "building-";
 /// Number of lines of Go's output in an error.
 const LINES_OF_LOG: usize = 15;
 
-/// Builds `tool` and moves it to `program` once it is complete.
-pub(super) fn build(set: &Set, tool: &Tool, program: &Path) -> Result<()> {
+/// Builds `tool`, for this machine or for Linux on `arch`, and moves it to `program` once it is
+/// complete.
+pub(super) fn build(set: &Set, tool: &Tool, program: &Path, arch: Option<Arch>) -> Result<()> {
     check_go()?;
     let directory = program.parent().context("a program has a parent directory")?;
     let _lock = cache::lock(directory)?;
@@ -43,7 +45,7 @@ pub(super) fn build(set: &Set, tool: &Tool, program: &Path) -> Result<()> {
         tool.build_seconds
     );
     write_module(set, &building)?;
-    let go = |words: &[&str]| run_go(&building, words, tool.name, began);
+    let go = |words: &[&str]| run_go(&building, words, (tool.name, began), arch);
     go(&["mod", "tidy"])?;
     let flags = format!("-s -w {}", set.linker_flags);
     let output = ["-o", tool.name];
@@ -69,8 +71,8 @@ pub(super) fn vet(set: &Set, directory: &Path) -> Result<()> {
     let _lock = cache::lock(directory)?;
     write_module(set, directory)?;
     let began = Instant::now();
-    run_go(directory, &["mod", "tidy"], set.name, began)?;
-    run_go(directory, &["vet", "-trimpath", "."], set.name, began)
+    run_go(directory, &["mod", "tidy"], (set.name, began), None)?;
+    run_go(directory, &["vet", "-trimpath", "."], (set.name, began), None)
 }
 
 /// Removes the build directories of killed runs.
@@ -94,8 +96,9 @@ fn check_go() -> Result<()> {
         Ok(_) => Ok(()),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => bail!(
             "there is no `go` on PATH, and these programs are built from Go modules; install Go \
-             1.26 or later (https://go.dev/dl, or your distribution's golang package), or name \
-             programs that you have by ETCD_BIN, ETCDCTL_BIN and ETCD_BENCHMARK"
+             1.26 or later (https://go.dev/dl, or your distribution's golang package), or \
+             micromamba for those that conda-forge has, or name programs that you have by the \
+             variables that `cargo xtask tools --help` lists"
         ),
         Err(error) => Err(error).context("cannot run `go version`"),
     }
@@ -154,7 +157,12 @@ pub(super) fn download(module: &str, version: &str) -> Result<Downloaded> {
 }
 
 /// Runs Go in `building`, and prints progress at intervals.
-fn run_go(building: &Path, words: &[&str], name: &str, began: Instant) -> Result<()> {
+fn run_go(
+    building: &Path,
+    words: &[&str],
+    (name, began): (&str, Instant),
+    arch: Option<Arch>,
+) -> Result<()> {
     let log = building.join("log");
     let file = File::create(&log).with_context(|| format!("cannot write {}", log.display()))?;
     let stdout = file.try_clone().context("cannot open the log twice")?;
@@ -162,6 +170,9 @@ fn run_go(building: &Path, words: &[&str], name: &str, began: Instant) -> Result
         .args(words)
         .current_dir(building)
         .env("CGO_ENABLED", "0")
+        .envs(
+            arch.into_iter().flat_map(|it| [("GOOS", "linux".into()), ("GOARCH", it.to_string())]),
+        )
         // The compiler spends a third of its time collecting garbage. Its processes live briefly,
         // so they collect only what exceeds the limit.
         .env("GOGC", "off")

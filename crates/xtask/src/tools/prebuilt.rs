@@ -17,7 +17,11 @@ pub(super) struct Package {
     pub(super) programs: &'static [&'static str],
 }
 
+/// Version of Kubernetes, unless [`KUBERNETES_VERSION`] is set.
 const KUBERNETES: &str = "1.34.3";
+
+/// Environment variable with another version of Kubernetes that conda-forge has.
+pub const KUBERNETES_VERSION: &str = "TOOLS_KUBERNETES_VERSION";
 
 /// Ends the names of the programs of an etcd that is older than the one which is built.
 const OLD_ETCD: &str = "-3.4";
@@ -37,6 +41,7 @@ pub(super) const PACKAGES: &[Package] = &[
     package("cargo-nextest", "0.9.132", &["cargo-nextest"]),
     package("cargo-deny", "0.19.0", &["cargo-deny"]),
     package("cargo-machete", "0.9.1", &["cargo-machete"]),
+    package("actionlint", "1.7.12", &["actionlint"]),
     package("shellcheck", "0.11.0", &["shellcheck"]),
 ];
 
@@ -67,6 +72,16 @@ pub(super) fn is_possible() -> bool {
 }
 
 impl Package {
+    /// Returns whether it has programs of Kubernetes itself.
+    pub(super) fn is_kubernetes(&self) -> bool {
+        self.version == KUBERNETES
+    }
+
+    fn version(&self) -> String {
+        let chosen = std::env::var(KUBERNETES_VERSION).ok().filter(|_| self.is_kubernetes());
+        chosen.unwrap_or_else(|| self.version.to_owned())
+    }
+
     /// Returns the path of its program `name`, if the package is installed.
     pub(super) fn installed(&self, name: &str) -> Result<Option<PathBuf>> {
         let directory = self.directory()?;
@@ -80,7 +95,7 @@ impl Package {
         let complete = directory.join(COMPLETE);
         if !complete.is_file() {
             self.create(&directory.join("prefix")).with_context(|| {
-                format!("cannot install {} {} from conda-forge", self.name, self.version)
+                format!("cannot install {} {} from conda-forge", self.name, self.version())
             })?;
             fs::write(&complete, "")
                 .with_context(|| format!("cannot write {}", complete.display()))?;
@@ -89,7 +104,7 @@ impl Package {
     }
 
     fn create(&self, prefix: &Path) -> Result<()> {
-        eprintln!("tools: installing {} {} from conda-forge", self.name, self.version);
+        eprintln!("tools: installing {} {} from conda-forge", self.name, self.version());
         if prefix.exists() {
             // A run was killed while it installed the package.
             fs::remove_dir_all(prefix)
@@ -99,7 +114,7 @@ impl Package {
             .args(["create", "--quiet", "--yes", "--override-channels"])
             .args(["--channel", "conda-forge", "--prefix"])
             .arg(prefix)
-            .arg(format!("{}=={}", self.name, self.version))
+            .arg(format!("{}=={}", self.name, self.version()))
             .stdin(Stdio::null())
             .output()
             .context("cannot run `micromamba`")?;
@@ -109,7 +124,7 @@ impl Package {
     }
 
     fn directory(&self) -> Result<PathBuf> {
-        let name = format!("{}-{}", self.name, self.version);
+        let name = format!("{}-{}", self.name, self.version());
         Ok(cache::directory()?.join("tools").join("conda-forge").join(name))
     }
 }

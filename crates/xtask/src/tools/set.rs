@@ -90,6 +90,19 @@ macro_rules! earlier_etcd {
     };
 }
 
+/// The settings of a program that needs nothing special.
+const PLAIN: Set = Set {
+    name: "",
+    version: "",
+    modules: &[],
+    others: &[],
+    replaces: Replaces::None,
+    linker_flags: "",
+    source: None,
+    makes: Makes::Program,
+    tools: &[],
+};
+
 /// All sets. The first one is built if no name is given.
 pub(super) const SETS: &[Set] = &[
     Set {
@@ -135,18 +148,16 @@ pub(super) const SETS: &[Set] = &[
     },
     Set {
         name: "kubernetes",
-        version: "1.36.3",
+        version: "1.37.3",
         modules: &["k8s.io/kubernetes"],
-        // These versions use the same version of Kubernetes' client library.
-        others: &[("helm.sh/helm/v4", "4.2.4"), ("github.com/coredns/coredns", "1.12.4")],
+        others: &[],
         replaces: Replaces::Staging,
         // Without a version, the programs report v0.0.0, and clients and feature gates behave
         // accordingly.
-        linker_flags: "-X k8s.io/component-base/version.gitVersion=v1.36.3 \
+        linker_flags: "-X k8s.io/component-base/version.gitVersion=v1.37.3 \
                        -X k8s.io/component-base/version.gitMajor=1 \
-                       -X k8s.io/component-base/version.gitMinor=36 \
-                       -X helm.sh/helm/v4/internal/version.version=v4.2.4",
-        source: Some(include_str!("sources/coredns.go")),
+                       -X k8s.io/component-base/version.gitMinor=37",
+        source: None,
         makes: Makes::Program,
         tools: &[
             tool(
@@ -170,20 +181,58 @@ pub(super) const SETS: &[Set] = &[
             ),
             tool("kubelet", "k8s.io/kubernetes/cmd/kubelet", "KUBELET_BIN", 30),
             tool("kube-proxy", "k8s.io/kubernetes/cmd/kube-proxy", "KUBE_PROXY_BIN", 15),
-            tool("coredns", ".", "COREDNS_BIN", 30),
-            tool("helm", "helm.sh/helm/v4/cmd/helm", "HELM_BIN", 30),
         ],
     },
+    // Kubernetes 1.37 does not run on the containerd 1.6 of Debian 12.
     Set {
-        name: "pause",
-        version: "1.0.0",
-        modules: &[],
-        others: &[],
-        replaces: Replaces::None,
-        linker_flags: "",
-        source: Some(include_str!("sources/pause.go")),
-        makes: Makes::Program,
-        tools: &[tool("pause", ".", "PAUSE_BIN", 5)],
+        name: "containerd",
+        version: "2.4.2",
+        modules: &["github.com/containerd/containerd/v2"],
+        tools: &[
+            tool(
+                "containerd",
+                "github.com/containerd/containerd/v2/cmd/containerd",
+                "CONTAINERD_BIN",
+                90,
+            ),
+            tool(
+                "containerd-shim-runc-v2",
+                "github.com/containerd/containerd/v2/cmd/containerd-shim-runc-v2",
+                "CONTAINERD_SHIM_BIN",
+                10,
+            ),
+        ],
+        ..PLAIN
+    },
+    Set {
+        name: "helm",
+        version: "4.2.4",
+        modules: &["helm.sh/helm/v4"],
+        linker_flags: "-X helm.sh/helm/v4/internal/version.version=v4.2.4",
+        tools: &[tool("helm", "helm.sh/helm/v4/cmd/helm", "HELM_BIN", 150)],
+        ..PLAIN
+    },
+    Set {
+        name: "coredns",
+        version: "1.12.4",
+        modules: &["github.com/coredns/coredns"],
+        source: Some(include_str!("sources/coredns.go")),
+        tools: &[tool("coredns", ".", "COREDNS_BIN", 120)],
+        ..PLAIN
+    },
+    Set {
+        name: "kind",
+        version: "0.33.0",
+        modules: &["sigs.k8s.io/kind"],
+        tools: &[tool("kind", "sigs.k8s.io/kind", "KIND_BIN", 20)],
+        ..PLAIN
+    },
+    Set {
+        name: "nfpm",
+        version: "2.48.0",
+        modules: &["github.com/goreleaser/nfpm/v2"],
+        tools: &[tool("nfpm", "github.com/goreleaser/nfpm/v2/cmd/nfpm", "NFPM_BIN", 60)],
+        ..PLAIN
     },
     Set {
         name: "versitygw",
@@ -312,8 +361,8 @@ mod tests {
     fn staging_modules_are_required_with_major_version_zero() {
         let kubernetes = SETS.iter().find(|set| set.name == "kubernetes").unwrap();
         let text = kubernetes.go_mod(&["k8s.io/api".to_owned()]);
-        assert!(text.contains("\tk8s.io/kubernetes v1.36.3\n"), "{text}");
-        assert!(text.contains("\tk8s.io/api => k8s.io/api v0.36.3\n"), "{text}");
+        assert!(text.contains("\tk8s.io/kubernetes v1.37.3\n"), "{text}");
+        assert!(text.contains("\tk8s.io/api => k8s.io/api v0.37.3\n"), "{text}");
         assert!(text.contains("\tk8s.io/kubernetes/cmd/kubectl\n"), "{text}");
     }
 }

@@ -5,10 +5,7 @@ use std::fs;
 use anyhow::{Context, Result};
 use certificates::{Authority, Request};
 
-use crate::cluster::layout::{HOST_ADDRESS, Node, State};
-
-/// Service address of the API server.
-const API_SERVICE_ADDRESS: &str = "10.0.0.1";
+use crate::cluster::layout::{Node, State, addresses};
 
 /// Creates all certificates and keys.
 pub(super) fn write_all(state: &State, nodes: &[Node]) -> Result<()> {
@@ -37,8 +34,8 @@ fn requests(nodes: &[Node]) -> Vec<(String, Request)> {
         "kubernetes.default.svc.cluster.local",
         "localhost",
         "127.0.0.1",
-        API_SERVICE_ADDRESS,
-        HOST_ADDRESS,
+        addresses().api_service,
+        addresses().host,
     ];
     let control_plane = [
         ("admin", Request::client("admin").organization("system:masters")),

@@ -2,9 +2,7 @@
 
 use xtask::kubernetes::PAUSE_IMAGE;
 
-use crate::cluster::layout::{
-    API_PORT, DNS_ADDRESS, HOST_ADDRESS, Node, POD_NETWORK, State, VOLUMES_PER_NODE,
-};
+use crate::cluster::layout::{API_PORT, Node, State, VOLUMES_PER_NODE, addresses, with_port};
 
 /// Returns the kubeconfig of a client that uses the certificate `name`.
 pub(super) fn kubeconfig(state: &State, name: &str) -> String {
@@ -15,7 +13,7 @@ current-context: holdfast
 clusters:
 - name: holdfast
   cluster:
-    server: https://{HOST_ADDRESS}:{API_PORT}
+    server: https://{server}
     certificate-authority: {authority}
 users:
 - name: {name}
@@ -29,6 +27,7 @@ contexts:
     user: {name}
 ",
         authority = state.certificate("ca", "crt"),
+        server = with_port(addresses().host, API_PORT),
         certificate = state.certificate(name, "crt"),
         key = state.certificate(name, "key"),
     )
@@ -75,7 +74,7 @@ podLogsDir: {directory}/pod-logs
 resolvConf: {directory}/resolv.conf
 clusterDomain: cluster.local
 clusterDNS:
-- {DNS_ADDRESS}
+- \"{dns}\"
 evictionHard:
   memory.available: 50Mi
   nodefs.available: 100Mi
@@ -89,6 +88,7 @@ healthzPort: 0
         authority = state.certificate("ca", "crt"),
         certificate = state.certificate(&format!("{name}-server"), "crt"),
         key = state.certificate(&format!("{name}-server"), "key"),
+        dns = addresses().dns,
         group = node.control_group(),
         socket = node.socket(state),
     )
@@ -101,7 +101,8 @@ pub(super) fn proxy(node: Node, kubeconfig: &str) -> String {
 kind: KubeProxyConfiguration
 mode: nftables
 hostnameOverride: {name}
-clusterCIDR: {POD_NETWORK}
+clusterCIDR: {pods}
+bindAddress: \"{any}\"
 clientConnection:
   kubeconfig: {kubeconfig}
 conntrack:
@@ -109,7 +110,9 @@ conntrack:
 healthzBindAddress: 127.0.0.1:10256
 metricsBindAddress: 127.0.0.1:10249
 ",
-        name = node.name()
+        name = node.name(),
+        pods = addresses().pods,
+        any = addresses().any,
     )
 }
 
@@ -144,6 +147,7 @@ state = \"{directory}/run\"
 /// Returns the CNI configuration. Each pod has its own link to the node, which routes. (With a
 /// bridge, the answer of a pod on the same node would take another way than the request.)
 pub(super) fn cni(state: &State, node: Node, subnet: &str) -> String {
+    let any = addresses().any;
     let directory = node.directory(state).display().to_string();
     format!(
         r#"{{
@@ -157,7 +161,7 @@ pub(super) fn cni(state: &State, node: Node, subnet: &str) -> String {
         "type": "host-local",
         "dataDir": "{directory}/addresses",
         "ranges": [[{{ "subnet": "{subnet}" }}]],
-        "routes": [{{ "dst": "0.0.0.0/0" }}]
+        "routes": [{{ "dst": "{any}/0" }}]
       }}
     }},
     {{ "type": "portmap", "capabilities": {{ "portMappings": true }} }}
@@ -170,12 +174,13 @@ pub(super) fn cni(state: &State, node: Node, subnet: &str) -> String {
 /// Returns the configuration of CoreDNS. Answers expire after one second, so that members find each
 /// other quickly.
 pub(super) fn corefile(kubeconfig: &str) -> String {
+    let host = addresses().host;
     format!(
         ".:53 {{
-    bind {HOST_ADDRESS}
+    bind {host}
     errors
     cache 1
-    kubernetes cluster.local in-addr.arpa {{
+    kubernetes cluster.local in-addr.arpa ip6.arpa {{
         kubeconfig {kubeconfig}
         ttl 1
     }}
@@ -186,6 +191,8 @@ pub(super) fn corefile(kubeconfig: &str) -> String {
 
 /// Returns the objects to apply once the API server answers: the DNS service and the storage class.
 pub(super) fn objects() -> String {
+    let (host, dns) = (addresses().host, addresses().dns);
+    let family = if addresses().is_ipv6 { "IPv6" } else { "IPv4" };
     format!(
         "apiVersion: v1
 kind: Service
@@ -193,7 +200,7 @@ metadata:
   name: kube-dns
   namespace: kube-system
 spec:
-  clusterIP: {DNS_ADDRESS}
+  clusterIP: \"{dns}\"
   ports:
   - {{name: dns, port: 53, protocol: UDP}}
   - {{name: dns-tcp, port: 53, protocol: TCP}}
@@ -205,9 +212,9 @@ metadata:
   namespace: kube-system
   labels:
     kubernetes.io/service-name: kube-dns
-addressType: IPv4
+addressType: {family}
 endpoints:
-- addresses: [{HOST_ADDRESS}]
+- addresses: [\"{host}\"]
   conditions: {{ready: true}}
 ports:
 - {{name: dns, port: 53, protocol: UDP}}

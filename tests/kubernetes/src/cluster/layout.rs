@@ -14,25 +14,69 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
+use xtask::run::Kubectl;
 
 /// The host's bridge that connects the nodes. If it exists, there is a cluster.
 pub(super) const BRIDGE: &str = "holdfast0";
-/// The host's address on the bridge, for the API server and DNS.
-pub(crate) const HOST_ADDRESS: &str = "10.123.0.1";
-/// Network of the nodes.
-pub(super) const HOST_NETWORK: &str = "10.123.0.1/24";
-/// Network of the pods. Each node has a subnet of it.
-pub(super) const POD_NETWORK: &str = "10.124.0.0/16";
-/// Network of the services.
-pub(super) const SERVICE_NETWORK: &str = "10.0.0.0/24";
-/// Address of the DNS service.
-pub(super) const DNS_ADDRESS: &str = "10.0.0.10";
+/// Environment variable. If it is set, nodes, pods and services have only IPv6 addresses.
+pub(crate) const IPV6: &str = "TESTS_IPV6";
 /// Port of the API server.
 pub(super) const API_PORT: u16 = 6443;
 /// Maximum number of nodes. Their addresses end in 11 and above.
 const NODES_MAX: u64 = 20;
 /// Number of local volumes of each node.
 pub(super) const VOLUMES_PER_NODE: u32 = 8;
+
+/// The addresses of a cluster.
+#[derive(Debug)]
+pub(crate) struct Addresses {
+    pub(crate) is_ipv6: bool,
+    /// The host's address on the bridge, for the API server and DNS.
+    pub(crate) host: &'static str,
+    /// Length of the prefix of the nodes' network, and of each node's subnet for pods.
+    pub(super) prefix_bits: u8,
+    /// Network of the pods. Each node has a subnet of it.
+    pub(super) pods: &'static str,
+    /// Network of the services.
+    pub(super) services: &'static str,
+    /// Address of the API server's service.
+    pub(super) api_service: &'static str,
+    /// Address of the DNS service.
+    pub(super) dns: &'static str,
+    /// The address that stands for all.
+    pub(super) any: &'static str,
+}
+
+/// Returns the addresses of the family that [`IPV6`] selects.
+pub(crate) fn addresses() -> &'static Addresses {
+    match std::env::var_os(IPV6) {
+        None => &Addresses {
+            is_ipv6: false,
+            host: "10.123.0.1",
+            prefix_bits: 24,
+            pods: "10.124.0.0/16",
+            services: "10.0.0.0/24",
+            api_service: "10.0.0.1",
+            dns: "10.0.0.10",
+            any: "0.0.0.0",
+        },
+        Some(_) => &Addresses {
+            is_ipv6: true,
+            host: "fd7b:123::1",
+            prefix_bits: 64,
+            pods: "fd7b:124::/56",
+            services: "fd7b:125::/112",
+            api_service: "fd7b:125::1",
+            dns: "fd7b:125::10",
+            any: "::",
+        },
+    }
+}
+
+/// Returns an address with a port, as in a URL.
+pub(crate) fn with_port(address: &str, port: u16) -> String {
+    if address.contains(':') { format!("[{address}]:{port}") } else { format!("{address}:{port}") }
+}
 
 /// State directory of a cluster.
 #[derive(Clone, Debug)]
@@ -52,8 +96,16 @@ impl State {
         self.path("kubeconfig")
     }
 
+    /// Returns `program` with the options that select this cluster.
+    pub(crate) fn kubectl(&self, program: &Path) -> Kubectl {
+        let options =
+            [("kubeconfig", self.kubeconfig()), ("cache-dir", self.path("kubectl-cache"))];
+        let options = options.map(|(name, path)| format!("--{name}={}", path.display()));
+        Kubectl::new(program, options.into())
+    }
+
     /// Returns the path of a certificate or its key.
-    pub(super) fn certificate(&self, name: &str, extension: &str) -> String {
+    pub(crate) fn certificate(&self, name: &str, extension: &str) -> String {
         self.path("certificates").join(format!("{name}.{extension}")).display().to_string()
     }
 }
@@ -88,7 +140,7 @@ impl Node {
 
     /// Returns the node's address.
     pub(super) fn address(self) -> String {
-        format!("10.123.0.{}", 10 + self.0)
+        format!("{}{}", addresses().host.trim_end_matches('1'), 10 + self.0)
     }
 
     /// Returns the name of the node's network namespace.

@@ -4,26 +4,36 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use xtask::run::{may, must};
 
-use crate::cluster::layout::{BRIDGE, HOST_ADDRESS, HOST_NETWORK, Node};
-use crate::cluster::run::{may, must};
+use crate::cluster::layout::{BRIDGE, Node, addresses};
 
 /// The host's IP forwarding setting.
 const FORWARD: &str = "/proc/sys/net/ipv4/ip_forward";
+/// The same for IPv6.
+const FORWARD_IPV6: &str = "/proc/sys/net/ipv6/conf/all/forwarding";
 
 /// Returns whether the bridge of a cluster exists.
 pub(super) fn is_there() -> bool {
     Path::new("/sys/class/net").join(BRIDGE).exists()
 }
 
-/// Creates the bridge and enables IP forwarding. Returns the previous forwarding setting.
-pub(super) fn make_bridge() -> Result<String> {
+/// Creates the bridge, and enables forwarding if the cluster has IPv4. That of IPv6 stays as it is,
+/// because the host would stop configuring its own addresses.
+pub(super) fn make_bridge() -> Result<()> {
     must(&["ip", "link", "add", BRIDGE, "type", "bridge"])?;
-    must(&["ip", "address", "add", HOST_NETWORK, "dev", BRIDGE])?;
+    add_address(&[], addresses().host, BRIDGE)?;
     must(&["ip", "link", "set", BRIDGE, "up"])?;
-    let before = forwarding()?;
-    set_forwarding("1")?;
-    Ok(before)
+    if addresses().is_ipv6 { Ok(()) } else { set_forwarding("1") }
+}
+
+/// Gives a device an address in the nodes' network. `options` are those of `ip`.
+fn add_address(options: &[&str], address: &str, device: &str) -> Result<()> {
+    let address = format!("{address}/{}", addresses().prefix_bits);
+    // Otherwise the address could not be used for a second.
+    let flags: &[&str] = if addresses().is_ipv6 { &["nodad"] } else { &[] };
+    must(&[&["ip"], options, &["address", "add", &address, "dev", device], flags].concat())
+        .map(drop)
 }
 
 /// Returns the host's IP forwarding setting.
@@ -42,8 +52,9 @@ pub(super) fn make_node(node: Node) -> Result<()> {
     let namespace = node.namespace();
     must(&["ip", "netns", "add", &namespace])?;
     must(&["ip", "-n", &namespace, "link", "set", "lo", "up"])?;
+    let forward = if addresses().is_ipv6 { FORWARD_IPV6 } else { FORWARD };
     let file = format!("--net={}", node.namespace_file().display());
-    must(&["nsenter", &file, "sh", "-c", &format!("echo 1 > {FORWARD}")])?;
+    must(&["nsenter", &file, "sh", "-c", &format!("echo 1 > {forward}")])?;
     connect(node)
 }
 
@@ -54,10 +65,9 @@ pub(super) fn connect(node: Node) -> Result<()> {
         "ip", "link", "add", &cable, "type", "veth", "peer", "name", "eth0", "netns", &namespace,
     ])?;
     must(&["ip", "link", "set", &cable, "master", BRIDGE, "up"])?;
-    let address = format!("{}/24", node.address());
-    must(&["ip", "-n", &namespace, "address", "add", &address, "dev", "eth0"])?;
+    add_address(&["-n", &namespace], &node.address(), "eth0")?;
     must(&["ip", "-n", &namespace, "link", "set", "eth0", "up"])?;
-    must(&["ip", "-n", &namespace, "route", "replace", "default", "via", HOST_ADDRESS])?;
+    must(&["ip", "-n", &namespace, "route", "replace", "default", "via", addresses().host])?;
     Ok(())
 }
 

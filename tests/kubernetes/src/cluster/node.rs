@@ -5,14 +5,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use xtask::image;
+use xtask::run::{may, must, wait_for};
 
 use crate::cluster::files;
 use crate::cluster::layout::{Node, State, VOLUMES_PER_NODE};
-use crate::cluster::network;
 use crate::cluster::process::{self, Program, Stop};
 use crate::cluster::programs::Programs;
-use crate::cluster::run::{may, must, wait_for};
+use crate::cluster::{network, pause};
 
 const CONTAINERD_LIMIT: Duration = Duration::from_secs(30);
 /// Programs of a node, in the order in which they start.
@@ -82,19 +81,22 @@ pub(super) fn start(state: &State, programs: &Programs, node: Node) -> Result<()
 fn start_containerd(state: &State, programs: &Programs, node: Node) -> Result<()> {
     let name = node.process("containerd");
     let config = node.directory(state).join("containerd.toml").display().to_string();
-    let containerd = Program {
-        name: name.clone(),
-        path: Path::new("containerd"),
-        arguments: vec!["--config".to_owned(), config],
-        node: Some(node),
-    };
+    // It pulls only from a registry with a certificate of the cluster's own authority.
+    let mut arguments = vec![format!("SSL_CERT_FILE={}", state.certificate("ca", "crt"))];
+    if let Some(directory) = &programs.containerd {
+        let path = std::env::var("PATH").unwrap_or_default();
+        arguments.push(format!("PATH={}:{path}", directory.display()));
+    }
+    arguments.extend(["containerd".to_owned(), "--config".to_owned(), config]);
+    let containerd =
+        Program { name: name.clone(), path: Path::new("env"), arguments, node: Some(node) };
     process::start(state, &containerd)?;
     let socket = node.socket(state);
     wait_for(&name, CONTAINERD_LIMIT, || {
         process::ensure_running(state, &name)?;
         Ok(must(&["ctr", "-a", &socket, "version"]).ok())
     })?;
-    load(state, node, &image::pause(&programs.pause, &state.path("images"))?)
+    load(state, node, &pause::archive(state)?)
 }
 
 /// Loads an image on a node.
@@ -104,6 +106,16 @@ pub(super) fn load(state: &State, node: Node, archive: &Path) -> Result<()> {
     // Only imports the image. The first pod unpacks it.
     must(&["ctr", "-a", &socket, "-n", "k8s.io", "images", "import", &archive])?;
     Ok(())
+}
+
+/// Removes all images from a node, except for the pause image.
+pub(super) fn unload(state: &State, node: Node) -> Result<()> {
+    let socket = node.socket(state);
+    let ctr =
+        |words: &[&str]| must(&[&["ctr", "-a", &socket, "-n", "k8s.io", "images"], words].concat());
+    let names = ctr(&["list", "--quiet"])?;
+    let mut ours = names.lines().filter(|name| name.contains("/holdfast"));
+    ours.try_for_each(|name| ctr(&["remove", name]).map(drop))
 }
 
 /// Writes the CNI configuration with the node's subnet of the pod network.

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use xtask::kubernetes::ApiServer;
+use xtask::run::{Kubectl, wait_for};
 
 use crate::cluster::files;
-use crate::cluster::layout::{API_PORT, HOST_ADDRESS, Node, POD_NETWORK, SERVICE_NETWORK, State};
+use crate::cluster::layout::{API_PORT, Node, State, addresses};
 use crate::cluster::process::{self, Program};
 use crate::cluster::programs::Programs;
-use crate::cluster::run::{Kubectl, wait_for};
 
 /// Client port of the store's first member. The peer port is one higher.
 const STORE_PORT: u16 = 12379;
@@ -111,17 +111,17 @@ fn api_server_arguments(state: &State, store: Store) -> Vec<String> {
         ["apiserver", "kubelet-client", "accounts"].map(|name| state.certificate(name, "key"));
     let api_server = ApiServer {
         store: &store.endpoints(),
-        address: "0.0.0.0",
+        address: addresses().any,
         port: API_PORT,
         authorization: "Node,RBAC",
         accounts_verifier: &state.certificate("accounts", "crt"),
         accounts_key: &accounts,
-        services: Some(SERVICE_NETWORK),
+        services: Some(addresses().services),
     };
     api_server.arguments(&[
         // So that another one can take over without a pause.
         ("permit-port-sharing", "true"),
-        ("advertise-address", HOST_ADDRESS),
+        ("advertise-address", addresses().host),
         // Node names do not resolve on the host.
         ("kubelet-preferred-address-types", "InternalIP"),
         ("tls-cert-file", &server),
@@ -206,9 +206,9 @@ fn controller_manager_arguments(state: &State) -> Vec<String> {
         "--use-service-account-credentials=true".to_owned(),
         "--leader-elect=false".to_owned(),
         "--allocate-node-cidrs=true".to_owned(),
-        format!("--cluster-cidr={POD_NETWORK}"),
-        "--node-cidr-mask-size=24".to_owned(),
-        format!("--service-cluster-ip-range={SERVICE_NETWORK}"),
+        format!("--cluster-cidr={}", addresses().pods),
+        format!("--node-cidr-mask-size={}", addresses().prefix_bits),
+        format!("--service-cluster-ip-range={}", addresses().services),
         // Detect a lost node quickly enough for tests.
         "--node-monitor-period=2s".to_owned(),
         "--node-monitor-grace-period=12s".to_owned(),

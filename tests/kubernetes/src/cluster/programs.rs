@@ -3,9 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
+use xtask::run::must;
 use xtask::tools;
-
-use crate::cluster::run::must;
 
 /// Required programs or files, and the Debian packages that contain them.
 const PACKAGES: &[(&str, &str)] = &[
@@ -29,7 +28,8 @@ pub(crate) struct Programs {
     pub(super) kubelet: PathBuf,
     pub(super) kube_proxy: PathBuf,
     pub(super) coredns: PathBuf,
-    pub(super) pause: PathBuf,
+    /// Directory with containerd and its shim, unless Debian's are new enough.
+    pub(super) containerd: Option<PathBuf>,
     pub(crate) kubectl: PathBuf,
 }
 
@@ -44,10 +44,19 @@ impl Programs {
             kubelet: path("kubelet")?,
             kube_proxy: path("kube-proxy")?,
             coredns: path("coredns")?,
-            pause: path("pause")?,
+            containerd: containerd()?,
             kubectl: path("kubectl")?,
         })
     }
+}
+
+/// Builds the containerd that Kubernetes needs if it is built too, and returns its directory.
+fn containerd() -> Result<Option<PathBuf>> {
+    if tools::is_prebuilt("kubelet")? {
+        return Ok(None);
+    }
+    tools::path_or_build("containerd-shim-runc-v2")?;
+    Ok(tools::path_or_build("containerd")?.parent().map(Path::to_owned))
 }
 
 /// Checks that a cluster can be started here. With `install`, installs missing packages first.
@@ -89,8 +98,8 @@ pub(crate) fn problems() -> Vec<String> {
     }
     if !is_there("go") && !tools_are_built() {
         problems.push(
-            "some programs are built from Go modules, and there is no `go` on PATH; install Go \
-             1.26 or later (https://go.dev/dl)"
+            "Kubernetes' programs are missing; install micromamba, which gets them from \
+             conda-forge, or Go 1.26 or later, which builds them in a quarter of an hour"
                 .into(),
         );
     }
@@ -110,9 +119,10 @@ pub(crate) fn problems() -> Vec<String> {
 }
 
 fn tools_are_built() -> bool {
-    ["kube-apiserver", "kubelet", "coredns", "pause"]
-        .iter()
-        .all(|name| tools::path_if_there(name).is_ok_and(|path| path.is_some()))
+    ["kube-apiserver", "kubelet", "coredns"].iter().all(|name| {
+        tools::is_prebuilt(name).unwrap_or(false)
+            || tools::path_if_there(name).is_ok_and(|path| path.is_some())
+    })
 }
 
 fn missing_packages() -> Vec<&'static str> {

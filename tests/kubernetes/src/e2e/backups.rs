@@ -5,8 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
+use xtask::run;
 
-use crate::cluster::{Cluster, run};
+use crate::cluster::Cluster;
 use crate::e2e::behaviour::{LIMIT, ROLL_LIMIT};
 use crate::e2e::target::{NAME, NAMESPACE, Target};
 

@@ -4,14 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use xtask::run::wait_for;
 
 use crate::cluster::Cluster;
-use crate::cluster::run::wait_for;
 use crate::e2e::backups;
 use crate::e2e::certificates;
 use crate::e2e::certified::TestRun;
 use crate::e2e::helm;
+use crate::e2e::installed;
 use crate::e2e::losses;
+use crate::e2e::platform;
 use crate::e2e::probe_client::Seen;
 use crate::e2e::restores;
 use crate::e2e::target::{NAME, NAMESPACE, Target, ensure_members};
@@ -222,10 +224,23 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
         Stage::Own(certificates::replaced),
     ),
     of(
+        "demanded",
+        "policies demand labels and a user ID, and clients want certificates of their own",
+        Cost::Seconds,
+        Stage::Own(platform::demanded),
+    ),
+    of(
         "upgraded",
-        "the operator is upgraded and rolled back with Helm, then its cluster is upgraded",
+        "chart and images of b0c9229 are upgraded and rolled back, then their cluster is upgraded",
         Cost::Minutes,
         Stage::Own(upgraded::upgraded),
+    ),
+    // It takes the images from the nodes, so this comes last.
+    of(
+        "installed",
+        "the README's commands install everything from a registry with TLS and a password",
+        Cost::Seconds,
+        Stage::Own(installed::installed),
     ),
 ];
 
@@ -386,14 +401,32 @@ fn alone_on_its_node(target: &Target, pods: &BTreeMap<String, String>) -> Result
 }
 
 fn quorum_lost(target: &Target, cluster: &Cluster) -> Result<()> {
-    let leader = target.leader()?;
-    let follower = target.follower()?;
+    let operator = active_operator_node(target);
+    let nodes = target.pods()?.into_keys().map(|pod| target.node_of(&pod));
+    let mut nodes = nodes.collect::<Result<Vec<String>>>()?;
+    nodes.sort_by_key(|node| Some(node) == operator.as_ref());
     // Both pods may be on one node, which is also a valid test.
-    let nodes = BTreeSet::from([target.node_of(&leader)?, target.node_of(&follower)?]);
+    let nodes: BTreeSet<String> = nodes.into_iter().take(2).collect();
     nodes.iter().try_for_each(|node| cluster.lose(node, false))?;
     std::thread::sleep(NOTICE);
+    if operator.is_some_and(|node| !nodes.contains(&node)) {
+        wait_for("the status to name the failed nodes", LIMIT, || {
+            let text = target.status(r#"conditions[?(@.type=="Ready")]"#)?;
+            ensure!(text.contains("QuorumLost"), "the quorum is lost, but the status is {text}");
+            Ok(text.contains("does not answer Kubernetes").then_some(()))
+        })?;
+    }
     nodes.iter().try_for_each(|node| cluster.bring_back(node))?;
     recovered(target)
+}
+
+/// Returns the node of the operator that holds the Lease, if there is an operator.
+fn active_operator_node(target: &Target) -> Option<String> {
+    let field = |object: &str, path: &str| {
+        let format = format!("jsonpath={{.spec.{path}}}");
+        target.kubectl.must(&["-n", helm::NAMESPACE, "get", object, "-o", &format]).ok()
+    };
+    field(&format!("pod/{}", field("lease/holdfast-operator", "holderIdentity")?), "nodeName")
 }
 
 /// Waits until all nodes are ready, and then until all members are healthy.

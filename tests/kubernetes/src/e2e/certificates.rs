@@ -7,8 +7,8 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, Result, ensure};
 use certificates::{Authority, Identity, Request};
 use serde_json::json;
+use xtask::run::{must, wait_for};
 
-use crate::cluster::run::{must, wait_for};
 use crate::e2e::certified::{Certified, TestRun, field};
 use crate::e2e::probe_client::Seen;
 use crate::e2e::target::{NAME, NAMESPACE, Target};
@@ -117,7 +117,7 @@ pub(super) fn turned(run: &TestRun<'_>) -> Result<Seen> {
     let secrets = AUDIENCES.map(|audience| format!("{NAME}-{audience}-tls"));
     let [client, peer] = &secrets;
     let mut certified = Certified::begin(run, &target, client, peer)?;
-    wait_for_authorities(&target, 2, MAKE_LIMIT)?;
+    wait_for_authorities(&target, [2, 2], MAKE_LIMIT)?;
     let by_old: Vec<String> =
         secrets.iter().map(|secret| field(&target, secret, "tls.crt")).collect::<Result<_>>()?;
 
@@ -133,16 +133,18 @@ pub(super) fn turned(run: &TestRun<'_>) -> Result<Seen> {
     }
     wait_for_others(&target, &secrets, &by_old, MAKE_LIMIT)?;
     certified.wait_until_shown().context("certificates signed by the next authorities")?;
-    wait_for_authorities(&target, 1, SETTLE + MAKE_LIMIT)?;
+    // The old authority of clients stays for a week.
+    let left = AUDIENCES.map(|audience| if audience == "client" { 2 } else { 1 });
+    wait_for_authorities(&target, left, SETTLE + MAKE_LIMIT)?;
     certified.wait_until_shown().context("certificates after the old authorities were removed")?;
     certified.ensure_not_restarted()?;
     certified.end()
 }
 
-/// Waits until there are `count` authorities for each audience.
-fn wait_for_authorities(target: &Target, count: usize, limit: Duration) -> Result<()> {
-    wait_for(&format!("{count} authorities for each audience"), limit, || {
-        let mut counts = AUDIENCES.iter().map(|audience| {
+/// Waits until the audiences have so many authorities.
+fn wait_for_authorities(target: &Target, counts: [usize; 2], limit: Duration) -> Result<()> {
+    wait_for(&format!("{counts:?} authorities"), limit, || {
+        let mut counts = AUDIENCES.iter().zip(counts).map(|(audience, count)| {
             let bundle = field(target, &format!("{NAME}-{audience}-ca"), "ca.crt");
             bundle.is_ok_and(|bundle| bundle.matches("BEGIN CERTIFICATE").count() == count)
         });

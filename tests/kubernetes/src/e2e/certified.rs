@@ -8,11 +8,11 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use xtask::run::wait_for;
 use xtask::workspace::Workspace;
 
 use crate::cluster::Cluster;
-use crate::cluster::layout::State;
-use crate::cluster::run::wait_for;
+use crate::cluster::layout::{State, with_port};
 use crate::e2e::behaviour::LIMIT;
 use crate::e2e::probe_client::{ProbeClient, Seen};
 use crate::e2e::target::{NAME, NAMESPACE, Target};
@@ -95,7 +95,7 @@ impl<'a> Certified<'a> {
             let wanted = field(self.target, secret, "tls.crt")?;
             for (pod, address) in &pods {
                 let host = format!("{pod}.{NAME}-peers.{NAMESPACE}.svc");
-                if shown(&format!("{address}:{port}"), &host)? != first(&wanted) {
+                if shown(&with_port(address, *port), &host)? != first(&wanted) {
                     return Ok(false);
                 }
             }
@@ -108,6 +108,11 @@ impl<'a> Certified<'a> {
         let now = processes(self.target)?;
         ensure!(now == self.pods, "pods were restarted; before: {}, now: {now}", self.pods);
         Ok(())
+    }
+
+    /// Returns what the client saw since it was last asked.
+    pub(super) fn mark(&mut self, name: &str) -> Result<Seen> {
+        self.probe_client.mark(name)
     }
 
     /// Deletes the leader's pod, so that a process starts with the current certificates. Then reads

@@ -3,16 +3,16 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
+pub(super) use xtask::install::NAMESPACE;
+use xtask::install::RELEASE;
+use xtask::run::{Kubectl, must};
 use xtask::tools;
 use xtask::workspace::Workspace;
 
 use crate::cluster::layout::State;
-use crate::cluster::run::{Kubectl, must};
 
 /// Time limit for each Helm command.
 const LIMIT: &str = "120s";
-const RELEASE: &str = "holdfast-operator";
-pub(super) const NAMESPACE: &str = "holdfast-system";
 /// The namespace enforces the strictest pod security standard.
 const NAMESPACE_YAML: &str = "apiVersion: v1
 kind: Namespace
@@ -54,7 +54,8 @@ impl Helm {
         let deployment = format!("deployment/{RELEASE}");
         let was_there = self.ask(&["get", &deployment]).is_ok();
         let chart = chart.display().to_string();
-        self.run(&["upgrade", "--install", RELEASE, &chart, "--wait", "--timeout", LIMIT])?;
+        let words = ["upgrade", "--install", RELEASE, &chart, "--reset-values"];
+        self.run(&[&words[..], &["--wait", "--timeout", LIMIT]].concat())?;
         if was_there {
             self.ask(&["rollout", "restart", &deployment])?;
             self.ask(&["rollout", "status", &deployment, &format!("--timeout={LIMIT}")])?;

@@ -4,11 +4,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
+use xtask::run::Kubectl;
 use xtask::workspace::Workspace;
 
 use crate::cluster::layout::State;
 use crate::cluster::plane::Store;
-use crate::cluster::run::Kubectl;
 use crate::cluster::{self, Cluster};
 
 /// File with the PID of the run that started the cluster and will remove it.

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
+use xtask::run::wait_for;
 
-use crate::cluster::run::wait_for;
 use crate::e2e::behaviour::ROLL_LIMIT;
 use crate::e2e::certified::TestRun;
 use crate::e2e::probe_client::{ProbeClient, Seen};

@@ -8,7 +8,7 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 
-use crate::cluster::layout::{HOST_ADDRESS, State};
+use crate::cluster::layout::{State, addresses};
 
 /// A running probe client. It is killed on drop.
 pub(super) struct ProbeClient {
@@ -24,6 +24,8 @@ pub(super) struct Seen {
     pub(super) writes: u64,
     /// Number of requests that failed or had no answer within half a second.
     pub(super) failed: u64,
+    /// Number of writes among them that may have reached a member.
+    pub(super) failed_writes: u64,
     /// Longest time between two acknowledged writes.
     pub(super) longest_gap_ms: u64,
     pub(super) reads: u64,
@@ -49,7 +51,7 @@ impl ProbeClient {
         // In its own mount namespace, the client uses another resolv.conf than the host, and
         // resolves names like a pod.
         let names = state.path("resolv.conf");
-        std::fs::write(&names, format!("nameserver {HOST_ADDRESS}\noptions timeout:1\n"))
+        std::fs::write(&names, format!("nameserver {}\noptions timeout:1\n", addresses().host))
             .with_context(|| format!("cannot write {}", names.display()))?;
         let script = "mount --bind \"$1\" /etc/resolv.conf && shift && exec \"$@\"";
         let mut child = Command::new("unshare")

@@ -5,8 +5,8 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
+use xtask::run::{must, wait_for};
 
-use crate::cluster::run::{must, wait_for};
 use crate::e2e::backups;
 use crate::e2e::behaviour::LIMIT;
 use crate::e2e::certified::TestRun;

@@ -29,8 +29,8 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
       - name: holdfast
-        image: ghcr.io/holdfast/holdfast:VERSION
-        imagePullPolicy: IfNotPresent
+        image: localhost/holdfast:VERSION
+        imagePullPolicy: Never
         env: [{name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
         args:
         - --name=$(POD)

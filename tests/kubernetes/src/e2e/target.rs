@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
+use xtask::run::{Kubectl, must, wait_for};
 
-use crate::cluster::run::{Kubectl, must, wait_for};
+use crate::cluster::layout::with_port;
 use crate::e2e::helm::Helm;
 
 /// Namespace of the cluster.
@@ -119,7 +120,7 @@ impl Target {
     /// Runs etcdctl on the member at an address.
     pub(super) fn etcdctl(&self, address: &str, words: &[&str]) -> Result<String> {
         let etcdctl = self.etcdctl.to_str().context("the path of etcdctl is not text")?;
-        let endpoint = format!("--endpoints=http://{address}:2379");
+        let endpoint = format!("--endpoints=http://{}", with_port(address, 2379));
         must(&[&[etcdctl, &endpoint], words].concat())
     }
 

@@ -1,58 +1,96 @@
-//! Upgrades the operator with Helm from the previous version, rolls it back, and upgrades it again.
+//! Upgrades chart and images of the release `b0c9229` with Helm, rolls them back, and upgrades them
+//! again. Then its cluster gets the current version.
 
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
-use xtask::image;
+use xtask::command::{CommandLine, step};
+use xtask::image::{self, VERSION};
+use xtask::run::must;
+use xtask::workspace::Workspace;
+use xtask::{files, tools};
 
-use crate::cluster::run::must;
 use crate::e2e::behaviour::{LIMIT, ROLL_LIMIT};
 use crate::e2e::certified::{Certified, TestRun};
 use crate::e2e::probe_client::Seen;
 use crate::e2e::target::{NAME, Target};
 
-/// The previous version. It differs only in its version number and in `COLUMN`.
+const COMMIT: &str = "b0c9229";
+/// The version that it calls itself.
 const OLDER: &str = "0.1.0";
-const CURRENT: &str = env!("CARGO_PKG_VERSION");
-/// A printer column that the previous version does not have.
-const COLUMN: &str = "        - jsonPath: \".status.leader.term\"
-          name: \"Term\"
-          type: \"string\"
-";
+/// What the names of its images begin with. The nodes get them from archives, and pull nothing.
+const OLDER_REGISTRY: &str = "ghcr.io/holdfast";
+const PROGRAMS: [&str; 2] = ["holdfast", "holdfast-operator"];
 
-/// Members of the previous version keep running while the operator is upgraded and rolled back.
-/// Then they are upgraded as well.
+/// Returns the directory with the sources of the release.
+fn directory() -> Result<PathBuf> {
+    Ok(tools::cache_directory()?.join("releases").join(COMMIT))
+}
+
+fn program(name: &str) -> Result<PathBuf> {
+    Ok(directory()?.join("target/debug").join(name))
+}
+
+/// Builds the programs of the release from git, unless the cache has them.
+pub(super) fn prepare(workspace: &Workspace) -> Result<()> {
+    if PROGRAMS.iter().all(|name| program(name).is_ok_and(|path| path.is_file())) {
+        return Ok(());
+    }
+    let directory = directory()?;
+    files::empty_directory(&directory)?;
+    let [root, to, archive] = [&workspace.root, &directory, &directory.join("sources.tar")]
+        .map(|path| path.display().to_string());
+    must(&["git", "-C", &root, "archive", "--output", &archive, COMMIT])
+        .with_context(|| format!("the clone lacks the commit {COMMIT}: `git fetch --unshallow`"))?;
+    must(&["tar", "--extract", "--file", &archive, "--directory", &to])?;
+    let line = CommandLine::new(["cargo", "build", "--locked", "--target-dir=target"]).with([
+        "--package=server",
+        "--package=operator",
+        "--bins",
+    ]);
+    let status = step(&format!("e2e: building {COMMIT}"), || line.status(&directory))?;
+    ensure!(status.success(), "`{line}` failed with {status}");
+    Ok(())
+}
+
+/// Members of the release keep running while the operator is upgraded and rolled back. No write
+/// fails, also not when they are upgraded themselves.
 pub(super) fn upgraded(run: &TestRun<'_>) -> Result<Seen> {
     let helm = &run.target.helm;
-    run.cluster.load(&image::renamed(run.workspace, OLDER)?)?;
-    let older = older_chart(run)?;
+    for name in PROGRAMS {
+        let (image, archive) = (format!("{OLDER_REGISTRY}/{name}:{OLDER}"), format!("{name}.tar"));
+        let archive = image::write_program(&program(name)?, &image, directory()?.join(archive))?;
+        run.cluster.load(&[archive])?;
+    }
     helm.uninstall()?;
-    helm.install_from(&older)?;
+    helm.install_from(&directory()?.join("charts/holdfast-operator"))?;
     let target = run.target("{client: {auto: {}}, peer: {auto: {}}}".to_owned());
     target.create()?;
     let [client, peer] = ["client", "peer"].map(|audience| format!("{NAME}-{audience}-tls"));
-    let certified = Certified::begin(run, &target, &client, &peer)?;
-    ensure_shown(&target, OLDER, false)?;
+    let mut certified = Certified::begin(run, &target, &client, &peer)?;
+    let older = format!("{OLDER_REGISTRY}/holdfast:{OLDER}");
+    ensure_runs(&target, &older)?;
 
     helm.install()?;
     ensure_it_works(&target, 6)?;
-    ensure_shown(&target, OLDER, true)?;
     certified.ensure_not_restarted().context("the operator was upgraded")?;
-
     helm.roll_back()?;
     ensure_it_works(&target, 7)?;
-    ensure_shown(&target, OLDER, false)?;
     certified.ensure_not_restarted().context("the operator was rolled back")?;
-
     helm.install()?;
     ensure_it_works(&target, 5)?;
     certified.ensure_not_restarted().context("the operator was upgraded again")?;
+    ensure_runs(&target, &older)?;
+
     let before = target.pods()?;
-    target.patch(&format!(r#"{{"spec":{{"version":"{CURRENT}"}}}}"#))?;
+    target.patch(&format!(r#"{{"spec":{{"version":"{VERSION}"}}}}"#))?;
     target.wait_until_whole(3, &before, ROLL_LIMIT)?;
-    ensure_shown(&target, CURRENT, true)?;
-    certified.end()
+    ensure_runs(&target, &format!("{}/holdfast:{VERSION}", image::NO_REGISTRY))?;
+    let mut seen = certified.mark("upgraded")?;
+    ensure!(seen.failed_writes == 0, "writes have failed during the upgrade: {seen:?}");
+    let end = certified.end()?;
+    (seen.lost, seen.disordered) = (seen.lost + end.lost, seen.disordered + end.disordered);
+    Ok(seen)
 }
 
 /// Checks that the operator reacts to a change of the RaftCluster.
@@ -63,55 +101,11 @@ fn ensure_it_works(target: &Target, stabilization_seconds: u32) -> Result<()> {
     target.wait_until_whole(3, &Default::default(), LIMIT)
 }
 
-/// Checks that `kubectl get` shows the version of the members, and the columns of the installed
-/// definition.
-fn ensure_shown(target: &Target, version: &str, has_column: bool) -> Result<()> {
-    let table = target.ask(&["get", "raftclusters"])?;
-    ensure!(
-        table.contains(version) && table.contains("TERM") == has_column,
-        "expected version {version} {} a column for the term, found:\n{table}",
-        if has_column { "with" } else { "without" }
-    );
-    Ok(())
-}
-
-/// Packs the chart of the previous version.
-fn older_chart(run: &TestRun<'_>) -> Result<PathBuf> {
-    let directory = run.workspace.target.join("e2e").join("older");
-    let _ = fs::remove_dir_all(&directory);
-    let chart = directory.join("holdfast-operator");
-    copy(&run.target.helm.chart, &chart)?;
-    let change = |below: &str, from: &str, to: &str| {
-        let path = chart.join(below);
-        let text =
-            fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
-        ensure!(text.contains(from), "{} has no {from}", path.display());
-        fs::write(&path, text.replace(from, to))
-            .with_context(|| format!("cannot write {}", path.display()))
-    };
-    change("Chart.yaml", &format!("ersion: {CURRENT}"), &format!("ersion: {OLDER}"))?;
-    let kind = "files/raftclusters.raft.holdfast.dev.yaml";
-    change(kind, &format!("default: \"{CURRENT}\""), &format!("default: \"{OLDER}\""))?;
-    change(kind, COLUMN, "")?;
-    let [chart, to] = [&chart, &directory].map(|path| path.display().to_string());
-    let helm = run.target.helm.program.display().to_string();
-    must(&[&helm, "package", &chart, "--destination", &to])?;
-    Ok(directory.join(format!("holdfast-operator-{OLDER}.tgz")))
-}
-
-/// Copies a directory with its contents.
-fn copy(from: &Path, to: &Path) -> Result<()> {
-    fs::create_dir_all(to)
-        .with_context(|| format!("cannot create the directory {}", to.display()))?;
-    for entry in fs::read_dir(from).with_context(|| format!("cannot list {}", from.display()))? {
-        let entry = entry.with_context(|| format!("cannot list {}", from.display()))?;
-        let target = to.join(entry.file_name());
-        if entry.path().is_dir() {
-            copy(&entry.path(), &target)?;
-        } else {
-            fs::copy(entry.path(), &target)
-                .with_context(|| format!("cannot write {}", target.display()))?;
-        }
-    }
+/// Checks the image of the pods, and that the members report its version.
+fn ensure_runs(target: &Target, image: &str) -> Result<()> {
+    let found = target.ask(&["get", "pods", "-o=jsonpath={.items[*].spec.containers[0].image}"])?;
+    ensure!(found == [image; 3].join(" "), "expected {image}, but the pods have {found}");
+    let version = target.status("versions.current")?;
+    ensure!(image.ends_with(&format!(":{version}")), "the members of {image} report {version}");
     Ok(())
 }

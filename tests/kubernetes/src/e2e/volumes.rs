@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Result, ensure};
+use xtask::run::wait_for;
 
 use crate::cluster::Cluster;
-use crate::cluster::run::wait_for;
 use crate::e2e::behaviour::{LIMIT, ROLL_LIMIT};
 use crate::e2e::target::{NAME, Target};
 

@@ -1,4 +1,38 @@
 ---
+# Source: holdfast-operator/templates/networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  # A RaftCluster may have the plain name.
+  name: store-operator.operator
+  namespace: holdfast-system
+  labels:
+    app.kubernetes.io/name: holdfast-operator
+    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/part-of: holdfast
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: holdfast-operator-0.2.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/instance: holdfast-operator
+    matchExpressions:
+      - key: app.kubernetes.io/name
+        operator: In
+        values: [holdfast-operator, holdfast-operator-trial]
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - ports: [{port: 8080}, {port: 8081}]
+  egress:
+    - to:
+        - namespaceSelector: {}
+          podSelector:
+            matchExpressions: [{key: raft.holdfast.dev/cluster, operator: Exists}]
+      ports: [{port: 2379}, {port: 2381}]
+    # The usual ports of API servers, and DNS for those that are reached by name.
+    - ports: [{port: 443}, {port: 6443}, {port: 8443}, {port: 53}, {port: 53, protocol: UDP}]
+---
 # Source: holdfast-operator/templates/pdb.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -74,6 +108,9 @@ rules:
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [services, serviceaccounts]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
   # To restore backups on trial, and to put keys back to an earlier moment.
   - apiGroups: [batch]
@@ -298,6 +335,9 @@ spec:
             - --workers=4
             - --log-level=info
             - --cluster-domain=example.internal
+            - --registry=registry.example/holdfast
+            - --member-image-digest=sha256:fedcba9876543210fedcba9876543210fedcba9876543210fedcba9876543210
+            - "--share-pull-secret=registry"
             - "--log-format=console"
           env:
             - name: POD_NAME
@@ -423,13 +463,15 @@ metadata:
     helm.sh/chart: holdfast-operator-0.2.0
     release: prometheus
 spec:
-  # The groups of the PrometheusRule. The template replaces https://runbooks.example with the URL of the runbooks.
+  # The groups of the PrometheusRule. The template replaces RUNBOOKS with the URL of the runbooks.
+  # Members share many metrics with every etcd, such as that of the control plane. The PodMonitor gives
+  # theirs the labels cluster and container.
   groups:
     - name: holdfast-clusters
       rules:
         - alert: HoldfastQuorumLost
           expr: |-
-            holdfast_cluster_available == 0
+            holdfast_cluster_available == 0 unless on (namespace, name) holdfast_cluster_members_wanted == 0
           for: 1m
           labels:
             severity: critical
@@ -479,7 +521,7 @@ spec:
             runbook_url: https://runbooks.example/HoldfastOneMoreStopsWrites.md
         - alert: HoldfastNoLeader
           expr: |-
-            max by (namespace, cluster) (etcd_server_has_leader) == 0
+            max by (namespace, cluster) (etcd_server_has_leader{cluster!="", container=~"holdfast|", job!="kube-etcd"}) == 0
           for: 1m
           labels:
             severity: critical
@@ -491,7 +533,8 @@ spec:
             runbook_url: https://runbooks.example/HoldfastNoLeader.md
         - alert: HoldfastLeaderChangesOften
           expr: |-
-            max by (namespace, cluster) (increase(etcd_server_leader_changes_seen_total[15m])) > 4
+            max by (namespace, cluster) (increase(
+              etcd_server_leader_changes_seen_total{cluster!="", container=~"holdfast|", job!="kube-etcd"}[15m])) > 4
           labels:
             severity: warning
           annotations:
@@ -502,7 +545,8 @@ spec:
             runbook_url: https://runbooks.example/HoldfastLeaderChangesOften.md
         - alert: HoldfastSlowDisk
           expr: |-
-            histogram_quantile(0.99, sum by (namespace, cluster, pod, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m]))) > 0.1
+            histogram_quantile(0.99, sum by (namespace, cluster, pod, le) (rate(
+              etcd_disk_wal_fsync_duration_seconds_bucket{cluster!="", container=~"holdfast|", job!="kube-etcd"}[5m]))) > 0.1
           for: 10m
           labels:
             severity: warning
@@ -514,7 +558,9 @@ spec:
             runbook_url: https://runbooks.example/HoldfastSlowDisk.md
         - alert: HoldfastQuotaNearlyUsed
           expr: |-
-            max by (namespace, cluster) (etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes) > 0.8
+            max by (namespace, cluster) (
+              etcd_mvcc_db_total_size_in_use_in_bytes{cluster!="", container=~"holdfast|", job!="kube-etcd"}
+              / etcd_server_quota_backend_bytes) > 0.8
           for: 10m
           labels:
             severity: warning
@@ -528,8 +574,10 @@ spec:
         - alert: HoldfastBackupLate
           expr: |-
             time() - max by (namespace, cluster) (holdfast_backup_until_timestamp_seconds) > 300
-            unless on (namespace, cluster) label_replace(
-              holdfast_cluster_condition{type="BackupReady"} == 1, "cluster", "$1", "name", "(.*)")
+            unless (
+              max by (namespace, cluster) (holdfast_backup_failing) == 0
+              and time() - max by (namespace, cluster) (holdfast_backup_until_timestamp_seconds) < 3 * 3600
+            )
           for: 2m
           labels:
             severity: critical
@@ -567,6 +615,7 @@ spec:
         - alert: HoldfastRehearsalOld
           expr: |-
             time() - holdfast_cluster_rehearsal_timestamp_seconds > 21 * 24 * 3600
+            unless on (namespace, name) (holdfast_cluster_rehearsals_off or holdfast_cluster_members_wanted == 0)
           for: 1h
           labels:
             severity: warning
@@ -576,6 +625,22 @@ spec:
               Rehearsals do not start or do not end, so nobody knows whether the backups can
               be restored.
             runbook_url: https://runbooks.example/HoldfastRehearsalOld.md
+        - alert: HoldfastRehearsalMissing
+          expr: |-
+            max by (namespace, name) (max_over_time(holdfast_cluster_condition{type="BackupReady"}[1h]))
+            unless on (namespace, name) (
+              max_over_time(holdfast_cluster_rehearsal_timestamp_seconds[1h])
+              or holdfast_cluster_rehearsals_off or holdfast_cluster_members_wanted == 0
+            )
+          for: 8d
+          labels:
+            severity: warning
+          annotations:
+            summary: 'the backups of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} have never passed a rehearsal'
+            description: >-
+              The cluster has had backups for more than a week, and no rehearsal has ended
+              well, so nobody knows whether they can be restored.
+            runbook_url: https://runbooks.example/HoldfastRehearsalMissing.md
         - alert: HoldfastRehearsalBlocked
           expr: |-
             holdfast_cluster_condition{type="BackupReady", reason="RehearsalBlocked"} == 0
@@ -712,7 +777,8 @@ spec:
             runbook_url: https://runbooks.example/HoldfastCheckpointsFail.md
         - alert: HoldfastProposalsFail
           expr: |-
-            sum by (namespace, cluster) (rate(etcd_server_proposals_failed_total[5m])) > 0.1
+            sum by (namespace, cluster) (rate(
+              etcd_server_proposals_failed_total{cluster!="", container=~"holdfast|", job!="kube-etcd"}[5m])) > 0.1
           for: 10m
           labels:
             severity: warning
@@ -740,11 +806,12 @@ spec:
         - alert: HoldfastOperatorDown
           expr: |-
             absent(holdfast_operator_is_leader == 1)
+            or (sum(increase(holdfast_operator_reconciles_total[10m])) == 0 and count(holdfast_cluster_ready) > 0)
           for: 5m
           labels:
             severity: critical
           annotations:
-            summary: 'no replica of the Holdfast operator is active'
+            summary: 'no replica of the Holdfast operator does any work'
             description: >-
               Clusters continue to serve, but nothing is repaired, scaled or updated, and
               their status is out of date.
@@ -857,6 +924,7 @@ metadata:
     app.kubernetes.io/name: holdfast-operator-trial
     app.kubernetes.io/instance: holdfast-operator
     app.kubernetes.io/part-of: holdfast
+    example.com/team: store
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -873,6 +941,17 @@ spec:
     runAsUser: 65532
     seccompProfile:
       type: RuntimeDefault
+  nodeSelector:
+    kubernetes.io/os: linux
+  tolerations:
+    - effect: NoExecute
+      key: node.kubernetes.io/unreachable
+      operator: Exists
+      tolerationSeconds: 60
+    - effect: NoExecute
+      key: node.kubernetes.io/not-ready
+      operator: Exists
+      tolerationSeconds: 60
   containers:
     - name: trial
       image: registry.example/holdfast-operator@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
@@ -882,7 +961,7 @@ spec:
         - --namespace=holdfast-system
         - --name=trial
         - --timeout-seconds=180
-        - "--spec={\"replicas\":1}"
+        - "--spec={\"networkPolicy\":{\"enabled\":true},\"replicas\":1}"
       resources:
         limits:
           memory: 256Mi

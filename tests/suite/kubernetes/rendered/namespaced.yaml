@@ -54,6 +54,9 @@ rules:
   - apiGroups: [""]
     resources: [services, serviceaccounts]
     verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [get, list, watch, create, patch, delete]
   # To restore backups on trial, and to put keys back to an earlier moment.
   - apiGroups: [batch]
     resources: [cronjobs, jobs]
@@ -177,8 +180,8 @@ spec:
       terminationGracePeriodSeconds: 10
       containers:
         - name: operator
-          image: ghcr.io/holdfast/holdfast-operator:0.2.0
-          imagePullPolicy: IfNotPresent
+          image: localhost/holdfast-operator:0.2.0
+          imagePullPolicy: Never
           args:
             - --namespace=holdfast-system
             - --lease-name=holdfast-operator
@@ -342,10 +345,19 @@ spec:
     runAsUser: 65532
     seccompProfile:
       type: RuntimeDefault
+  tolerations:
+    - effect: NoExecute
+      key: node.kubernetes.io/unreachable
+      operator: Exists
+      tolerationSeconds: 60
+    - effect: NoExecute
+      key: node.kubernetes.io/not-ready
+      operator: Exists
+      tolerationSeconds: 60
   containers:
     - name: trial
-      image: ghcr.io/holdfast/holdfast-operator:0.2.0
-      imagePullPolicy: IfNotPresent
+      image: localhost/holdfast-operator:0.2.0
+      imagePullPolicy: Never
       args:
         - trial
         - --namespace=holdfast-system

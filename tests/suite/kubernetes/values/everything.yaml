@@ -1,6 +1,10 @@
 # All optional objects except the dashboard, which is long.
 crds: {enabled: false}
 fullnameOverride: store-operator
+registry: registry.example/holdfast
+members:
+  imageDigest: sha256:fedcba9876543210fedcba9876543210fedcba9876543210fedcba9876543210
+networkPolicy: {enabled: true}
 image:
   repository: registry.example/holdfast-operator
   digest: sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef

@@ -39,6 +39,8 @@ pub(in crate::apply) fn view() -> View {
         certificates: BTreeMap::new(),
         issued: BTreeMap::new(),
         issuer_error: None,
+        clients: BTreeMap::new(),
+        platform: Default::default(),
         auth: ObservedAuth::default(),
         follow: None,
         backup: None,
@@ -50,7 +52,13 @@ pub(in crate::apply) fn view() -> View {
         recover: ObservedRecovery::default(),
         leader_report: None,
     };
-    View { observed, wanted: BTreeMap::new(), wanted_pods: Value::Null, members: BTreeMap::new() }
+    View {
+        observed,
+        wanted: BTreeMap::new(),
+        wanted_pods: Value::Null,
+        outdated_metadata: Vec::new(),
+        members: BTreeMap::new(),
+    }
 }
 
 /// Returns the view of a cluster that consists of one member.

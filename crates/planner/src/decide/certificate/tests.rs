@@ -78,3 +78,17 @@ fn certificate_that_is_valid_no_more_waits_for_nobody() {
     assert_eq!(next(&observed, 59), None);
     assert_eq!(next(&observed, 60), Some(CertificateStep::IssueLeaf(Audience::Peer)));
 }
+
+#[test]
+fn aged_authority_of_clients_stays_for_a_week_and_a_deleted_one_does_not() {
+    const WEEK: i64 = 7 * 24 * 60;
+    let retires = |added: i64, minutes: i64| {
+        let mut observed = settled();
+        observed.authorities = vec![life(0, 30 * WEEK), life(added, added + 30 * WEEK)];
+        observed.leaf.as_mut().expect("there is one").validity = life(added, added + 12 * WEEK);
+        let step = step_for(Audience::Client, &observed, at(added + minutes));
+        step == Some(CertificateStep::RetireAuthorities(Audience::Client))
+    };
+    assert!(!retires(20 * WEEK - 1, WEEK - 1) && retires(20 * WEEK - 1, WEEK));
+    assert!(retires(WEEK, 10));
+}

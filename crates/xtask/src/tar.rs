@@ -6,34 +6,44 @@
 //! then the content, to a multiple of 512; at the end 1024 zeros
 //! ```
 
+use std::io::Write as _;
+use std::process::{Command, Stdio};
+
+use anyhow::{Context, Result, ensure};
+
 const BLOCK_BYTES: usize = 512;
 
 /// An archive that is being written.
 #[derive(Debug, Default)]
-pub(super) struct Archive {
+pub(crate) struct Archive {
     bytes: Vec<u8>,
 }
 
 impl Archive {
     /// Adds a file that belongs to root.
-    pub(super) fn file(&mut self, name: &str, mode: u32, content: &[u8]) {
-        self.header(name, mode, content.len(), b'0');
+    pub(crate) fn file(&mut self, name: &str, mode: u32, content: &[u8]) {
+        self.header(name, mode, content.len(), (b'0', ""));
         self.bytes.extend_from_slice(content);
         self.bytes.resize(self.bytes.len().next_multiple_of(BLOCK_BYTES), 0);
     }
 
     /// Adds a directory.
-    pub(super) fn directory(&mut self, name: &str, mode: u32) {
-        self.header(&format!("{name}/"), mode, 0, b'5');
+    pub(crate) fn directory(&mut self, name: &str, mode: u32) {
+        self.header(&format!("{name}/"), mode, 0, (b'5', ""));
+    }
+
+    /// Adds a symbolic link.
+    pub(crate) fn link(&mut self, name: &str, target: &str) {
+        self.header(name, 0o777, 0, (b'2', target));
     }
 
     /// Returns the complete archive.
-    pub(super) fn finish(mut self) -> Vec<u8> {
+    pub(crate) fn finish(mut self) -> Vec<u8> {
         self.bytes.resize(self.bytes.len() + 2 * BLOCK_BYTES, 0);
         self.bytes
     }
 
-    fn header(&mut self, name: &str, mode: u32, size: usize, kind: u8) {
+    fn header(&mut self, name: &str, mode: u32, size: usize, (kind, link): (u8, &str)) {
         assert!(name.len() <= 100, "the name {name} is longer than 100 bytes");
         let mut header = [0_u8; BLOCK_BYTES];
         let mut put = |offset: usize, bytes: &[u8]| {
@@ -48,11 +58,27 @@ impl Archive {
         // The checksum field counts as spaces in its own computation.
         put(148, b"        ");
         put(156, &[kind]);
+        put(157, link.as_bytes());
         put(257, b"ustar\x0000");
         let sum: u32 = header.iter().map(|byte| u32::from(*byte)).sum();
         header[148..156].copy_from_slice(format!("{sum:06o}\0 ").as_bytes());
         self.bytes.extend_from_slice(&header);
     }
+}
+
+/// Compresses with `gzip` at a level from 1 to 9. The result contains neither name nor time.
+pub(crate) fn gzip(bytes: &[u8], level: u8) -> Result<Vec<u8>> {
+    let mut gzip = Command::new("gzip");
+    gzip.args(["-n", &format!("-{level}")]).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut gzip = gzip.spawn().context("cannot run gzip")?;
+    let mut input = gzip.stdin.take().expect("stdin is piped");
+    let output = std::thread::scope(|scope| {
+        // If the write fails, gzip has ended, and its status says so.
+        scope.spawn(move || input.write_all(bytes));
+        gzip.wait_with_output()
+    })?;
+    ensure!(output.status.success(), "gzip failed with {}", output.status);
+    Ok(output.stdout)
 }
 
 #[cfg(test)]

@@ -1,18 +1,16 @@
 //! Runs commands and waits for conditions.
 
 use std::io::Write as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::cluster::layout::State;
-
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Runs a command that must succeed, and returns its output.
-pub(crate) fn must(words: &[&str]) -> Result<String> {
+pub fn must(words: &[&str]) -> Result<String> {
     let (program, arguments) = words.split_first().context("a command line names a program")?;
     let output = Command::new(program)
         .args(arguments)
@@ -23,50 +21,37 @@ pub(crate) fn must(words: &[&str]) -> Result<String> {
 }
 
 /// Runs a command and ignores its failure.
-pub(super) fn may(words: &[&str]) {
+pub fn may(words: &[&str]) {
     let _ = must(words);
 }
 
 /// kubectl with the options that select a cluster.
 #[derive(Clone, Debug)]
-pub(crate) struct Kubectl {
-    program: std::path::PathBuf,
+pub struct Kubectl {
+    program: PathBuf,
     arguments: Vec<String>,
 }
 
 impl Kubectl {
-    /// Selects the local cluster.
-    pub(crate) fn of(program: &Path, state: &State) -> Kubectl {
-        let config = state.kubeconfig().display().to_string();
-        let cache = state.path("kubectl-cache").display().to_string();
-        Kubectl {
-            program: program.to_owned(),
-            arguments: vec!["--kubeconfig".into(), config, "--cache-dir".into(), cache],
-        }
-    }
-
-    /// Selects a context of the user's own configuration.
-    pub(crate) fn with_context(program: &Path, context: &str) -> Kubectl {
-        Kubectl {
-            program: program.to_owned(),
-            arguments: vec!["--context".into(), context.to_owned()],
-        }
+    /// Returns `program` with options for every call.
+    pub fn new(program: &Path, arguments: Vec<String>) -> Kubectl {
+        Kubectl { program: program.to_owned(), arguments }
     }
 
     /// Returns a command with the options, to which arguments can be added.
-    pub(crate) fn command(&self) -> Command {
+    pub fn command(&self) -> Command {
         let mut command = Command::new(&self.program);
         command.args(&self.arguments);
         command
     }
 
     /// Runs kubectl, which must succeed, and returns its output.
-    pub(crate) fn must(&self, arguments: &[&str]) -> Result<String> {
+    pub fn must(&self, arguments: &[&str]) -> Result<String> {
         self.must_with_input(arguments, "")
     }
 
     /// Runs kubectl with `input` on stdin. It must succeed. Returns its output.
-    pub(crate) fn must_with_input(&self, arguments: &[&str], input: &str) -> Result<String> {
+    pub fn must_with_input(&self, arguments: &[&str], input: &str) -> Result<String> {
         let shown = format!("kubectl {}", arguments.join(" "));
         let mut child = self
             .command()
@@ -84,7 +69,7 @@ impl Kubectl {
     }
 
     /// Creates or changes the objects in a YAML text.
-    pub(crate) fn apply(&self, text: &str) -> Result<()> {
+    pub fn apply(&self, text: &str) -> Result<()> {
         self.must_with_input(&["apply", "--server-side", "--force-conflicts", "-f", "-"], text)
             .map(drop)
     }
@@ -106,7 +91,7 @@ fn checked(shown: &str, output: Output) -> Result<String> {
 /// # Errors
 ///
 /// If `ask` fails, or returns no answer within `limit`.
-pub(crate) fn wait_for<T>(
+pub fn wait_for<T>(
     what: &str,
     limit: Duration,
     mut ask: impl FnMut() -> Result<Option<T>>,

@@ -1,0 +1,121 @@
+//! Observes what depends on the platform: the image and its credentials, NetworkPolicies,
+//! StorageClasses and inherited metadata.
+
+use std::collections::BTreeMap;
+
+use kube::Client;
+use planner::crd::{ImageStatus, RaftCluster};
+use planner::observed::{
+    Audience, Child, Location, Observed, ObservedChild, ObservedPlatform, ObservedVolume, Uid,
+};
+use serde_json::Value;
+
+use crate::cache::{Caches, DOCKER_CONFIG};
+use crate::certificates;
+use crate::children::{self, inherited};
+use crate::image::{self, DefaultImage};
+use crate::names::{CertificateSource, Site, source};
+
+const POLICIES: [Child; 2] = [Child::NetworkPolicy, Child::JobNetworkPolicy];
+
+/// A kind of objects that are not built again when `spec.inheritedMetadata` changes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Inheritor {
+    Secret,
+    Claim,
+    Budget,
+}
+
+/// Returns the observed state, and the children that depend on the platform. Adds those that are
+/// wanted to `wanted`, and takes out those that the operator may not create.
+pub(super) async fn observe(
+    (client, caches): (&Client, &Caches),
+    (cluster, site, default): (&RaftCluster, &Site, &DefaultImage),
+    image: ImageStatus,
+    wanted: &mut BTreeMap<Child, Value>,
+) -> (ObservedPlatform, BTreeMap<Child, ObservedChild>) {
+    let mut without_effect = Vec::from_iter(default.without_effect(cluster));
+    let mut children = BTreeMap::new();
+    for child in POLICIES {
+        let found = caches.policies.get(site, &children::child_name(site, child));
+        children.extend(found.map(|found| (child, found)));
+    }
+    if cluster.spec.network_policy.enabled && caches.policies.is_denied() {
+        wanted.retain(|child, _| !POLICIES.contains(child));
+        without_effect.push(
+            "spec.networkPolicy has no effect: allow the operator's role to manage networkpolicies"
+                .to_owned(),
+        );
+    }
+    let mut copy = caches.secrets.get(site, &site.pull_secret());
+    if default.shares_credentials(cluster) {
+        match caches.pull_secrets.get(client, default).await {
+            Ok(config) => {
+                let (kind, data) = ("kubernetes.io/dockerconfigjson", [(DOCKER_CONFIG, config)]);
+                let secret = certificates::secret(site, &site.pull_secret(), kind, &data, &[]);
+                wanted.insert(Child::PullSecret, secret);
+            }
+            Err(why) => {
+                // An existing copy stays as it is.
+                copy = None;
+                without_effect.push(format!("the credentials for the registry are missing: {why}"));
+            }
+        }
+    }
+    children.extend(copy.map(|copy| {
+        let digest = if copy.is_owned { copy.digest.into() } else { String::new() };
+        (Child::PullSecret, ObservedChild { uid: Uid(copy.uid.into()), digest })
+    }));
+    if let CertificateSource::Secret(secret) = source(cluster, Audience::Client)
+        && let Some(name) = caches.given.get(site, secret).and_then(|given| given.missing_name)
+    {
+        without_effect.push(format!(
+            "spec.service.extraNames has {name}, but the certificate in Secret {secret} does not"
+        ));
+    }
+    let has_outdated_metadata = !outdated_metadata(caches, site).is_empty();
+    (ObservedPlatform { image: Some(image), has_outdated_metadata, without_effect }, children)
+}
+
+/// Returns kind, name and record of the objects that lack `spec.inheritedMetadata`.
+pub(super) fn outdated_metadata(
+    caches: &Caches,
+    site: &Site,
+) -> Vec<(Inheritor, String, Option<String>)> {
+    // cert-manager keeps the metadata of its Secrets up to date.
+    let secrets = caches.secrets.of_cluster(site).into_iter().filter(|(_, row)| !row.is_issued);
+    let secrets = secrets.map(|(name, row)| (Inheritor::Secret, name, row.inherited));
+    let claims = caches.claims.of_cluster(site).into_iter();
+    let claims = claims.filter(|(name, _)| site.ordinal_of_claim(name).is_some());
+    let claims = claims.map(|(name, row)| (Inheritor::Claim, name, row.inherited));
+    let budget = caches.budgets.get(site, &site.name);
+    let budget = budget.map(|row| (Inheritor::Budget, site.name.clone(), row.inherited));
+    let wanted = inherited::wanted(site);
+    secrets.chain(claims).chain(budget).filter(|(_, _, found)| *found != wanted).collect()
+}
+
+/// Names the causes of pods that do not start, where Kubernetes' own words do not.
+pub(super) fn explain(caches: &Caches, observed: &mut Observed) {
+    for (ordinal, pod) in &observed.pods {
+        let volume = observed.volumes.get(ordinal).filter(|volume| lacks_class(volume));
+        let image = || image::missing(pod, observed.platform.image.as_ref()?);
+        let problem = volume.map(|_| no_default_class(&caches.classes.keys())).or_else(image);
+        observed.problems.extend(problem.map(|problem| (*ordinal, problem)));
+    }
+}
+
+/// Kubernetes writes its default class into every claim that names none.
+fn lacks_class(volume: &ObservedVolume) -> bool {
+    volume.location == Location::Unbound && volume.storage.class.is_none()
+}
+
+fn no_default_class(classes: &[String]) -> String {
+    let choice = match classes {
+        [] => String::new(),
+        classes => format!(" to one of {}", classes.join(", ")),
+    };
+    format!(
+        "its volume is not provisioned, because this Kubernetes has no default StorageClass: set \
+         spec.storage.storageClassName{choice}, or mark a StorageClass as the default"
+    )
+}

@@ -1,0 +1,68 @@
+//! Clients with a certificate of their own, and the Secrets that hold it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::rule::{self, rules};
+
+/// Endings of the names of the operator's other Secrets, after the name of the cluster.
+const RESERVED: [&str; 6] =
+    ["client-ca", "client-tls", "peer-ca", "peer-tls", "operator-token", "registry"];
+
+/// A client with a certificate of its own.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct ClientSpec {
+    /// Common name of the certificate. With `auth`, it is the client's user.
+    #[schemars(length(max = 63))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::CLIENT_NAME)))]
+    pub name: String,
+    /// Secret for the certificate. The default is `CLUSTER-client-NAME`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::CLIENT_SECRET)))]
+    pub secret_name: Option<String>,
+    /// A further Secret whose `tls.crt` holds the authorities, as Cluster API reads them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::CLIENT_SECRET)))]
+    pub authority_secret_name: Option<String>,
+    /// Labels of both Secrets.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("maxProperties" = 16))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::OBJECT_LABELS)))]
+    pub labels: BTreeMap<String, String>,
+}
+
+/// A Secret that `spec.clients` asks for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClientSecret<'a> {
+    /// Name of the Secret.
+    pub name: String,
+    /// The client that it is for.
+    pub client: &'a ClientSpec,
+    /// Whether it holds the client's certificate and key. Otherwise it holds only the authorities.
+    pub has_certificate: bool,
+    /// Whether the name is that of another Secret of the cluster, which must not be overwritten.
+    pub is_duplicate: bool,
+}
+
+/// Returns the Secrets for the clients of the cluster `cluster`.
+#[must_use]
+pub fn client_secrets<'a>(cluster: &str, clients: &'a [ClientSpec]) -> Vec<ClientSecret<'a>> {
+    let mut used: BTreeSet<String> =
+        RESERVED.iter().map(|ending| format!("{cluster}-{ending}")).collect();
+    let mut secrets = Vec::new();
+    for client in clients {
+        let default = || format!("{cluster}-client-{}", client.name);
+        let own = (client.secret_name.clone().unwrap_or_else(default), true);
+        let authorities = client.authority_secret_name.clone().map(|name| (name, false));
+        for (name, has_certificate) in [own].into_iter().chain(authorities) {
+            let is_duplicate = !used.insert(name.clone());
+            secrets.push(ClientSecret { name, client, has_certificate, is_duplicate });
+        }
+    }
+    secrets
+}
