@@ -7,7 +7,7 @@ use bytes::Bytes;
 use fastrand::Rng;
 use mvcc::hash;
 use store::{
-    CHUNK_HEADER_BYTES, Command, MembershipContext, RequestId, SnapshotLoader, StateMachine,
+    Auth, CHUNK_HEADER_BYTES, Command, FollowChange, MembershipContext, RequestId, SnapshotLoader, StateMachine,
     chunk_bytes,
 };
 
@@ -67,6 +67,17 @@ pub(crate) fn check_context(bytes: &Bytes) {
     }
 }
 
+/// Applies bytes to a new copy, as an update of its users. Returns whether they were accepted.
+pub(crate) fn check_users_update(bytes: &Bytes) -> bool {
+    let mut copy = StateMachine::new();
+    copy.apply(&Command::Follow(FollowChange::Begin { source: 1, again: false }));
+    copy.apply(&Command::Follow(FollowChange::Users(bytes.clone())));
+    let mut loader = SnapshotLoader::new();
+    copy.snapshot().chunks().for_each(|chunk| loader.push(&chunk).unwrap());
+    assert_eq!(loader.finish().unwrap().auth().listing(), copy.auth().listing());
+    !copy.auth().is_new()
+}
+
 /// Loads chunks as a snapshot and applies commands to the result. Returns whether the snapshot is
 /// valid.
 pub(crate) fn check_snapshot(chunks: &[Vec<u8>], rng: &mut Rng) -> bool {
@@ -112,6 +123,24 @@ fn no_bytes_make_decoding_of_a_context_panic() {
         spoil(&mut rng, &mut bytes);
         check_context(&bytes.into());
     }
+}
+
+#[test]
+fn no_update_of_users_makes_a_snapshot_unreadable() {
+    let mut rng = Rng::with_seed(10);
+    let mut listing = Auth::default().listing();
+    listing.users.insert("ann".into(), ["reader".into()].into());
+    listing.roles.insert("reader".into(), Vec::new());
+    let later = Auth::default().with_listing(&listing).at(5, false);
+    let good = Auth::default().update_to(&later).unwrap().encode();
+    assert!(check_users_update(&good));
+    let mut taken = 0;
+    for _ in 0..ROUNDS / 10 {
+        let mut bytes = good.to_vec();
+        spoil(&mut rng, &mut bytes);
+        taken += u64::from(check_users_update(&bytes.into()));
+    }
+    assert!(taken > 10, "only {taken} corrupted updates were accepted");
 }
 
 /// Gives each chunk a valid length and checksum. There is one chain for the state machine's own

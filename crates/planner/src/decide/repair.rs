@@ -76,7 +76,9 @@ pub(super) fn unbound_volume(view: &View<'_>) -> Next {
     }
     let is_unbound =
         |(_, volume): &(&Ordinal, &ObservedVolume)| volume.location == Location::Unbound;
-    match view.observed.volumes.iter().find(is_unbound) {
+    // The next StatefulSet is created while claims are being deleted, so all others come first.
+    let unbound = view.observed.volumes.iter().filter(is_unbound);
+    match unbound.min_by_key(|(_, volume)| volume.is_deleting) {
         Some((ordinal, volume)) if volume.is_deleting => {
             let name = view.pod_name(*ordinal);
             Next::WaitFor(format!("waiting until the volume of {name} is deleted"))
