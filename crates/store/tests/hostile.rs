@@ -7,8 +7,8 @@ use bytes::Bytes;
 use fastrand::Rng;
 use mvcc::hash;
 use store::{
-    Auth, CHUNK_HEADER_BYTES, Command, FollowChange, MembershipContext, RequestId, SnapshotLoader, StateMachine,
-    chunk_bytes,
+    Auth, CHUNK_HEADER_BYTES, Command, FollowChange, MembershipContext, RequestId, SnapshotLoader,
+    StateMachine, chunk_bytes,
 };
 
 use crate::draw::Draw;

@@ -42,10 +42,14 @@ const FLAG_VARIABLES: [&str; 2] = ["RUSTFLAGS", "CARGO_ENCODED_RUSTFLAGS"];
 pub(crate) struct Binary {
     pub(crate) name: &'static str,
     pub(crate) package: &'static str,
+    /// Cargo's profile.
+    profile: &'static str,
 }
 
-pub(crate) const SERVER: Binary = Binary { name: "holdfast", package: "server" };
-pub(crate) const OPERATOR: Binary = Binary { name: "holdfast-operator", package: "operator" };
+pub(crate) const SERVER: Binary = Binary { name: "holdfast", package: "server", profile: "dist" };
+/// It mostly waits, and link-time optimisation would double the time of its build.
+pub(crate) const OPERATOR: Binary =
+    Binary { name: "holdfast-operator", package: "operator", profile: "release" };
 
 /// Whether a build uses the compiler profile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,13 +100,13 @@ pub fn server(workspace: &Workspace) -> Result<PathBuf> {
     program(workspace, SERVER, recipe)
 }
 
-/// Builds a static, fully optimised program, and returns its path.
+/// Builds a static, optimised program, and returns its path.
 pub(crate) fn program(
     workspace: &Workspace,
     binary: Binary,
     recipe: Recipe<'_>,
 ) -> Result<PathBuf> {
-    if recipe.profile == Profile::Unused || recipe.arch != PROFILED {
+    if binary != SERVER || recipe.profile == Profile::Unused || recipe.arch != PROFILED {
         return Ok(build(workspace, binary, recipe, &[])?.program);
     }
     let unreadable = || format!("cannot read {PROFILE}; `cargo xtask bench --profile` records it");
@@ -111,11 +115,7 @@ pub(crate) fn program(
     let copy = copy_by_content(workspace, &profile)?;
     // The temporary files list the functions of each crate, before any of them is inlined.
     let flags = [format!("-Cprofile-use={}", copy.display()), "-Csave-temps".to_owned()];
-    // The operator gets the same flags, or cargo would compile their common dependencies in turn.
     let build = build(workspace, binary, recipe, &flags)?;
-    if binary != SERVER {
-        return Ok(build.program);
-    }
     let fit = Fit::measure(functions, &bitcode::units(&build)?, &build.mismatches);
     if !fit.is_enough() && recipe.profile == Profile::Preferred {
         eprintln!("dist: {PROFILE} does not fit this build ({fit}), so the server needs more CPU");
@@ -202,7 +202,7 @@ struct Diagnostic {
     rendered: Option<String>,
 }
 
-/// Builds a static program with cargo's profile `dist` and more flags for the compiler.
+/// Builds a static program with more flags for the compiler.
 ///
 /// Because of `--target`, the flags do not apply to build scripts and procedural macros, so all
 /// builds share those.
@@ -225,7 +225,7 @@ fn build(
         recipe.arch.cross_linker().map(|it| format!("--config=target.{target}.linker='{it}'"));
     let mut cargo = cargo_command();
     cargo
-        .args(["build", "--locked", "--profile", "dist", "--message-format=json"])
+        .args(["build", "--locked", "--profile", binary.profile, "--message-format=json"])
         .args(["--target", &target, "--package", binary.package, "--bin", binary.name])
         // An array of strings in JSON is one in TOML too.
         .args(["--config", &format!("target.{target}.rustflags={}", json!(flags))])

@@ -23,9 +23,9 @@ const SHARED_SECRET: &str = "holdfast-registry";
 
 /// Install the operator on your Kubernetes
 ///
-/// Builds both images for the architectures of the nodes, and loads them into kind, k3d or minikube,
-/// or pushes them to --registry with the credentials of `docker login` or `podman login`. Then
-/// installs or upgrades the chart, and runs its test. Needs no Docker.
+/// Builds both images for the architectures of the nodes, and loads them into kind, k3d or
+/// minikube, or pushes them to --registry with the credentials of `docker login` or `podman login`.
+/// Then installs or upgrades the chart, and runs its test. Needs no Docker.
 #[derive(Debug, clap::Args)]
 pub struct Options {
     /// Context of kubectl (default: the current one)

@@ -33,8 +33,8 @@ use crate::workspace::{Workspace, output};
 /// here, and builds the rest.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// Registry that chart and install.yaml name, like registry.example.com/holdfast (default: none,
-    /// so nodes must load the images)
+    /// Registry that chart and install.yaml name, like registry.example.com/holdfast (default:
+    /// none, so nodes must load the images)
     #[arg(long, value_name = "HOST/PATH", value_parser = registry::parse_name)]
     registry: Option<String>,
     /// Push the images to the registry

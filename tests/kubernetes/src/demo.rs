@@ -28,8 +28,8 @@ use crate::demo::containers::Tool;
 /// and Debian.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// Use the Kubernetes of this kubectl context instead of starting one. Unless it is kind, k3d or
-    /// minikube, it needs --registry, or nodes that have the images of `cargo xtask image`
+    /// Use the Kubernetes of this kubectl context instead of starting one. Unless it is kind, k3d
+    /// or minikube, it needs --registry, or nodes that have the images of `cargo xtask image`
     #[arg(long, value_name = "NAME")]
     context: Option<String>,
     #[command(flatten)]

@@ -235,7 +235,8 @@ fn chart_can_be_a_dependency_on_openshift() {
     let Some(helm) = or_skip("chart", Helm::find()) else { return };
     let parent = tempfile::tempdir().expect("there is a directory");
     let description = "{apiVersion: v2, name: parent, version: 1.0.0, dependencies: \
-                       [{name: holdfast-operator, version: '*', condition: holdfast-operator.enabled}]}";
+                       [{name: holdfast-operator, version: '*', \
+                       condition: holdfast-operator.enabled}]}";
     fs::write(parent.path().join("Chart.yaml"), description).expect("it can be written");
     let [chart, charts] =
         [&helm.chart, &parent.path().join("charts")].map(|path| path.display().to_string());

@@ -2,7 +2,8 @@
 //!
 //! Every version of Kubernetes since 1.30 must accept them, which limits them:
 //!
-//! - The libraries for formats and addresses are newer, so names and networks are matched by regular expressions.
+//! - The libraries for formats and addresses are newer, so names and networks are matched by
+//!   regular expressions.
 //! - Before 1.34, the cost estimate of a rule ignores `maxLength` of values that are a number or a
 //!   string, so each rule iterates over such values only once.
 

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! NAME.tar   oci-layout                the version of this layout
-//!            index.json                the name of the image, and its manifest or list of manifests
+//!            index.json                the name, and its manifest or list of manifests
 //!            manifest.json             the first architecture, for `docker load`
 //!            blobs/sha256/…            layers, configurations, manifests and their list
 //! ```

@@ -64,7 +64,7 @@ impl Nodes {
     /// If one of them cannot be built here. Pods would fail on its nodes.
     pub(super) fn architectures(&self, asked: &[Arch], quality: Quality) -> Result<Vec<Arch>> {
         const REMEDY: &str = "name the architectures with --arch, and keep the pods off other \
-                              nodes with the chart's nodeSelector and spec.podTemplate.nodeSelector";
+                              nodes with nodeSelector in the chart and in spec.podTemplate";
         let wanted: BTreeSet<Arch> = match (asked, &self.found) {
             ([], Err(why)) => {
                 bail!("cannot tell the architecture of the nodes ({why}): use --arch")
@@ -168,7 +168,10 @@ mod tests {
     fn every_architecture_of_linux_nodes_must_be_built() {
         let host = Arch::HOST.to_string();
         let of = |others: &[(&str, &str)], asked: &[Arch]| {
-            let node = |(system, arch): &(&str, &str)| json!({"status": {"nodeInfo": {"operatingSystem": system, "architecture": arch}}});
+            let node = |(system, arch): &(&str, &str)| {
+                let system = json!({"operatingSystem": system, "architecture": arch});
+                json!({"status": {"nodeInfo": system}})
+            };
             let items: Vec<Value> = others.iter().chain(&[("linux", &*host)]).map(node).collect();
             let found =
                 Nodes::listed(&json!({ "items": items })).architectures(asked, Quality::FAST);

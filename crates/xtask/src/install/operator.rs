@@ -46,9 +46,10 @@ impl Kubernetes {
         let kubectl = Kubectl::new(&tools::users_or_ours("kubectl")?, options("context"));
         // Without a configuration, kubectl would talk to whatever listens at localhost:8080.
         let selected = kubectl.must(&["config", "view", "--minify"]);
-        selected.and_then(|_| kubectl.must(&["--request-timeout=15s", "get", "--raw=/version"])).context(
-            "no Kubernetes answers: choose one of `kubectl config get-contexts` with --context, or \
-             let `cargo xtask demo` start one",
+        let ask = ["--request-timeout=15s", "get", "--raw=/version"];
+        selected.and_then(|_| kubectl.must(&ask)).context(
+            "no Kubernetes answers: choose one of `kubectl config get-contexts` with --context, \
+             or let `cargo xtask demo` start one",
         )?;
         let mut helm = vec![tools::users_or_ours("helm")?.display().to_string()];
         helm.extend(options("kube-context"));
@@ -177,8 +178,8 @@ fn progress(deployment: &Value, pods: &[Value]) -> Progress {
         let (reason, message) = (text(&waiting["reason"]), text(&waiting["message"]));
         if reason == "ErrImagePull" && is_refusal(&message) {
             return Progress::Failed(format!(
-                "the registry refuses the nodes ({message}); run this again with --pull-secret NAME \
-                 or --share-credentials"
+                "the registry refuses the nodes ({message}); run this again with --pull-secret \
+                 NAME or --share-credentials"
             ));
         }
         causes.extend((!message.is_empty()).then(|| format!("{reason}: {message}")));

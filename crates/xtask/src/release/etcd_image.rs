@@ -16,8 +16,8 @@ use crate::workspace::Workspace;
 use crate::{files, image, tools};
 
 /// The commands of BusyBox that have a name of their own in the image.
-const COMMANDS: &str = "awk base64 basename cat chmod chown cp cut date df dirname du echo env expr \
-                        false find grep gzip head hostname id kill ln ls mkdir mktemp mv nc \
+const COMMANDS: &str = "awk base64 basename cat chmod chown cp cut date df dirname du echo env \
+                        expr false find grep gzip head hostname id kill ln ls mkdir mktemp mv nc \
                         nslookup printf ps rm sed seq sh sleep sort stat sync tail tar tee test \
                         timeout touch tr true uniq wc wget which xargs";
 

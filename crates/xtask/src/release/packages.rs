@@ -93,7 +93,10 @@ impl Documents {
                 "preremove": script("preremove"),
                 "postremove": script("reload"),
             },
-            "overrides": {"deb": {"depends": ["passwd"]}, "rpm": {"depends": ["/usr/sbin/useradd"]}},
+            "overrides": {
+                "deb": {"depends": ["passwd"]},
+                "rpm": {"depends": ["/usr/sbin/useradd"]},
+            },
             "rpm": {"buildhost": "localhost", "group": "Applications/Databases"},
         });
         if let Some(homepage) = homepage {
@@ -112,7 +115,10 @@ impl Documents {
 
     /// Returns the files of the packages, as nFPM lists them.
     fn contents(&self, server: &Path) -> Result<Vec<Value>> {
-        let entry = |from: &Path, to: &str, mode: u32| json!({"src": from, "dst": to, "file_info": {"mode": mode}});
+        let entry = |from: &Path, to: &str, mode: u32| {
+            let info = json!({"mode": mode});
+            json!({"src": from, "dst": to, "file_info": info})
+        };
         // It may come to hold passwords. systemd reads it as root.
         let mut settings =
             entry(&self.sources.join("holdfast.default"), "/etc/default/holdfast", 0o640);

@@ -35,7 +35,7 @@ pub fn unpack(name: &'static str, arch: Arch) -> Result<Unpacked> {
         got.with_context(|| {
             let foreign = format!("`dpkg --add-architecture {arch}` and ");
             let foreign = if arch == Arch::HOST { "" } else { &foreign };
-            format!("cannot download {package}, which needs Debian or Ubuntu after {foreign}`apt-get update`")
+            format!("cannot download {package}: it needs Debian, after {foreign}`apt-get update`")
         })?;
         let file = download.read_dir()?.next().context("apt-get has downloaded nothing")??.path();
         output(Command::new("dpkg-deb").arg("--extract").args([&file, &root]))?;

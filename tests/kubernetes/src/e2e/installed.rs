@@ -93,7 +93,8 @@ fn commands_of_the_readme(readme: &str) -> Result<Vec<String>> {
 /// Runs a line as a user would. `cargo xtask` uses the programs that are built already.
 fn shell(run: &TestRun<'_>, docker_config: &Path, line: &str) -> Result<String> {
     let script = format!(
-        "cargo() {{ shift; \"$XTASK\" \"$@\" --fast; }}; kubectl() {{ \"$KUBECTL_BIN\" \"$@\"; }}; {line}"
+        "cargo() {{ shift; \"$XTASK\" \"$@\" --fast; }}; \
+         kubectl() {{ \"$KUBECTL_BIN\" \"$@\"; }}; {line}"
     );
     let output = Command::new("sh")
         .args(["-c", &script])

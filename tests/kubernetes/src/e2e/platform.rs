@@ -40,7 +40,8 @@ fn meet_demands(run: &TestRun<'_>, target: &Target) -> Result<Seen> {
         "podTemplate": {"securityContext": {"runAsUser": 1_000_001}},
         "service": {"type": "NodePort", "extraNames": ["store.example.com", "192.0.2.7"]},
         "networkPolicy": {"enabled": true},
-        "clients": [{"name": "api", "secretName": "api-etcd-client", "authoritySecretName": "api-etcd"}],
+        "clients": [{"name": "api", "secretName": "api-etcd-client",
+            "authoritySecretName": "api-etcd"}],
         "update": {"stabilizationSeconds": 0},
     });
     target.patch(&json!({ "spec": spec }).to_string())?;
