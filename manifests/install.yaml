@@ -389,4 +389,4 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: holdfast-operator
                     app.kubernetes.io/instance: holdfast-operator
-# Sources: 7afe6a01
+# Sources: b8bfbef1

@@ -1081,6 +1081,9 @@ spec:
                               type: "string"
                           type: "object"
                       type: "object"
+                      x-kubernetes-validations:
+                        - message: "securityContext.runAsUser must be positive, or 0 together with runAsNonRoot: false"
+                          rule: "!has(self.runAsUser) || self.runAsUser > 0 || (self.runAsUser == 0 && has(self.runAsNonRoot) && !self.runAsNonRoot)"
                     serviceAccountName:
                       description: "ServiceAccount of the pods, instead of the one that the operator creates, which has no rights."
                       maxLength: 253
@@ -1439,7 +1442,7 @@ spec:
                       type: "array"
                       x-kubernetes-validations:
                         - message: "service.extraNames contains neither a DNS name nor an IP address: write each in lower case, without scheme and port, like store.example.com"
-                          rule: "self.all(name, name.matches('^[0-9a-f]*:[0-9a-f]*:[0-9a-f:.]*$') || name.matches('^([*][.])?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'))"
+                          rule: "self.all(name, name.matches('^[0-9.]+$') ? name.matches('^((25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])$') : name.matches('^[0-9a-f]*:[0-9a-f]*:[0-9a-f:.]*$') || name.matches('^([*][.])?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'))"
                     labels:
                       additionalProperties:
                         maxLength: 63
@@ -1463,7 +1466,7 @@ spec:
                       type: "array"
                       x-kubernetes-validations:
                         - message: "service.loadBalancerSourceRanges contains an invalid network: write each like 10.0.0.0/8"
-                          rule: "self.all(range, range.matches('^[0-9]{1,3}([.][0-9]{1,3}){3}/[0-9]{1,2}$') || range.matches('^[0-9a-f]*:[0-9a-f:.]+/[0-9]{1,3}$'))"
+                          rule: "self.all(range, range.matches('^((25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])/(3[0-2]|[12]?[0-9])$') || range.matches('^[0-9a-f]*:[0-9a-f:.]+/(12[0-8]|1[01][0-9]|[1-9]?[0-9])$'))"
                     type:
                       default: "ClusterIP"
                       description: "Type of the Service."

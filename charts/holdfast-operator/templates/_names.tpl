@@ -1,6 +1,6 @@
 {{/* The name of the application. */}}
 {{- define "holdfast.name" -}}
-{{- default .Chart.Name .Values.nameOverride | trunc 52 | trimSuffix "-" -}}
+{{- default (lower .Chart.Name) .Values.nameOverride | trunc 52 | trimSuffix "-" -}}
 {{- end -}}
 
 {{/* The name of all namespaced objects: the release, followed by the application unless the release contains it. */}}
@@ -65,7 +65,12 @@ image. The default of version 0.1.0, which `--reuse-values` keeps, is not ours, 
 {{- define "holdfast.image" -}}
 {{- $pulled := include "holdfast.repository" . -}}
 {{- $repository := default "localhost/holdfast-operator" $pulled -}}
-{{- if .Values.image.digest -}}
+{{- $released := index .Chart.Annotations "raft.holdfast.dev/digest" -}}
+{{- if and $released (not $pulled) (not (hasKey .Values "registry")) -}}
+{{- fail "--reuse-values drops the registry of this release: use --reset-then-reuse-values" -}}
+{{- end -}}
+{{- /* A tag wins over the digest that a release has written into the chart. */ -}}
+{{- if and .Values.image.digest (not (and .Values.image.tag (eq .Values.image.digest $released))) -}}
 image: {{ printf "%s@%s" $repository .Values.image.digest }}
 {{- else -}}
 image: {{ printf "%s:%s" $repository (default .Chart.AppVersion .Values.image.tag) }}

@@ -39,7 +39,8 @@ impl Volume {
         let volume = self.clone();
         let done = tokio::task::spawn_blocking(move || {
             // The directory itself is not created, because that would hide a missing mount.
-            if !volume.root.is_dir() {
+            let is_denied = |error: io::Error| error.kind() == io::ErrorKind::PermissionDenied;
+            if !volume.root.is_dir() && !fs::metadata(&volume.root).is_err_and(is_denied) {
                 let root = volume.root.display();
                 let text = format!(
                     "the directory {root} does not exist, or its volume is not mounted: create or \
@@ -182,7 +183,14 @@ fn failure(error: io::Error) -> StoreError {
         (io::ErrorKind::ReadOnlyFilesystem, Cause::Denied),
     ];
     let found = causes.into_iter().find(|(kind, _)| *kind == error.kind());
-    StoreError::new(found.map_or(Cause::Other, |(_, cause)| cause), error)
+    let remedy = match error.kind() {
+        io::ErrorKind::PermissionDenied => {
+            ": only the user who wrote backups can read them, so run as that user, or chown the \
+             directory and its content"
+        }
+        _ => "",
+    };
+    StoreError::new(found.map_or(Cause::Other, |(_, cause)| cause), format!("{error}{remedy}"))
 }
 
 #[cfg(test)]
@@ -204,6 +212,12 @@ mod tests {
         assert!(error.text.contains("is not mounted"), "{error}");
         assert_eq!(volume.directories().await, Err(error));
         assert!(!missing.exists());
+    }
+
+    #[test]
+    fn denial_names_the_remedy() {
+        let error = failure(io::ErrorKind::PermissionDenied.into());
+        assert!(error.cause == Cause::Denied && error.text.contains("chown"), "{error}");
     }
 
     #[tokio::test]

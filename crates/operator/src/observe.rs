@@ -72,11 +72,7 @@ pub(crate) async fn observe(
     (resolved.spec.image, image) = default_image.resolve(cluster, site);
     let mut wanted = children::wanted(&resolved, site);
     let wanted_pods = children::stateful_set(&resolved, site, &object.token());
-    for audience in AUDIENCES {
-        if let CertificateSource::Secret(name) = source(cluster, audience) {
-            caches.given.refresh(client, site, name, cluster.spec.replicas).await?;
-        }
-    }
+    refresh_given_secrets(client, caches, cluster, site).await?;
     let mut pods = pods::observe(client, caches, dialer, cluster, site).await?;
     let (leader_report, distrusting) = leader_report::ask(site, &mut pods).await;
     let report = auth::report(&pods.members, leader_report.as_ref(), &distrusting).await;
@@ -136,6 +132,21 @@ pub(crate) async fn observe(
     platform::explain(caches, &mut observed);
     let outdated_metadata = platform::outdated_metadata(caches, site);
     Ok(View { observed, wanted, wanted_pods, outdated_metadata, members: pods.members })
+}
+
+/// Reads the Secrets with certificates that the specification names.
+async fn refresh_given_secrets(
+    client: &Client,
+    caches: &Caches,
+    cluster: &RaftCluster,
+    site: &Site,
+) -> Result<()> {
+    for audience in AUDIENCES {
+        if let CertificateSource::Secret(name) = source(cluster, audience) {
+            caches.given.refresh(client, site, name, cluster.spec.replicas).await?;
+        }
+    }
+    Ok(())
 }
 
 fn observed_cluster(cluster: &RaftCluster, site: &Site) -> ObservedCluster {

@@ -278,6 +278,7 @@ pub struct PodTemplateSpec {
     /// Fields of the pods' security context that replace the defaults. `runAsGroup` and `fsGroup`
     /// follow `runAsUser` unless they are set.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::SECURITY_CONTEXT)))]
     pub security_context: Option<PodSecurityContext>,
 }
 

@@ -3,7 +3,7 @@
 use std::env;
 use std::path::PathBuf;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use docker_credential::{CredentialRetrievalError as Error, DockerCredential};
@@ -24,6 +24,11 @@ pub(crate) fn find(host: &str) -> Result<Option<(String, String)>> {
             Ok(DockerCredential::IdentityToken(key)) => return Ok(Some((TOKEN_USER.into(), key))),
             Err(Error::NoCredentialConfigured) => {}
             Err(Error::HelperFailure { stdout, .. }) if stdout.contains("not found") => {}
+            Err(Error::HelperCommunicationError) => bail!(
+                "{} names a helper in credsStore or credHelpers that does not run: put \
+                 docker-credential-NAME on the PATH, or remove the entry",
+                path.display()
+            ),
             Err(error) => return Err(error).with_context(unreadable),
         }
     }

@@ -145,11 +145,17 @@ pub(crate) fn build_for(
     let write = |(at, binary): (usize, &Binary)| {
         let images =
             programs.iter().map(|(arch, paths)| of_program(&paths[at], binary.name, *arch));
-        let images = images.collect::<Result<Vec<Image>>>()?;
+        let mut images = images.collect::<Result<Vec<Image>>>()?;
         let name = format!("{}/{}:{VERSION}", registry.unwrap_or(NO_REGISTRY), binary.name);
         let mut archive = place(workspace, *binary);
         if registry.is_some() {
             archive.set_extension("pushed.tar");
+        } else {
+            // Since Kubernetes 1.35, a node that has pulled an image with credentials demands them
+            // for every image with the same ID. The label gives a loaded image an ID of its own.
+            for image in &mut images {
+                image.config["Labels"]["dev.holdfast.loaded"] = json!("true");
+            }
         }
         write(&name, &images, registry.map(|_| if quality.fast { 1 } else { 9 }), archive)
     };
@@ -174,10 +180,17 @@ pub fn server(workspace: &Workspace) -> Result<PathBuf> {
     built_fast(workspace, SERVER)
 }
 
-/// Writes the image `name` of any program of this machine.
-pub fn write_program(program: &Path, name: &str, archive: PathBuf) -> Result<PathBuf> {
+/// Writes the image `name` of any program of this machine. Tests of the archive's form may declare
+/// it for other architectures.
+pub fn write_program(
+    program: &Path,
+    name: &str,
+    architectures: &[Arch],
+    archive: PathBuf,
+) -> Result<PathBuf> {
     let entry = program.file_name().unwrap_or_default().to_string_lossy();
-    Ok(write(name, &[of_program(program, &entry, Arch::HOST)?], None, archive)?.archive)
+    let images = architectures.iter().map(|arch| of_program(program, &entry, *arch));
+    Ok(write(name, &images.collect::<Result<Vec<Image>>>()?, None, archive)?.archive)
 }
 
 fn selected(names: &[String]) -> Result<Vec<Binary>> {

@@ -94,6 +94,9 @@ pub fn can_load(kubernetes: &Kubernetes) -> Result<bool> {
 pub fn install(workspace: &Workspace, options: &Options) -> Result<()> {
     let Options { context, kubeconfig, source, namespace, quality, .. } = options;
     let kubernetes = Kubernetes::open(kubeconfig.clone(), context.clone(), namespace)?;
+    if !options.helm.iter().any(|word| word.contains("crds.enabled")) {
+        kubernetes.ensure_no_other_release()?;
+    }
     let nodes = Nodes::of(&kubernetes)?;
     let architectures = nodes.architectures(&options.arch, *quality)?;
     let build =

@@ -235,22 +235,41 @@ fn chart_can_be_a_dependency_on_openshift() {
     let Some(helm) = or_skip("chart", Helm::find()) else { return };
     let parent = tempfile::tempdir().expect("there is a directory");
     let description = "{apiVersion: v2, name: parent, version: 1.0.0, dependencies: \
-                       [{name: holdfast-operator, version: '*', \
-                       condition: holdfast-operator.enabled}]}";
+                       [{name: holdfast-operator, version: '*', alias: myStore, \
+                       condition: myStore.enabled}]}";
     fs::write(parent.path().join("Chart.yaml"), description).expect("it can be written");
     let [chart, charts] =
         [&helm.chart, &parent.path().join("charts")].map(|path| path.display().to_string());
     helm.run(&["package", &chart, "--destination", &charts]).expect("it is packed");
     let parent = Helm { chart: parent.path().to_owned(), ..helm };
     let render = |is_enabled: bool| {
-        let enabled = format!("--set=holdfast-operator.enabled={is_enabled},global.a=b");
+        let enabled = format!("--set=myStore.enabled={is_enabled},global.a=b");
         let words = [&enabled, "--api-versions=security.openshift.io/v1", "--skip-crds"];
         parent.on_chart("template", &words).expect("it is rendered")
     };
     let made = render(true);
     assert!(made.contains("kind: Deployment") && made.contains("kind: Pod\n"));
     assert!(!made.contains("65532"), "OpenShift refuses a fixed user");
+    assert!(made.contains("-mystore\n") && !made.contains("-myStore"), "names have no capitals");
     assert_eq!(render(false).trim(), "");
+}
+
+#[test]
+fn images_of_a_release_are_neither_dropped_nor_forced() {
+    let Some(helm) = or_skip("chart", Helm::find()) else { return };
+    let (copy, digest) = (tempfile::tempdir().expect("there is a directory"), "1".repeat(64));
+    let [from, to] = [helm.chart.join("."), copy.path().to_owned()];
+    let copied = std::process::Command::new("cp").arg("-R").args([&from, &to]).status();
+    assert!(copied.expect("cp runs").success());
+    let description = text_of("charts/holdfast-operator/Chart.yaml");
+    let description = format!("{description}  raft.holdfast.dev/digest: sha256:{digest}\n");
+    fs::write(to.join("Chart.yaml"), description).expect("it can be written");
+    let release = Helm { chart: to, ..helm };
+    let reused = release.on_chart("template", &["--set=registry=null"]).expect_err("no registry");
+    assert!(reused.to_string().contains("--reset-then-reuse-values"), "{reused}");
+    let values = format!("--set=registry=r.example/a,image.digest=sha256:{digest},image.tag=9.9.9");
+    let made = release.on_chart("template", &[&values]).expect("it is rendered");
+    assert!(made.contains("image: r.example/a/holdfast-operator:9.9.9\n"));
 }
 
 #[test]

@@ -122,9 +122,11 @@ pub(super) fn pod(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
 
 fn security_context(cluster: &RaftCluster, site: &Site) -> Value {
     let given = cluster.spec.pod_template.security_context.clone().unwrap_or_default();
+    // If the group stays while the user changes, the volume's root does not show the change.
+    let change_policy = if given.fs_group.is_some() { "Always" } else { "OnRootMismatch" };
     let mut context = json!({
         "runAsNonRoot": true,
-        "fsGroupChangePolicy": "OnRootMismatch",
+        "fsGroupChangePolicy": change_policy,
         "seccompProfile": {"type": "RuntimeDefault"},
     });
     if generation(cluster) < 2 || !site.assigns_users {

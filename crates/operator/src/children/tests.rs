@@ -204,5 +204,6 @@ fn groups_follow_the_user_unless_they_are_set() {
     let set = stateful_set(&RaftCluster::new("demo", spec), &site(), "token");
     let found = &set["spec"]["template"]["spec"]["securityContext"];
     assert_eq!([&found["runAsUser"], &found["runAsGroup"], &found["fsGroup"]], [1000, 1000, 7]);
+    assert_eq!(found["fsGroupChangePolicy"], "Always", "another user can take over the files");
     assert!(found["runAsNonRoot"] == false && found["seccompProfile"].is_object(), "{found}");
 }

@@ -20,8 +20,8 @@ pub(super) use backup::{
 };
 pub(super) use changes::changes;
 pub(super) use platform::{
-    CLIENT_NAME, CLIENT_SECRET, EXTRA_NAMES, OBJECT_ANNOTATIONS, OBJECT_LABELS, SERVICE,
-    SOURCE_RANGES,
+    CLIENT_NAME, CLIENT_SECRET, EXTRA_NAMES, OBJECT_ANNOTATIONS, OBJECT_LABELS, SECURITY_CONTEXT,
+    SERVICE, SOURCE_RANGES,
 };
 pub(super) use server::{AUTO_COMPACTION, ELECTION, EXTRA_ARGS};
 pub(super) use storage::{MAX_SIZE, SIZE, STORAGE};

@@ -6,7 +6,8 @@
 use crate::crd::{
     AntiAffinity, RaftClusterSpec, RaftClusterStatus, SchedulingSpec, UpdateSpec, UpdateStrategy,
 };
-use crate::observed::{Ordinal, View};
+use crate::observed::{Child, Ordinal, View};
+use crate::step::Step;
 
 /// Annotation of pods that the operator sets itself.
 const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
@@ -15,6 +16,10 @@ const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 pub(super) fn message(view: &View<'_>, status: &RaftClusterStatus) -> Option<String> {
     let mut found: Vec<String> = overridden(view.spec).map(str::to_owned).collect();
     found.extend(view.observed.platform.without_effect.iter().cloned());
+    for child in [Child::ClientService, Child::NetworkPolicy, Child::JobNetworkPolicy] {
+        let error = view.error_of(&Step::ApplyChild(child));
+        found.extend(error.map(|error| format!("Kubernetes refuses the {child}: {error}")));
+    }
     let approvable = [
         status.proposal.as_ref().map(|proposal| &proposal.id),
         status.recovery.as_ref().map(|recovery| &recovery.id),

@@ -405,6 +405,11 @@ impl ScriptRunner {
         }
     }
 
+    fn unwanted_pull_secret(&mut self) {
+        let child = ObservedChild { uid: Uid("r".to_owned()), digest: "r".to_owned() };
+        self.observed.children.insert(Child::PullSecret, child);
+    }
+
     /// Makes the StatefulSet as wanted. Kubernetes has not processed it yet.
     fn apply(&mut self) {
         let set = self.observed.stateful_set.as_mut().unwrap();
@@ -533,6 +538,7 @@ impl Runner for ScriptRunner {
             "recovered" => self.recovered(number()),
             "leader" => self.lead(number()),
             "wanted" => self.want(first),
+            "pull-secret" => self.unwanted_pull_secret(),
             "change" => self.observed.wanted_pods = first.to_owned(),
             "apply" => self.apply(),
             "versions" => return Ok(self.versions()),

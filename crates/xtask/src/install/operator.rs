@@ -77,6 +77,21 @@ impl Kubernetes {
         Ok(list["items"].as_array().cloned().unwrap_or_default())
     }
 
+    /// Fails if another release owns the definition of RaftCluster, as Helm would after the build.
+    pub(super) fn ensure_no_other_release(&self) -> Result<()> {
+        let definitions = ["crds", "--field-selector=metadata.name=raftclusters.raft.holdfast.dev"];
+        let found = self.items(&definitions).unwrap_or_default();
+        let other = found.first().and_then(|found| other_owner(found, &self.namespace));
+        // A release that was installed without the definition stays so.
+        let Some(other) = other.filter(|_| self.helm(&["status", RELEASE]).is_err()) else {
+            return Ok(());
+        };
+        bail!(
+            "the definition of RaftCluster belongs to {other}: install there, or add a second \
+             operator with `-- --set crds.enabled=false,scope=Namespace`"
+        )
+    }
+
     /// Creates or changes a pull secret. The credentials appear in no command line.
     pub(super) fn store_pull_secret(&self, name: &str, credentials: &str) -> Result<()> {
         if self.ask(&["get", "namespace", &self.namespace]).is_err() {
@@ -143,6 +158,15 @@ impl Kubernetes {
     }
 }
 
+/// Names the release that owns an object, unless it is ours in `namespace`.
+fn other_owner(object: &Value, namespace: &str) -> Option<String> {
+    let annotation = |key: &str| object["metadata"]["annotations"][key].as_str();
+    let name = annotation("meta.helm.sh/release-name")?;
+    let place = annotation("meta.helm.sh/release-namespace")?;
+    ((name, place) != (RELEASE, namespace))
+        .then(|| format!("the release {name} in the namespace {place}"))
+}
+
 /// How far the operator's Deployment is.
 #[derive(Debug, PartialEq, Eq)]
 enum Progress {
@@ -199,6 +223,15 @@ fn is_refusal(message: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn release_in_another_namespace_is_another_owner() {
+        let object = json!({"metadata": {"annotations": {
+            "meta.helm.sh/release-name": RELEASE, "meta.helm.sh/release-namespace": "a"}}});
+        assert_eq!(other_owner(&object, "a"), None);
+        assert!(other_owner(&object, "b").is_some_and(|it| it.ends_with("namespace a")));
+        assert_eq!(other_owner(&json!({}), "b"), None);
+    }
 
     #[test]
     fn refused_pull_fails_at_once_unless_it_is_of_an_earlier_attempt() {

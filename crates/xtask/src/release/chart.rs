@@ -44,7 +44,7 @@ pub(super) fn write(
         let Some(name) = path.strip_prefix(CHART) else { continue };
         let mut text = files::read_text(&workspace.root.join(&path))?;
         match name {
-            "Chart.yaml" => text = description(&text, links),
+            "Chart.yaml" => text = description(&text, links, &operator.digest),
             "values.yaml" => text = values(text, links, (&server.digest, &operator.digest))?,
             _ => {}
         }
@@ -63,10 +63,11 @@ pub(super) fn write(
     files::write(&to.join("install.yaml"), format!("# Holdfast {VERSION}\n{head}{rendered}"))
 }
 
-/// Adds the links to `Chart.yaml`, which ends with its annotations.
-fn description(text: &str, links: Links<'_>) -> String {
+/// Adds the links and the operator's digest to `Chart.yaml`, which ends with its annotations.
+fn description(text: &str, links: Links<'_>, digest: &str) -> String {
     let mut text = text.to_owned();
     if let Some(registry) = links.registry {
+        text.push_str(&format!("  raft.holdfast.dev/digest: {digest}\n"));
         text.push_str("  artifacthub.io/images: |\n");
         for name in ["holdfast-operator", "holdfast"] {
             text.push_str(&format!(

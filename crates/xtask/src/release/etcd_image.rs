@@ -57,6 +57,7 @@ pub(super) fn image(
         layer.file(&format!("usr/share/doc/{name}/copyright"), 0o644, &files::read(&path)?);
     }
     layer.file("etc/passwd", 0o644, b"root:x:0:0::/:/bin/bash\n");
+    layer.file("etc/hosts", 0o644, b"127.0.0.1 localhost\n::1 localhost\n");
     layer.directory("tmp", 0o1777);
     layer.directory("var/lib/etcd", 0o700);
     let mut labels = image::labels("holdfast");

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::Result;
+use xtask::arch::Arch;
 use xtask::kubernetes::PAUSE_IMAGE;
 use xtask::run::must;
 use xtask::{files, image};
@@ -22,5 +23,5 @@ pub(super) fn archive(state: &State) -> Result<PathBuf> {
     files::write(&source, SOURCE)?;
     let [from, to] = [&source, &program].map(|path| path.display().to_string());
     must(&["rustc", "-Ctarget-feature=+crt-static", "-Cstrip=symbols", &from, "-o", &to])?;
-    image::write_program(&program, PAUSE_IMAGE, archive)
+    image::write_program(&program, PAUSE_IMAGE, &[Arch::HOST], archive)
 }

@@ -9,9 +9,9 @@ use serde_json::json;
 use xtask::arch::Arch;
 use xtask::run::wait_for;
 use xtask::tools::debian;
-use xtask::{files, programs, tools};
+use xtask::{files, image, programs, tools};
 
-use crate::cluster::layout::addresses;
+use crate::cluster::layout::{Node, addresses};
 use crate::e2e::behaviour::LIMIT;
 use crate::e2e::certified::TestRun;
 use crate::e2e::probe_client::Seen;
@@ -75,7 +75,28 @@ pub(super) fn installed(run: &TestRun<'_>) -> Result<Seen> {
     let image = shell("kubectl get pod demo-0 -o 'jsonpath={.spec.containers[0].image}'")?;
     ensure!(image.starts_with(&format!("{address}/holdfast/holdfast@sha256:")), "it runs {image}");
     shell("kubectl delete raftcluster demo && kubectl delete pvc -l raft.holdfast.dev/cluster")?;
+    two_architectures(run, &format!("{address}/holdfast/both:1"), &directory)?;
     Ok(Seen::default())
+}
+
+/// An image for two architectures reaches a node with both, as an archive and through the registry.
+fn two_architectures(run: &TestRun<'_>, name: &str, directory: &Path) -> Result<()> {
+    let archive = directory.join("both.tar");
+    image::write_program(Path::new("/bin/true"), name, &Arch::ALL, archive.clone())?;
+    let (archive, registry) = (archive.display(), programs::program(run.workspace, "registry")?);
+    let images = format!("ctr --address '{}' images", Node(1).socket(run.state));
+    for way in [
+        format!("{images} import --all-platforms '{archive}'"),
+        format!(
+            "'{}' push '{archive}' && {images} pull --user ann:secret {name}",
+            registry.display()
+        ),
+    ] {
+        let listed =
+            shell(run, directory, &format!("{way} && {images} list && {images} rm {name}"))?;
+        ensure!(listed.contains("linux/amd64,linux/arm64"), "after `{way}`:\n{listed}");
+    }
+    Ok(())
 }
 
 /// Returns the lines of the first block of commands in the section about Kubernetes.

@@ -4,6 +4,7 @@
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
+use xtask::arch::Arch;
 use xtask::command::{CommandLine, step};
 use xtask::image::{self, VERSION};
 use xtask::run::must;
@@ -59,7 +60,12 @@ pub(super) fn upgraded(run: &TestRun<'_>) -> Result<Seen> {
     let helm = &run.target.helm;
     for name in PROGRAMS {
         let (image, archive) = (format!("{OLDER_REGISTRY}/{name}:{OLDER}"), format!("{name}.tar"));
-        let archive = image::write_program(&program(name)?, &image, directory()?.join(archive))?;
+        let archive = image::write_program(
+            &program(name)?,
+            &image,
+            &[Arch::HOST],
+            directory()?.join(archive),
+        )?;
         run.cluster.load(&[archive])?;
     }
     helm.uninstall()?;

@@ -42,19 +42,41 @@ pub(in crate::crd) const SERVICE: &[Rule] = &[(
      LoadBalancer, or remove the ranges",
 )];
 
-/// `spec.service.extraNames`. An IPv4 address has the form of a DNS name.
+/// A regular expression for an IPv4 address.
+macro_rules! ipv4 {
+    () => {
+        "((25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])"
+    };
+}
+
+/// `spec.service.extraNames`. A mistyped IPv4 address has the form of a DNS name.
 pub(in crate::crd) const EXTRA_NAMES: &[Rule] = &[(
-    "self.all(name, name.matches('^[0-9a-f]*:[0-9a-f]*:[0-9a-f:.]*$') || \
-     name.matches('^([*][.])?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'))",
+    concat!(
+        "self.all(name, name.matches('^[0-9.]+$') ? name.matches('^",
+        ipv4!(),
+        "$') : name.matches('^[0-9a-f]*:[0-9a-f]*:[0-9a-f:.]*$') || name.matches(\
+         '^([*][.])?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'))"
+    ),
     "service.extraNames contains neither a DNS name nor an IP address: write each in lower case, \
      without scheme and port, like store.example.com",
 )];
 
 /// `spec.service.loadBalancerSourceRanges`.
 pub(in crate::crd) const SOURCE_RANGES: &[Rule] = &[(
-    "self.all(range, range.matches('^[0-9]{1,3}([.][0-9]{1,3}){3}/[0-9]{1,2}$') || \
-     range.matches('^[0-9a-f]*:[0-9a-f:.]+/[0-9]{1,3}$'))",
+    concat!(
+        "self.all(range, range.matches('^",
+        ipv4!(),
+        "/(3[0-2]|[12]?[0-9])$') || \
+         range.matches('^[0-9a-f]*:[0-9a-f:.]+/(12[0-8]|1[01][0-9]|[1-9]?[0-9])$'))"
+    ),
     "service.loadBalancerSourceRanges contains an invalid network: write each like 10.0.0.0/8",
+)];
+
+/// `spec.podTemplate.securityContext`.
+pub(in crate::crd) const SECURITY_CONTEXT: &[Rule] = &[(
+    "!has(self.runAsUser) || self.runAsUser > 0 || \
+     (self.runAsUser == 0 && has(self.runAsNonRoot) && !self.runAsNonRoot)",
+    "securityContext.runAsUser must be positive, or 0 together with runAsNonRoot: false",
 )];
 
 /// `spec.clients[].name`.
