@@ -4,6 +4,7 @@
 //! must compile in seconds.
 //!
 //! `login` finds the credentials, `archive` reads an image, and this file talks to the registry.
+//! Start with `run`, which has one branch for each command.
 
 mod archive;
 mod login;
