@@ -74,6 +74,15 @@ pub(super) fn installed(run: &TestRun<'_>) -> Result<Seen> {
     })?;
     let image = shell("kubectl get pod demo-0 -o 'jsonpath={.spec.containers[0].image}'")?;
     ensure!(image.starts_with(&format!("{address}/holdfast/holdfast@sha256:")), "it runs {image}");
+
+    // Nodes that have pulled the images with credentials also run the loaded ones.
+    run.cluster.load(&image::archives(run.workspace, &[])?)?;
+    run.target.helm.install()?;
+    wait_for("a ready member with the loaded image", LIMIT, || {
+        let columns = "I:.spec.containers[0].image,R:.status.containerStatuses[0].ready";
+        let pods = shell(&format!("kubectl get pods -o 'custom-columns={columns}'"))?;
+        Ok(pods.lines().find(|it| it.starts_with("localhost/") && it.ends_with("true")).map(drop))
+    })?;
     shell("kubectl delete raftcluster demo && kubectl delete pvc -l raft.holdfast.dev/cluster")?;
     two_architectures(run, &format!("{address}/holdfast/both:1"), &directory)?;
     Ok(Seen::default())
