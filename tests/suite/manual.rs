@@ -43,6 +43,17 @@ const COMMANDS: &[&str] = &[
 /// Flags of xtask, Helm, kube-apiserver and k3s that pages name without their program.
 const FOREIGN_FLAGS: &[&str] = &[
     "--without-profile",
+    "--complete",
+    "--context",
+    "--fast",
+    "--plain-http",
+    "--pull-secret",
+    "--registry",
+    "--registry-ca",
+    "--repository",
+    "--share-credentials",
+    "--reset-then-reuse-values",
+    "--reuse-values",
     "--set",
     "--etcd-servers",
     "--cluster-init",

@@ -183,12 +183,10 @@ fn failure(error: io::Error) -> StoreError {
         (io::ErrorKind::ReadOnlyFilesystem, Cause::Denied),
     ];
     let found = causes.into_iter().find(|(kind, _)| *kind == error.kind());
-    let remedy = match error.kind() {
-        io::ErrorKind::PermissionDenied => {
-            ": only the user who wrote backups can read them, so run as that user, or chown the \
-             directory and its content"
-        }
-        _ => "",
+    let remedy = if error.kind() == io::ErrorKind::PermissionDenied {
+        ": run as the user who owns the directory of the backups, or chown it and its content"
+    } else {
+        ""
     };
     StoreError::new(found.map_or(Cause::Other, |(_, cause)| cause), format!("{error}{remedy}"))
 }
