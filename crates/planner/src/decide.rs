@@ -237,11 +237,14 @@ fn is_outdated(view: &View<'_>, child: Child) -> bool {
     view.observed.wanted.get(&child).is_some_and(|digest| found != Some(digest))
 }
 
+/// The children that decide who can reach the members.
+pub(crate) const ACCESS: [Child; 3] =
+    [Child::NetworkPolicy, Child::JobNetworkPolicy, Child::ClientService];
+
 /// Applies the NetworkPolicies, and changes of the clients' Service. This comes late, because a
 /// quota or a policy may refuse them, which must hold up no repair and no renewal.
 fn access(view: &View<'_>) -> Next {
-    let children = [Child::NetworkPolicy, Child::JobNetworkPolicy, Child::ClientService];
-    let outdated = children.into_iter().find(|child| is_outdated(view, *child));
+    let outdated = ACCESS.into_iter().find(|child| is_outdated(view, *child));
     outdated.map_or(Next::Nothing, |child| Next::Step(Step::ApplyChild(child)))
 }
 

@@ -122,7 +122,7 @@ pub(super) fn pod(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
 
 fn security_context(cluster: &RaftCluster, site: &Site) -> Value {
     let given = cluster.spec.pod_template.security_context.clone().unwrap_or_default();
-    // If the group stays while the user changes, the volume's root does not show the change.
+    // `OnRootMismatch` would miss a new `runAsUser` with the same `fsGroup`.
     let change_policy = if given.fs_group.is_some() { "Always" } else { "OnRootMismatch" };
     let mut context = json!({
         "runAsNonRoot": true,

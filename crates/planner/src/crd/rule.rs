@@ -197,6 +197,10 @@ pub(super) const STORAGE_CLASS: &[Rule] = &[(
      lists the existing ones",
 )];
 
+/// A CEL expression that is true if all names and values of a map are valid as labels.
+const VALID_LABELS: &str =
+    concat!("self.all(key, ", is_qualified_name!("key"), " && ", is_label_value!("self[key]"), ")");
+
 /// `spec.podTemplate.metadata.labels`.
 pub(super) const LABELS: &[Rule] = &[
     (
@@ -206,13 +210,7 @@ pub(super) const LABELS: &[Rule] = &[
          app.kubernetes.io/, by which the operator finds its pods: choose another name",
     ),
     (
-        concat!(
-            "self.all(key, ",
-            is_qualified_name!("key"),
-            " && ",
-            is_label_value!("self[key]"),
-            ")"
-        ),
+        VALID_LABELS,
         "podTemplate.metadata.labels contains an invalid label: use names like example.com/team, \
          and values of at most 63 letters, digits, dots, hyphens and underscores",
     ),

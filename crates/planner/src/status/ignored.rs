@@ -6,7 +6,8 @@
 use crate::crd::{
     AntiAffinity, RaftClusterSpec, RaftClusterStatus, SchedulingSpec, UpdateSpec, UpdateStrategy,
 };
-use crate::observed::{Child, Ordinal, View};
+use crate::decide::ACCESS;
+use crate::observed::{Ordinal, View};
 use crate::step::Step;
 
 /// Annotation of pods that the operator sets itself.
@@ -16,7 +17,7 @@ const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 pub(super) fn message(view: &View<'_>, status: &RaftClusterStatus) -> Option<String> {
     let mut found: Vec<String> = overridden(view.spec).map(str::to_owned).collect();
     found.extend(view.observed.platform.without_effect.iter().cloned());
-    for child in [Child::ClientService, Child::NetworkPolicy, Child::JobNetworkPolicy] {
+    for child in ACCESS {
         let error = view.error_of(&Step::ApplyChild(child));
         found.extend(error.map(|error| format!("Kubernetes refuses the {child}: {error}")));
     }

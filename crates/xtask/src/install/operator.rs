@@ -82,7 +82,7 @@ impl Kubernetes {
         let definitions = ["crds", "--field-selector=metadata.name=raftclusters.raft.holdfast.dev"];
         let found = self.items(&definitions).unwrap_or_default();
         let other = found.first().and_then(|found| other_owner(found, &self.namespace));
-        // A release that was installed without the definition stays so.
+        // An existing release here has `crds.enabled=false`, and keeps it on upgrade.
         let Some(other) = other.filter(|_| self.helm(&["status", RELEASE]).is_err()) else {
             return Ok(());
         };

@@ -1,6 +1,6 @@
 //! Rules for metadata, the Service and clients.
 
-use super::Rule;
+use super::{Rule, VALID_LABELS};
 
 /// Labels in `spec.inheritedMetadata`, `spec.service` and `spec.clients`.
 pub(in crate::crd) const OBJECT_LABELS: &[Rule] = &[
@@ -12,13 +12,7 @@ pub(in crate::crd) const OBJECT_LABELS: &[Rule] = &[
          of app.kubernetes.io): choose another name",
     ),
     (
-        concat!(
-            "self.all(key, ",
-            is_qualified_name!("key"),
-            " && ",
-            is_label_value!("self[key]"),
-            ")"
-        ),
+        VALID_LABELS,
         "labels contains an invalid label: use names like example.com/team, and values of at most \
          63 letters, digits, dots, hyphens and underscores",
     ),
