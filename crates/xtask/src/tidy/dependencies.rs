@@ -144,6 +144,7 @@ const ALLOWED: &[Allowed] = &[
         workspace: &[
             "backup",
             "backup-core",
+            "ctl",
             "disk",
             "etcd-api",
             "follow",
@@ -157,10 +158,18 @@ const ALLOWED: &[Allowed] = &[
             "store",
             "tls",
             "transport",
+            "ui",
             "wal",
         ],
         outside: Outside::Any,
     },
+    Allowed {
+        name: "ctl",
+        workspace: &["etcd-api", "settings", "tls", "transport"],
+        outside: Outside::Any,
+    },
+    Allowed { name: "ui", workspace: &[], outside: Outside::Any },
+    Allowed { name: "plugin", workspace: &["ctl", "planner"], outside: Outside::Any },
     Allowed { name: "planner", workspace: &[], outside: Outside::Blocking },
     Allowed {
         name: "operator",
