@@ -84,6 +84,7 @@ pub(crate) fn config(
             cors: cors(settings)?,
         },
         json_gateway: settings.switch("enable-grpc-gateway"),
+        ui: settings.switch("ui"),
         auth: auth(settings, notices)?,
         auto_compaction: auto_compaction(settings)?,
         watch_progress_interval: settings

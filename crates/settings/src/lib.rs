@@ -103,6 +103,8 @@ pub struct Config {
     pub auth: AuthConfig,
     /// Whether client URLs serve the JSON gateway.
     pub json_gateway: bool,
+    /// Whether client URLs serve the live page.
+    pub ui: bool,
     /// History that is compacted automatically.
     pub auto_compaction: AutoCompaction,
     /// Interval of progress notifications for idle watches that asked for them.

@@ -158,6 +158,7 @@ pub(super) const MEMBER: &[Flag] = &[
         .in_file("socket-options", "reuse-address")
         .without_effect("SO_REUSEADDR is always set"),
     flag("enable-grpc-gateway", Kind::Switch, "true", "Serve the JSON gateway below /v3/."),
+    switch("ui", "Serve a read-only page about the cluster at /ui on the client URLs."),
     flag("raft-read-timeout", Kind::Duration, "5s", "Read timeout of connections between members.")
         .without_effect("heartbeats detect dead connections"),
     flag(

@@ -171,6 +171,7 @@ const OTHERS: &[&str] = &[
     "join",
     "leader-lease-reads",
     "operator-token-file",
+    "ui",
 ];
 
 /// Flags of etcd 3.4 to 3.6 that 3.7 no longer has.
