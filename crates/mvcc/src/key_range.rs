@@ -56,6 +56,15 @@ impl<'a> KeyRange<'a> {
     }
 }
 
+/// Returns the `range_end` of etcd's requests for all keys with a prefix.
+pub fn prefix_end(prefix: &[u8]) -> Vec<u8> {
+    let len = prefix.iter().rposition(|byte| *byte != u8::MAX).map_or(0, |at| at + 1);
+    match prefix[..len].split_last() {
+        Some((last, rest)) => [rest, &[last + 1]].concat(),
+        None => vec![0],
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

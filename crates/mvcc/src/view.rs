@@ -127,6 +127,18 @@ impl View {
         Ok(self.version_at(key, revision))
     }
 
+    /// Returns the versions of a key up to a revision, newest first, with its deletions.
+    pub fn versions<'v>(
+        &'v self,
+        key: &'v [u8],
+        upto: Revision,
+    ) -> impl Iterator<Item = &'v Version> {
+        let live = self.get(key).filter(|version| version.mod_revision() <= upto);
+        let end = self.past.rank(Probe { key, change: Change::end_of(upto) });
+        let past = self.past.range(self.past.rank(Probe::key(key))..end).rev();
+        live.into_iter().chain(past.map(|entry| &entry.0))
+    }
+
     /// Returns how many versions a read of this range has to process. Takes O(log n).
     pub fn versions_read(&self, keys: KeyRange<'_>, revision: Option<Revision>) -> usize {
         let live = keys.ranks(&self.live).len();

@@ -7,4 +7,5 @@ mod contract;
 mod model;
 mod random;
 mod snapshot;
+mod usage;
 mod watch;
