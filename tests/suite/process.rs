@@ -35,6 +35,7 @@ mod partitions;
 mod recovery;
 mod refused_connections;
 mod slow_disks;
+mod usage;
 mod users;
 mod workload;
 

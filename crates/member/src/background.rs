@@ -10,7 +10,7 @@ use store::{Command, Rejection};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use tracing::{info, warn};
 
-use crate::Handle;
+use crate::{Handle, usage};
 
 /// How often the leader compares the cluster's version with what the members support.
 const VERSION_INTERVAL: Duration = Duration::from_secs(1);
@@ -39,6 +39,7 @@ pub fn start(config: &Config, handle: &Handle) {
     tokio::spawn(announce_version(handle.clone()));
     tokio::spawn(compact(handle.clone(), config.auto_compaction));
     tokio::spawn(report_shortages(handle.clone()));
+    tokio::spawn(usage::report_alarm(handle.clone()));
 }
 
 /// Logs when the member cannot write its files, repeatedly while that lasts, and when it can again.

@@ -10,6 +10,8 @@ use etcd_api::etcdserverpb::auth_client::AuthClient;
 use etcd_api::etcdserverpb::watch_client::WatchClient;
 use etcd_api::etcdserverpb::watch_request::RequestUnion;
 use etcd_api::etcdserverpb::watch_server::WatchServer;
+use etcd_api::holdfast::PrefixesRequest;
+use etcd_api::holdfast::usage_client::UsageClient;
 use etcd_api::v3electionpb::election_client::ElectionClient;
 use etcd_api::v3electionpb::{self as election, LeaderKey};
 use etcd_api::v3lockpb::lock_client::LockClient;
@@ -32,6 +34,7 @@ struct Services {
     watch: WatchClient<WatchServer<WatchService>>,
     lock: LockClient<LockServer<LockService>>,
     election: ElectionClient<ElectionServer<ElectionService>>,
+    usage: UsageClient<UsageServer<UsageService>>,
 }
 
 /// Who sends a request.
@@ -73,6 +76,7 @@ impl Services {
         let lock = LockService::new(admission.clone(), watch.clone(), metrics);
         let election = ElectionService::new(admission.clone(), watch.clone(), metrics);
         let auth = AuthService::new(admission.clone(), metrics);
+        let usage = UsageService::new(admission.clone(), metrics);
         let maintenance = MaintenanceService::new(admission, Arc::clone(metrics));
         Services {
             kv: KvClient::new(KvServer::new(kv)),
@@ -83,6 +87,7 @@ impl Services {
             watch: WatchClient::new(watch.into_server(4_096)),
             lock: LockClient::new(LockServer::new(lock)),
             election: ElectionClient::new(ElectionServer::new(election)),
+            usage: UsageClient::new(UsageServer::new(usage)),
         }
     }
 
@@ -150,6 +155,10 @@ fn put(key: &str) -> api::PutRequest {
     api::PutRequest { key: bytes(key), ..Default::default() }
 }
 
+fn usage(prefix: &str) -> PrefixesRequest {
+    PrefixesRequest { prefix: bytes(prefix), ..Default::default() }
+}
+
 fn delete(key: &str, range_end: &str) -> api::DeleteRangeRequest {
     api::DeleteRangeRequest { key: bytes(key), range_end: bytes(range_end), ..Default::default() }
 }
@@ -181,6 +190,9 @@ fn methods_for_keys() -> Vec<Row> {
         (call!(kv.range(range("a", "\0"))), "ETDDD.."),
         (call!(kv.range_stream(range("a", "b"))), "ET..D.."),
         (call!(kv.range(api::RangeRequest { serializable: true, ..range("b", "") })), "ETDDD.."),
+        (call!(usage.prefixes(usage("a"))), "ET..D.."),
+        (call!(usage.prefixes(usage("b"))), "ETDDD.."),
+        (call!(usage.prefixes(usage(""))), "ETDDD.."),
         (call!(kv.put(put("a"))), "ETDD..."),
         (call!(kv.put(put("b"))), "ETDDD.."),
         (call!(kv.put(api::PutRequest { lease: 7, ..put("a") })), "ETDDD.."),

@@ -1,0 +1,91 @@
+//! Counts what fills the store beside the requests of clients, and names it when the store is full.
+
+use std::time::Duration;
+
+use mvcc::{Depth, RowKind, UsageRow, View};
+use replica::Unavailable;
+use store::AlarmKind;
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use crate::{Handle, priority};
+
+/// Number of rows if the caller names none.
+pub const ROWS_DEFAULT: usize = 20;
+
+/// Number of prefixes that the warning names.
+const NAMED: usize = 3;
+
+/// Longest name of a prefix in the warning, in bytes.
+const NAME_BYTES_MAX: usize = 200;
+
+/// How often the member looks for the alarm.
+const ALARM_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Held while the process counts, so that counting takes at most one processor. Large reads have
+/// their own turn, and do not wait for it.
+static TURN: Semaphore = Semaphore::const_new(1);
+
+/// Runs [`View::usage`] on a thread with low priority. Also returns the view that was counted.
+///
+/// # Errors
+///
+/// Only if the member stops.
+pub async fn count(
+    handle: &Handle,
+    prefix: Vec<u8>,
+    rows_max: usize,
+    depth: Depth,
+) -> Result<(View, Vec<UsageRow>), Unavailable> {
+    let turn = TURN.acquire().await.map_err(|_| Unavailable::Stopped)?;
+    // Taken after the wait, so that waiting callers keep no old versions in memory.
+    let view = handle.published().view.clone();
+    let work = move || {
+        // The thread keeps the turn even if the caller disconnects.
+        let _turn = turn;
+        let rows = priority::run_low(|| view.usage(&prefix, rows_max, depth));
+        (view, rows)
+    };
+    spawn_blocking(work).await.map_err(|_| Unavailable::Stopped)
+}
+
+/// Logs when the alarm `NOSPACE` is raised, with the largest prefixes, and when it ends.
+pub(crate) async fn report_alarm(handle: Handle) {
+    let mut was_raised = false;
+    loop {
+        let is_full = |(_, kind): &(u64, AlarmKind)| *kind == AlarmKind::NoSpace;
+        let is_raised = handle.published().alarms.iter().any(is_full);
+        if is_raised && !was_raised {
+            let counted = count(&handle, Vec::new(), ROWS_DEFAULT, Depth::Largest).await;
+            let Ok((view, rows)) = counted else { return };
+            let (sizes, quota_bytes) = (view.sizes(), handle.identity().quota_bytes);
+            warn!(
+                live_bytes = sizes.live_bytes,
+                history_bytes = sizes.past_bytes,
+                quota_bytes,
+                largest = largest(&rows),
+                "alarm NOSPACE refuses writes: delete keys or compact; see `holdfast usage`"
+            );
+        } else if was_raised && !is_raised {
+            info!("alarm NOSPACE has ended");
+        }
+        was_raised = is_raised;
+        sleep(ALARM_INTERVAL).await;
+    }
+}
+
+/// Names the largest rows with their sizes.
+fn largest(rows: &[UsageRow]) -> String {
+    let named = rows.iter().take(NAMED).map(|row| {
+        let name = row.prefix[..row.prefix.len().min(NAME_BYTES_MAX)].escape_ascii();
+        let keys = match row.kind {
+            RowKind::Key => "",
+            RowKind::Prefix => "*",
+            RowKind::Others => "* (other keys)",
+        };
+        format!("{name}{keys}: {} bytes", row.amount.bytes())
+    });
+    named.collect::<Vec<_>>().join(", ")
+}
