@@ -62,7 +62,7 @@ serviceAccount:
 # Log level: error, warn, info, debug or trace.
 logLevel: info
 # Number of clusters that are reconciled concurrently.
-workers: 4
+workers: 32
 # DNS domain of the Kubernetes cluster. Detected by default.
 clusterDomain: ""
 # Further flags of the operator, each as --flag=value.

@@ -1394,6 +1394,8 @@ spec:
                           rule: "self.all(flag, !flag.matches('^--(unsafe-no-fsync|force-new-cluster|strict-reconfig-check|max-learners)(=.*)?$'))"
                         - message: "server.extraArgs contains a flag for following another cluster: use the fields of spec.follow"
                           rule: "self.all(flag, !flag.matches('^--follow(-.*)?(=.*)?$'))"
+                        - message: "server.extraArgs contains --ui: use spec.ui"
+                          rule: "self.all(flag, !flag.matches('^--ui(=.*)?$'))"
                         - message: "server.extraArgs sets a flag twice: remove one of them"
                           rule: "self.all(flag, self.filter(other, other.split('=')[0] == flag.split('=')[0]).size() == 1)"
                     heartbeatMillis:
@@ -1637,6 +1639,9 @@ spec:
                         - message: "tls sets more than one of auto, secretRef, certManager and disabled: keep one of them"
                           rule: "[has(self.auto), has(self.secretRef), has(self.certManager), has(self.disabled)].filter(given, given).size() <= 1"
                   type: "object"
+                ui:
+                  description: "If true, each member serves a read-only page at `/ui` of its client port, which `kubectl raft ui` opens. A change restarts the members, one at a time."
+                  type: "boolean"
                 update:
                   default:
                     canarySeconds: 0

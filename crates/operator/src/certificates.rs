@@ -78,20 +78,6 @@ pub(crate) struct Identity {
     pub(crate) key: String,
 }
 
-impl Identity {
-    /// Returns a hash of all fields.
-    #[must_use]
-    pub(crate) fn digest(&self) -> [u8; 32] {
-        let parts = [&self.bundle, &self.certificate, &self.key];
-        let mut hash = Sha256::new();
-        for part in parts {
-            hash.update(part.len().to_le_bytes());
-            hash.update(part);
-        }
-        hash.finalize().into()
-    }
-}
-
 /// The fields of a Secret that the operator keeps. None of them is secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SecretSummary {

@@ -19,24 +19,26 @@ use kube::api::{Api, PostParams};
 use kube::core::DeserializeGuard;
 use kube::core::error_boundary::InvalidObject;
 use kube::runtime::controller::{Action, Config, Controller, Error};
+use kube::runtime::reflector::Store;
 use kube::runtime::watcher::Event as Change;
 use kube::runtime::{WatchStreamExt as _, reflector, watcher};
 use kube::{Client, ResourceExt as _};
 use planner::crd::{RaftCluster, RaftClusterSpec, RaftClusterStatus};
 use planner::step::{Event, EventReason, PublishAfter, Severity};
-use planner::{plan, unknown};
+use planner::{Plan, plan, unknown};
 use tokio::sync::mpsc;
 use tracing::{debug, info, warn};
 
 use crate::apply::{Executor, StaleObservation};
 use crate::backoff::{Backoffs, Retry};
 use crate::cache::{Caches, PAGE_LEN, error_line, one_line};
+use crate::calm::{self, CalmClusters};
 use crate::errors::describe;
 use crate::image::DefaultImage;
 use crate::members::{Dialer, TooEarly};
 use crate::metrics::{Metrics, Refusal};
 use crate::names::{MANAGER, Site};
-use crate::observe::observe;
+use crate::observe::{Answers, View, observe};
 use crate::recorder::Recorder;
 
 /// Pause after a step. Watch events about its result usually arrive within this time.
@@ -71,6 +73,8 @@ struct Context {
     dialer: Dialer,
     recorder: Recorder,
     backoffs: Backoffs,
+    calm: CalmClusters,
+    clusters: Store<RaftCluster>,
     metrics: Arc<Metrics>,
     domain: String,
     assigns_users: bool,
@@ -137,11 +141,14 @@ pub async fn run(client: Client, settings: Settings, metrics: Arc<Metrics>) {
         Some(namespace) => Api::namespaced(client.clone(), namespace),
         None => Api::all(client.clone()),
     };
+    let (clusters, writer) = reflector::store();
     let context = Arc::new(Context {
         caches: Caches::start(&client, settings.namespace.as_deref(), &triggers),
         dialer: Dialer::default(),
         recorder: Recorder::new(client.clone(), settings.identity),
         backoffs: Backoffs::default(),
+        calm: CalmClusters::default(),
+        clusters: clusters.clone(),
         metrics,
         domain: settings.domain,
         assigns_users: settings.assigns_users,
@@ -156,7 +163,6 @@ pub async fn run(client: Client, settings: Settings, metrics: Arc<Metrics>) {
         triggered.recv().await.map(|notice| (notice, triggered))
     });
     let gone = context.clone();
-    let (clusters, writer) = reflector::store();
     let config = watcher::Config::default().page_size(PAGE_LEN);
     let changes = watcher(api, config).default_backoff();
     let changes = changes.try_filter_map(|change| std::future::ready(Ok(readable(change))));
@@ -236,6 +242,54 @@ impl Context {
         self.caches.usage.forget(namespace, name);
         self.metrics.forget(namespace, name);
         self.backoffs.forget(namespace, name);
+        self.calm.forget(namespace, name);
+    }
+
+    async fn observe(
+        &self,
+        cluster: &RaftCluster,
+        site: &Site,
+        earlier: Option<Answers>,
+    ) -> Result<View> {
+        let known = (self.backoffs.failure(&site.namespace, &site.name), earlier);
+        observe(&self.client, &self.caches, &self.dialer, (cluster, site, &self.image), known).await
+    }
+
+    /// Observes a cluster and plans. Whatever is to be done rests on new answers of all members.
+    async fn plan(&self, cluster: &RaftCluster, site: &Site) -> Result<(View, Plan)> {
+        let mut earlier = self.calm.take(site);
+        loop {
+            let view = self.observe(cluster, site, earlier.take()).await?;
+            let plan = plan(&cluster.spec, &view.observed);
+            if plan.is_calm || !view.answers.as_ref().is_some_and(Answers::are_reused) {
+                return Ok((view, plan));
+            }
+        }
+    }
+
+    /// Returns how long a cluster may wait, if this process has not seen it before.
+    fn first_delay(&self, cluster: &RaftCluster, site: &Site) -> Option<Duration> {
+        let status = cluster.status.as_ref().filter(|_| self.calm.is_new(site))?;
+        let pods = self.caches.pods.of_cluster(site).into_iter().map(|(_, pod)| pod.observed);
+        let ready: Vec<_> = pods.map(|pod| pod.ready_since.filter(|_| !pod.is_deleting)).collect();
+        let delay = calm::first_delay(cluster, &ready, calm::pause(self.clusters.len()))?;
+        self.metrics.show(&site.namespace, &site.name, &cluster.spec, status);
+        Some(delay)
+    }
+
+    /// Returns the pause after a plan without a step.
+    fn pause(&self, site: &Site, view: View, plan: &Plan) -> Duration {
+        let (Site { namespace, name, .. }, fingerprint) = (site, view.observed.fingerprint());
+        let usual = self.backoffs.after_observation(namespace, name, fingerprint, plan.again);
+        if !plan.is_calm {
+            return usual;
+        }
+        self.calm.keep(site, view.answers);
+        let pause = calm::pause(self.clusters.len()).max(usual);
+        if calm::CONNECTED_MAX < pause {
+            self.dialer.disconnect(site);
+        }
+        pause
     }
 }
 
@@ -315,16 +369,16 @@ async fn reconcile_cluster(cluster: &RaftCluster, context: &Context) -> Result<A
         context.forget(&site.namespace, &site.name);
         return Ok(Action::await_change());
     }
-    let Context { client, caches, dialer, backoffs, .. } = context;
+    let Context { client, backoffs, .. } = context;
     let Site { namespace, name, .. } = &site;
     let version = cluster.resource_version();
     if backoffs.is_replaced(namespace, name, version.as_deref()) {
         return Ok(Action::requeue(AFTER_WRITE));
     }
-    let retry = backoffs.failure(namespace, name);
-    let view = observe(client, caches, dialer, (cluster, &site, &context.image), retry).await;
-    let view = view.map_err(Failure::Observe)?;
-    let plan = plan(&cluster.spec, &view.observed);
+    if let Some(delay) = context.first_delay(cluster, &site) {
+        return Ok(Action::requeue(delay));
+    }
+    let (view, plan) = context.plan(cluster, &site).await.map_err(Failure::Observe)?;
     context.metrics.show(namespace, name, &cluster.spec, &plan.status);
 
     if cluster.status.as_ref() != Some(&plan.status) {
@@ -337,13 +391,7 @@ async fn reconcile_cluster(cluster: &RaftCluster, context: &Context) -> Result<A
     publish(context, cluster, &plan.events, PublishAfter::Status).await;
     let Some(step) = &plan.step else {
         context.metrics.succeeded(namespace, name);
-        let fingerprint = view.observed.fingerprint();
-        return Ok(Action::requeue(backoffs.after_observation(
-            namespace,
-            name,
-            fingerprint,
-            plan.again,
-        )));
+        return Ok(Action::requeue(context.pause(&site, view, &plan)));
     };
 
     let executor = Executor { client, cluster, site: &site, view: &view };

@@ -47,7 +47,7 @@ pub struct Flags {
     #[arg(long, env = "HOLDFAST_INSTALL_KIND")]
     pub install_kind: bool,
     /// Number of clusters that are reconciled concurrently.
-    #[arg(long, env = "HOLDFAST_WORKERS", default_value_t = 4,
+    #[arg(long, env = "HOLDFAST_WORKERS", default_value_t = 32,
           value_parser = clap::value_parser!(u16).range(1..=256))]
     pub workers: u16,
     /// Log level, or a filter such as `operator=debug,info`.

@@ -17,19 +17,21 @@
 //!    the operator may crash at any moment.
 //! 2. Kubernetes objects come from caches, and may be stale. A step that deletes something first
 //!    reads the relevant state again, without caches (`apply::recheck`).
-//! 3. The member list is read linearizably in each observation, or it is absent.
+//! 3. Before a step or a new status, the member list is read linearizably, or it is absent. Earlier
+//!    answers of the members only serve to find that there is nothing to do (`calm`).
 //! 4. The status is written only if it differs, and on the condition that the object has not
 //!    changed.
 //!
 //! # Decisions
 //!
 //! - **Rows instead of objects.** `cache` keeps only the fields that the operator uses, a few
-//!   hundred bytes of 10 KB, sorted by cluster. Changes of other fields trigger nothing. Keys are
-//!   not kept: they are read when a new connection to a member needs them.
+//!   hundred bytes of 10 KB, sorted by cluster. Changes of other fields trigger nothing. Of all
+//!   private keys, only that of the client certificate is kept.
 //! - **Growing pauses.** Changes of Kubernetes objects arrive as watch events, so `backoff` only
 //!   paces the polling of everything else. A cluster with a leader is polled every 2 s or faster,
 //!   because members do not announce a new leader; one whose processes run without a leader every
 //!   0.5 s to 8 s; one without running processes every 1 s to 30 s. Any change resets the pause.
+//!   Calm clusters get one question each, and rarely in a large fleet (`calm`).
 //! - **No work on replaced objects.** After a status has been written, the older version of the
 //!   object is not reconciled again. Writes that are refused nevertheless are retried after 0.1 s
 //!   to 5 s, and counted by kind as `holdfast_operator_retries_total`. After a minute they count as
@@ -42,15 +44,13 @@
 //!
 //! # Not implemented
 //!
-//! - Fewer connections: the operator keeps one to each member of each cluster. Asking a single
-//!   member of a healthy cluster would need a third of them; a stream of leader changes would
-//!   replace the polling.
 //! - Waiting when a `RaftCluster` is deleted: there is no finalizer, so the deletion never hangs.
 
 mod apply;
 mod auth;
 mod backoff;
 mod cache;
+mod calm;
 mod cert_manager;
 mod certificates;
 mod children;

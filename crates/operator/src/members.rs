@@ -5,6 +5,7 @@ mod backup;
 mod follow;
 pub(crate) mod recover;
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::time::Duration;
@@ -61,7 +62,7 @@ pub(crate) struct Denied(String);
 pub(crate) struct TlsFailure(String);
 
 /// The operator's credentials for a cluster, identified by the versions of their Secrets.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Credentials {
     /// TLS is disabled.
     None,
@@ -87,7 +88,7 @@ pub(crate) enum Credentials {
 }
 
 /// What the operator shows to the members of a cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Access {
     /// Source of the client certificate.
     pub(crate) credentials: Credentials,
@@ -104,8 +105,8 @@ pub(crate) struct Login {
     pub(crate) token: Option<AsciiMetadataValue>,
 }
 
-/// Keeps connections to members as long as address and credentials stay the same. Keys are not kept
-/// in memory: they are read when a new connection needs them.
+/// Keeps the credentials of each cluster until their Secrets change, and connections to members as
+/// long as address and certificate stay the same.
 #[derive(Default)]
 pub(crate) struct Dialer {
     clusters: Mutex<HashMap<(String, String), Connections>>,
@@ -113,10 +114,8 @@ pub(crate) struct Dialer {
 
 struct Connections {
     access: Access,
-    token: Option<AsciiMetadataValue>,
-    /// Hash of the credentials in use.
-    shown: [u8; 32],
-    connections: BTreeMap<Ordinal, Connection>,
+    login: Login,
+    open: BTreeMap<Ordinal, Connection>,
 }
 
 struct Connection {
@@ -133,8 +132,8 @@ pub(crate) struct Member {
 }
 
 impl Dialer {
-    /// Returns connections to the pods at these addresses. Each is established when it is first
-    /// used. The credentials are read only if a new connection is needed.
+    /// Returns connections to the pods at these addresses, and closes all others. Each is
+    /// established when it is first used. The credentials are read only if `access` has changed.
     ///
     /// # Errors
     ///
@@ -151,64 +150,28 @@ impl Dialer {
             self.clusters.lock().remove(&key);
             return Ok(BTreeMap::new());
         }
-        if let Some(known) = self.known(&key, addresses, access) {
-            return Ok(known);
+        if let Some(known) = self.clusters.lock().get_mut(&key).filter(|it| it.access == *access) {
+            return Ok(known.members(site, addresses));
         }
-        let Login { identity, token } = read.await?;
-        let is_lacking = identity.is_none() && access.credentials != Credentials::None;
-        if is_lacking {
+        let login = read.await?;
+        if login.identity.is_none() && access.credentials != Credentials::None {
             return Ok(BTreeMap::new());
         }
-        let shown = identity.as_ref().map(Identity::digest).unwrap_or_default();
         let mut clusters = self.clusters.lock();
-        let before = clusters.remove(&key).filter(|before| before.shown == shown);
-        let mut before = before.map(|before| before.connections).unwrap_or_default();
-        let mut connections = BTreeMap::new();
-        for (ordinal, address) in addresses {
-            let kept = before.remove(ordinal).filter(|connection| connection.address == *address);
-            let connection = match kept
-                .map_or_else(|| connect(site, *ordinal, address, identity.as_ref()), Ok)
-            {
-                Ok(connection) => connection,
-                Err(error) => {
-                    let pod = ordinal.pod_name(&site.name);
-                    tracing::warn!(error = describe(&*error), pod, "cannot connect to member");
-                    continue;
-                }
-            };
-            connections.insert(*ordinal, connection);
-        }
-        let members = connections
-            .iter()
-            .map(|(ordinal, connection)| (*ordinal, connection.member(token.as_ref())))
-            .collect();
-        let access = access.clone();
-        clusters.insert(key, Connections { access, token, shown, connections });
+        let before = clusters.remove(&key).filter(|before| before.login.identity == login.identity);
+        let open = before.map(|before| before.open).unwrap_or_default();
+        let mut connections = Connections { access: access.clone(), login, open };
+        let members = connections.members(site, addresses);
+        clusters.insert(key, connections);
         Ok(members)
     }
 
-    /// Returns the existing connections if they are complete and nothing has changed.
-    fn known(
-        &self,
-        key: &(String, String),
-        addresses: &BTreeMap<Ordinal, String>,
-        access: &Access,
-    ) -> Option<BTreeMap<Ordinal, Member>> {
-        let mut clusters = self.clusters.lock();
-        let known = clusters.get_mut(key)?;
-        if known.access != *access {
-            return None;
+    /// Closes the connections to a cluster. Each takes 60 KB.
+    pub(crate) fn disconnect(&self, site: &Site) {
+        let key = (site.namespace.clone(), site.name.clone());
+        if let Some(known) = self.clusters.lock().get_mut(&key) {
+            known.open = BTreeMap::new();
         }
-        // Drop connections to pods that are gone.
-        known.connections.retain(|ordinal, _| addresses.contains_key(ordinal));
-        let member = |(ordinal, address): (&Ordinal, &String)| {
-            let connection = known
-                .connections
-                .get(ordinal)
-                .filter(|connection| connection.address == *address)?;
-            Some((*ordinal, connection.member(known.token.as_ref())))
-        };
-        addresses.iter().map(member).collect()
     }
 
     /// Forgets the connections of a deleted cluster.
@@ -217,9 +180,28 @@ impl Dialer {
     }
 }
 
-impl Connection {
-    fn member(&self, token: Option<&AsciiMetadataValue>) -> Member {
-        Member { channel: self.channel.clone(), token: token.cloned() }
+impl Connections {
+    fn members(
+        &mut self,
+        site: &Site,
+        addresses: &BTreeMap<Ordinal, String>,
+    ) -> BTreeMap<Ordinal, Member> {
+        self.open.retain(|ordinal, open| addresses.get(ordinal) == Some(&open.address));
+        for (ordinal, address) in addresses {
+            let Entry::Vacant(place) = self.open.entry(*ordinal) else { continue };
+            match connect(site, *ordinal, address, self.login.identity.as_ref()) {
+                Ok(connection) => drop(place.insert(connection)),
+                Err(error) => {
+                    let pod = ordinal.pod_name(&site.name);
+                    tracing::warn!(error = describe(&*error), pod, "cannot connect to member");
+                }
+            }
+        }
+        let member = |open: &Connection| Member {
+            channel: open.channel.clone(),
+            token: self.login.token.clone(),
+        };
+        self.open.iter().map(|(ordinal, open)| (*ordinal, member(open))).collect()
     }
 }
 

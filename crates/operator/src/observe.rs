@@ -10,6 +10,7 @@ mod platform;
 mod pods;
 mod recover;
 mod revert;
+mod survey;
 pub(crate) mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,6 +36,9 @@ use crate::members::{Dialer, Member};
 use crate::names::{CertificateSource, Site, source};
 
 pub(crate) use platform::Inheritor;
+use pods::Pods;
+pub(crate) use survey::Answers;
+use survey::{Survey, survey};
 
 const AUDIENCES: [Audience; 2] = [Audience::Peer, Audience::Client];
 
@@ -50,9 +54,12 @@ pub(crate) struct View {
     pub(crate) outdated_metadata: Vec<(Inheritor, String, Option<String>)>,
     /// Connections to the members that answer.
     pub(crate) members: BTreeMap<Ordinal, Member>,
+    /// The members' answers, if the next observation can use them.
+    pub(crate) answers: Option<Answers>,
 }
 
-/// Observes a cluster.
+/// Observes a cluster. With `earlier` answers, only the leader is asked, unless something has
+/// changed.
 ///
 /// # Errors
 ///
@@ -63,7 +70,7 @@ pub(crate) async fn observe(
     caches: &Caches,
     dialer: &Dialer,
     (cluster, site, default_image): (&RaftCluster, &Site, &DefaultImage),
-    last_error: Option<String>,
+    (last_error, earlier): (Option<String>, Option<Answers>),
 ) -> Result<View> {
     caches.ensure_complete()?;
     let object = observed_cluster(cluster, site);
@@ -72,10 +79,8 @@ pub(crate) async fn observe(
     (resolved.spec.image, image) = default_image.resolve(cluster, site);
     let mut wanted = children::wanted(&resolved, site);
     let wanted_pods = children::stateful_set(&resolved, site, &object.token());
-    refresh_given_secrets(client, caches, cluster, site).await?;
-    let mut pods = pods::observe(client, caches, dialer, cluster, site).await?;
-    let (leader_report, distrusting) = leader_report::ask(site, &mut pods).await;
-    let report = auth::report(&pods.members, leader_report.as_ref(), &distrusting).await;
+    let Survey { pods, leader_report, auth: report, distrusting, answers } =
+        ask_members((client, caches, dialer), cluster, site, earlier).await?;
     let known = (&cluster.spec, &object.status);
     let follow = follow::report(known, &pods.members, leader_report.as_ref(), &distrusting).await;
     let backup =
@@ -92,9 +97,11 @@ pub(crate) async fn observe(
         None => leader_report::connect_in_the_clear(&pods.members).await,
     };
     let (mut children, issuer_error) = observed_children(client, caches, site, &wanted).await;
-    let (platform, found) =
+    let (mut platform, found) =
         platform::observe((client, caches), (cluster, site, default_image), image, &mut wanted)
             .await;
+    let outdated_metadata = platform::outdated_metadata(caches, site);
+    platform.has_outdated_metadata = !outdated_metadata.is_empty();
     children.extend(found);
     let (job, rehearsal) = backup::rehearsal(client, caches, cluster, site).await;
     children.extend(job.map(|job| (Child::Rehearsal, job)));
@@ -130,8 +137,21 @@ pub(crate) async fn observe(
         leader_report,
     };
     platform::explain(caches, &mut observed);
-    let outdated_metadata = platform::outdated_metadata(caches, site);
-    Ok(View { observed, wanted, wanted_pods, outdated_metadata, members: pods.members })
+    Ok(View { observed, wanted, wanted_pods, outdated_metadata, members: pods.members, answers })
+}
+
+async fn ask_members(
+    (client, caches, dialer): (&Client, &Caches, &Dialer),
+    cluster: &RaftCluster,
+    site: &Site,
+    earlier: Option<Answers>,
+) -> Result<Survey> {
+    refresh_given_secrets(client, caches, cluster, site).await?;
+    let access = &credentials::needed(caches, cluster, site);
+    let dial = |addresses| async move {
+        dialer.dial(site, &addresses, access, credentials::fetch(client, access, site)).await
+    };
+    survey((site, access), Pods::listed(caches, cluster, site), earlier, dial).await
 }
 
 /// Reads the Secrets with certificates that the specification names.

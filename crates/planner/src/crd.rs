@@ -221,6 +221,10 @@ pub struct RaftClusterSpec {
     pub revert: Option<RevertSpec>,
     /// Settings of the servers.
     pub server: ServerSpec,
+    /// If true, each member serves a read-only page at `/ui` of its client port, which `kubectl
+    /// raft ui` opens. A change restarts the members, one at a time.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ui: bool,
     /// How changes are rolled out to the pods.
     pub update: UpdateSpec,
     /// When the operator replaces a lost member.
@@ -414,6 +418,7 @@ impl Default for RaftClusterSpec {
             disruption_budget: DisruptionBudgetSpec::default(),
             approve: None,
             lost: Vec::new(),
+            ui: false,
             paused: false,
             progress_deadline_seconds: 600,
         }

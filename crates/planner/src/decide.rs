@@ -216,19 +216,15 @@ fn children(view: &View<'_>) -> Next {
     {
         return Next::Step(Step::DeleteChild(Child::Revert, job.uid.clone()));
     }
+    // Until all pods are as wanted, one may need its former pull secret.
     let unwanted = view.observed.children.iter().find(|(child, _)| {
         !view.observed.wanted.contains_key(child)
-            && (**child != Child::PullSecret || are_pods_current(view))
+            && (**child != Child::PullSecret || view.are_pods_current())
     });
     match unwanted {
         Some((child, observed)) => Next::Step(Step::DeleteChild(*child, observed.uid.clone())),
         None => issuer_error.map_or(Next::Nothing, |error| Next::WaitFor(error.clone())),
     }
-}
-
-/// Returns whether all pods are as wanted. Until then, one may need its former pull secret.
-fn are_pods_current(view: &View<'_>) -> bool {
-    view.revision().is_some() && view.outdated().next().is_none()
 }
 
 /// Returns whether a wanted child is missing, or differs from the specification.

@@ -82,5 +82,5 @@ pub mod step;
 
 pub use decide::certificate::step_for as certificate_step;
 pub use decide::on_demand::{BackupAnswer, BackupRequest, backup_request, backup_status};
-pub use plan::{Pause, Plan, plan};
+pub use plan::{Pause, Plan, is_calm, plan};
 pub use status::unknown;

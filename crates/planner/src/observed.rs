@@ -34,7 +34,7 @@ pub use child::{Child, ObservedBudget, ObservedChild, ObservedStatefulSet};
 pub use follow::{FollowReport, may_be_following};
 pub use id::{ClusterId, MemberId, Ordinal, Uid, hash};
 pub use job::{JOB_DEADLINE_SECONDS, JobState};
-pub use member::{Health, LeaderReport, ObservedMember};
+pub use member::{Alarm, Health, LeaderReport, ObservedMember};
 pub use pod::{Domain, Membership, ObservedPod, PodState};
 pub use recover::{BackupEnd, LogReport, NodeState, ObservedRecovery, is_recovery_due};
 pub use revert::{Counts, Differences, ObservedRevert, RevertJob, RevertOutcome};

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use crate::crd::{Operation, RaftClusterSpec, RaftClusterStatus};
+use crate::crd::{
+    Condition, ConditionStatus, ConditionType, Operation, RaftClusterSpec, RaftClusterStatus,
+    Reason,
+};
 use crate::observed::{Observed, View};
 use crate::step::{Event, Step};
 use crate::{decide, status};
@@ -12,6 +15,10 @@ const SERVED: Pause = Pause { first: Duration::from_secs(2), longest: Duration::
 
 /// Polling while a leader answers and an operation is in progress.
 const BUSY: Pause = Pause { first: Duration::from_secs(1), longest: Duration::from_secs(2) };
+
+/// Polling while the members name a leader that does not answer: they are about to elect another.
+const ELECTING: Pause =
+    Pause { first: Duration::from_millis(100), longest: Duration::from_secs(2) };
 
 /// Polling while processes run and no leader answers: members do not announce that they are ready
 /// to answer.
@@ -43,6 +50,8 @@ pub struct Plan {
     pub events: Vec<Event>,
     /// Time until the next reconciliation if there is no step.
     pub again: Pause,
+    /// Whether the cluster is calm, and nothing is to be written. It may then be polled less often.
+    pub is_calm: bool,
 }
 
 /// Plans the next step, the status and the events for a cluster. Pure, total and deterministic.
@@ -53,11 +62,44 @@ pub fn plan(spec: &RaftClusterSpec, observed: &Observed) -> Plan {
     let status = status::status(&view, &decision);
     let events = status::events(&view, decision.step.as_ref(), &status);
     let again = pause(observed, status.operation.as_ref());
-    Plan { step: decision.step, status, events, again }
+    let is_idle = decision.step.is_none() && decision.waits.is_empty() && events.is_empty();
+    let is_calm = is_idle && status == observed.cluster.status && is_calm(&status);
+    Plan { step: decision.step, status, events, again, is_calm }
+}
+
+/// Returns whether a status shows a cluster that is ready, and waits for nothing.
+#[must_use]
+pub fn is_calm(status: &RaftClusterStatus) -> bool {
+    let is_settled = |condition: &Condition| {
+        let holds = condition.status == ConditionStatus::True;
+        match condition.r#type {
+            ConditionType::Ready | ConditionType::TLSReady | ConditionType::Reverted => holds,
+            ConditionType::BackupReady => holds || status.summary == Some(Reason::Hibernated),
+            ConditionType::Following => condition.reason == Reason::Promoted,
+            ConditionType::Progressing | ConditionType::Stalled | ConditionType::ApprovalNeeded => {
+                !holds
+            }
+            ConditionType::Available
+            | ConditionType::Degraded
+            | ConditionType::MembersUpdated
+            | ConditionType::ScaleComplete
+            | ConditionType::StorageReady
+            | ConditionType::AuthEnabled
+            | ConditionType::Promoted
+            | ConditionType::Restored
+            | ConditionType::ClusterIDConsistent
+            | ConditionType::FieldsIgnored => true,
+        }
+    };
+    let has_status = !status.conditions.is_empty();
+    has_status && status.operation.is_none() && status.conditions.iter().all(is_settled)
 }
 
 fn pause(observed: &Observed, operation: Option<&Operation>) -> Pause {
-    if observed.leader_report.is_some() {
+    if let Some(report) = &observed.leader_report {
+        if !report.has_serving_leader() {
+            return ELECTING;
+        }
         return if operation.is_some() { BUSY } else { SERVED };
     }
     if observed.pods.values().any(|pod| pod.state.is_running()) {

@@ -1,5 +1,6 @@
 //! Computes the status from the observed state and the previous status.
 
+mod alarm;
 mod auth;
 mod backup;
 mod condition;

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use etcd_api::etcdserverpb as pb;
 use etcd_api::holdfast::admission_client::AdmissionClient;
 use etcd_api::holdfast::{FirstMember, FormRequest, StateRequest};
 use tests::{Cluster, Options, Server, wait};
@@ -85,5 +86,35 @@ fn members_that_await_admission_found_a_cluster_and_are_added_to_one() {
             clusters[0]
         );
         scene.finish().await
+    });
+}
+
+#[test]
+fn summary_of_the_leader_changes_with_all_but_keys() {
+    run(async {
+        let mut cluster = Cluster::start(Options::new(Server::Holdfast, 3))?;
+        let leader = cluster.leader().await?;
+        let (follower, calls) = ((leader + 1) % 3, cluster.client(leader)?);
+        let (of_leader, of_follower) = (client(&cluster, leader)?, client(&cluster, follower)?);
+        let summary = async |member: &AdmissionClient<Channel>, holds: &dyn Fn(u64) -> bool| {
+            let ask = async || {
+                let state = member.clone().state(StateRequest {}).await.ok()?.into_inner();
+                Some(state.summary).filter(|summary| holds(*summary))
+            };
+            wait::until_async("the expected summary", ANSWER_MAX, ask).await
+        };
+        let first = summary(&of_leader, &|summary| summary != 0).await?;
+        summary(&of_follower, &|summary| summary == 0).await?;
+        calls.put("k", "v").await?;
+        summary(&of_leader, &|summary| summary == first).await?;
+
+        calls.auth().role_add(pb::AuthRoleAddRequest { name: "r".to_owned() }).await?;
+        let second = summary(&of_leader, &|summary| ![0, first].contains(&summary)).await?;
+        let (action, alarm) = (pb::alarm_request::AlarmAction::Activate, pb::AlarmType::Corrupt);
+        let raise = pb::AlarmRequest { action: action.into(), member_id: 1, alarm: alarm.into() };
+        calls.maintenance().alarm(raise).await?;
+        summary(&of_leader, &|summary| ![0, first, second].contains(&summary)).await?;
+        cluster.kill(follower);
+        summary(&of_leader, &|summary| summary == 0).await.map(drop)
     });
 }

@@ -37,8 +37,16 @@ impl PullSecrets {
             return found;
         }
         let found = read(client, image).await.map_err(|error| describe(&*error));
+        if let Err(error) = &found {
+            tracing::warn!(error, "cannot share the credentials for the registry");
+        }
         *self.read.lock() = Some((Instant::now(), found.clone()));
         found
+    }
+
+    /// Returns why the credentials could not be read the last time.
+    pub(crate) fn failure(&self) -> Option<String> {
+        self.read.lock().as_ref()?.1.as_ref().err().cloned()
     }
 }
 

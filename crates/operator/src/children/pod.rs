@@ -283,6 +283,7 @@ fn arguments(cluster: &RaftCluster, site: &Site, token: &str) -> Vec<String> {
     }
     arguments.extend(cluster.spec.follow.iter().flat_map(follow::arguments));
     arguments.extend(cluster.spec.backup.iter().flat_map(|backup| backup::arguments(backup, site)));
+    arguments.extend(cluster.spec.ui.then(|| "--ui".to_owned()));
     arguments.extend(server.extra_args.iter().cloned());
     arguments
 }

@@ -28,7 +28,6 @@ use crate::cache::{PAGE_LEN, one_line};
 use crate::errors::describe;
 use crate::members::Member;
 use crate::names::{MANAGER, snapshot_name};
-use crate::observe::observe;
 
 /// Pause after the status could not be written.
 const CONFLICT_PAUSE: Duration = Duration::from_secs(1);
@@ -155,8 +154,7 @@ async fn leader(context: &Context, backup: &RaftBackup) -> Result<Leader> {
         )
     })?;
     let site = context.site(&cluster);
-    let Context { client, caches, dialer, .. } = context;
-    let mut view = observe(client, caches, dialer, (&cluster, &site, &context.image), None).await?;
+    let mut view = context.observe(&cluster, &site, None).await?;
     let report = view.observed.leader_report.as_ref();
     let leader = report.and_then(|report| report.members.get(&report.leader)?.ordinal);
     let member = leader.and_then(|leader| view.members.remove(&leader));

@@ -6,7 +6,9 @@ use anyhow::Result;
 use etcd_api::etcdserverpb::{MemberListResponse, StatusResponse};
 use futures_util::future::join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use planner::observed::{ClusterId, Health, LeaderReport, MemberId, ObservedMember, Ordinal};
+use planner::observed::{
+    Alarm, ClusterId, Health, LeaderReport, MemberId, ObservedMember, Ordinal,
+};
 
 use super::pods::Pods;
 use crate::errors::describe;
@@ -19,6 +21,13 @@ enum Answer {
     /// Authentication is on, and the member refuses the operator.
     Refused,
     Silent,
+}
+
+impl Answer {
+    fn is_of_leader(&self) -> bool {
+        let Answer::Status(status) = self else { return false };
+        status.header.as_ref().is_some_and(|header| header.member_id == status.leader)
+    }
 }
 
 /// Asks all members concurrently, and uses the first member list that a leader confirmed. Also
@@ -34,12 +43,15 @@ pub(super) async fn ask(site: &Site, pods: &mut Pods) -> (Option<LeaderReport>, 
         }
         None
     };
-    let answers = join_all(
-        pods.members
-            .iter()
-            .map(|(ordinal, member)| async move { (*ordinal, status(member).await) }),
-    );
-    let (list, answers) = tokio::join!(lists, answers);
+    let ask_all = || {
+        let members = pods.members.iter();
+        join_all(members.map(|(ordinal, member)| async move { (*ordinal, status(member).await) }))
+    };
+    let (list, mut answers) = tokio::join!(lists, ask_all());
+    // During an election, the list arrives at its end, and the other answers are from before.
+    if list.is_some() && !answers.iter().any(|(_, (_, answer))| answer.is_of_leader()) {
+        answers = ask_all().await;
+    }
     let (mut statuses, mut distrusting) = (BTreeMap::new(), BTreeSet::new());
     let mut ready = BTreeMap::new();
     for (ordinal, (is_known, answer)) in answers {
@@ -149,5 +161,26 @@ fn leader_report(
         leader,
         term,
         members,
+        alarm: leading.unwrap_or(newest).errors.iter().filter_map(|text| alarm(text)).max(),
     })
+}
+
+/// Reads an entry of `errors` in a member's status, like `memberID:7 alarm:NOSPACE`.
+fn alarm(text: &str) -> Option<Alarm> {
+    match text.split_once("alarm:")?.1.trim() {
+        "NOSPACE" => Some(Alarm::NoSpace),
+        "CORRUPT" => Some(Alarm::Corrupt),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn alarms_are_read_from_the_errors_of_a_status() {
+        let errors = ["memberID:7 alarm:NOSPACE", "alarm:CORRUPT ", "etcdserver: no leader"];
+        assert_eq!(errors.map(alarm), [Some(Alarm::NoSpace), Some(Alarm::Corrupt), None]);
+    }
 }

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use kube::Client;
 use planner::crd::{ImageStatus, RaftCluster};
 use planner::observed::{
-    Audience, Child, Location, Observed, ObservedChild, ObservedPlatform, ObservedVolume, Uid,
+    Audience, Child, Location, Observed, ObservedChild, ObservedPlatform, ObservedPod,
+    ObservedVolume, PodState, Uid,
 };
 use serde_json::Value;
 
@@ -55,11 +56,8 @@ pub(super) async fn observe(
                 let secret = certificates::secret(site, &site.pull_secret(), kind, &data, &[]);
                 wanted.insert(Child::PullSecret, secret);
             }
-            Err(why) => {
-                // An existing copy stays as it is.
-                copy = None;
-                without_effect.push(format!("the credentials for the registry are missing: {why}"));
-            }
+            // An existing copy stays as it is.
+            Err(_) => copy = None,
         }
     }
     children.extend(copy.map(|copy| {
@@ -73,8 +71,7 @@ pub(super) async fn observe(
             "spec.service.extraNames has {name}, but the certificate in Secret {secret} does not"
         ));
     }
-    let has_outdated_metadata = !outdated_metadata(caches, site).is_empty();
-    (ObservedPlatform { image: Some(image), has_outdated_metadata, without_effect }, children)
+    (ObservedPlatform { image: Some(image), without_effect, ..Default::default() }, children)
 }
 
 /// Returns kind, name and record of the objects that lack `spec.inheritedMetadata`.
@@ -99,9 +96,20 @@ pub(super) fn explain(caches: &Caches, observed: &mut Observed) {
     for (ordinal, pod) in &observed.pods {
         let volume = observed.volumes.get(ordinal).filter(|volume| lacks_class(volume));
         let image = || image::missing(pod, observed.platform.image.as_ref()?);
-        let problem = volume.map(|_| no_default_class(&caches.classes.keys())).or_else(image);
+        let login = || {
+            let why = caches.pull_secrets.failure().filter(|_| cannot_pull(pod))?;
+            let said = pod.problem.as_deref().unwrap_or_default();
+            Some(format!("the operator has no credentials for its registry ({why}); {said}"))
+        };
+        let class = volume.map(|_| no_default_class(&caches.classes.keys()));
+        let problem = class.or_else(image).or_else(login);
         observed.problems.extend(problem.map(|problem| (*ordinal, problem)));
     }
+}
+
+fn cannot_pull(pod: &ObservedPod) -> bool {
+    let PodState::Waiting(reason) = &pod.state else { return false };
+    matches!(reason.as_str(), "ErrImagePull" | "ImagePullBackOff")
 }
 
 /// Kubernetes writes its default class into every claim that names none.

@@ -2,80 +2,70 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::Result;
 use etcd_api::holdfast::StateResponse;
 use futures_util::future::join_all;
-use kube::Client;
 use planner::crd::RaftCluster;
 use planner::observed::{ClusterId, Domain, LogReport, MemberId, Membership, ObservedPod, Ordinal};
 
-use super::credentials;
 use crate::cache::{Caches, error_line};
 use crate::errors::describe;
 use crate::members::recover::log_report;
-use crate::members::{Dialer, Member, TlsFailure};
+use crate::members::{Member, TlsFailure};
 use crate::names::Site;
 
 /// The observed pods.
 #[derive(Default)]
 pub(super) struct Pods {
     pub(super) observed: BTreeMap<Ordinal, ObservedPod>,
+    /// Address of each pod that has one.
+    pub(super) addresses: BTreeMap<Ordinal, String>,
     /// Connections to the pods that answer.
     pub(super) members: BTreeMap<Ordinal, Member>,
     /// Version of each pod.
     pub(super) versions: BTreeMap<Ordinal, String>,
     /// What members with data report about their logs.
     pub(super) reports: BTreeMap<Ordinal, LogReport>,
+    /// The field `summary` of the members that give one.
+    pub(super) summaries: BTreeMap<Ordinal, u64>,
 }
 
-/// Observes the pods, and asks those that can be reached.
-///
-/// # Errors
-///
-/// If the credentials for the members cannot be read.
-pub(super) async fn observe(
-    client: &Client,
-    caches: &Caches,
-    dialer: &Dialer,
-    cluster: &RaftCluster,
-    site: &Site,
-) -> Result<Pods> {
-    let mut pods = Pods::default();
-    let mut addresses = BTreeMap::new();
-    for (name, row) in caches.pods.of_cluster(site) {
-        let Some(ordinal) = Ordinal::of_pod(&name, &site.name) else { continue };
-        let domain = domain(caches, cluster, row.observed.node.as_deref());
-        pods.observed.insert(ordinal, ObservedPod { domain, ..row.observed });
-        if let Some(version) = row.version {
-            pods.versions.insert(ordinal, version);
+impl Pods {
+    /// Returns the pods as Kubernetes reports them.
+    pub(super) fn listed(caches: &Caches, cluster: &RaftCluster, site: &Site) -> Pods {
+        let mut pods = Pods::default();
+        for (name, row) in caches.pods.of_cluster(site) {
+            let Some(ordinal) = Ordinal::of_pod(&name, &site.name) else { continue };
+            let domain = domain(caches, cluster, row.observed.node.as_deref());
+            pods.observed.insert(ordinal, ObservedPod { domain, ..row.observed });
+            pods.versions.extend(row.version.map(|version| (ordinal, version)));
+            pods.addresses.extend(row.address.map(|address| (ordinal, address)));
         }
-        if let Some(address) = row.address {
-            addresses.insert(ordinal, address);
-        }
+        pods
     }
-    let access = credentials::needed(caches, cluster, site);
-    let fetch = credentials::fetch(client, &access, site);
-    let reached = dialer.dial(site, &addresses, &access, fetch).await?;
-    let asked = reached.into_iter().map(|(ordinal, member)| async move {
-        let state = member.state().await;
-        (ordinal, member, state)
-    });
-    for (ordinal, member, state) in join_all(asked).await {
-        let Some(observed) = pods.observed.get_mut(&ordinal) else { continue };
-        match state {
-            Ok(state) => {
-                observed.is_restoring = state.is_restoring;
-                pods.reports.extend(log_report(&state).map(|report| (ordinal, report)));
-                observed.membership = membership(state);
-                pods.members.insert(ordinal, member);
-            }
-            Err(error) => {
-                tracing::debug!(error = describe(&*error), "member state request failed");
-                observed.tls_error = error.downcast_ref::<TlsFailure>().map(TlsFailure::to_string);
+
+    /// Asks these pods for their state.
+    pub(super) async fn ask(&mut self, reached: BTreeMap<Ordinal, Member>) {
+        let asked = reached.into_iter().map(|(ordinal, member)| async move {
+            let state = member.state().await;
+            (ordinal, member, state)
+        });
+        for (ordinal, member, state) in join_all(asked).await {
+            let Some(observed) = self.observed.get_mut(&ordinal) else { continue };
+            match state {
+                Ok(state) => {
+                    observed.is_restoring = state.is_restoring;
+                    self.reports.extend(log_report(&state).map(|report| (ordinal, report)));
+                    self.summaries.extend((state.summary != 0).then_some((ordinal, state.summary)));
+                    observed.membership = membership(state);
+                    self.members.insert(ordinal, member);
+                }
+                Err(error) => {
+                    tracing::debug!(error = describe(&*error), "member state request failed");
+                    observed.tls_error = error.downcast_ref().map(TlsFailure::to_string);
+                }
             }
         }
     }
-    Ok(pods)
 }
 
 fn membership(state: StateResponse) -> Membership {

@@ -112,7 +112,8 @@ fn location(claim: &ClaimRow, caches: &Caches) -> Location {
             let is_one = |node: &str, labels: &BTreeMap<String, String>| {
                 nodes.contains(node) || labels.values().any(|value| nodes.contains(value))
             };
-            let is_there = caches.nodes.any(|name, node| is_one(name, &node.labels));
+            let is_there = nodes.iter().any(|name| caches.nodes.named(name).is_some())
+                || caches.nodes.any(|name, node| is_one(name, &node.labels));
             if is_there { Location::Present } else { Location::Gone }
         }
         Some(_) | None => Location::Present,

@@ -135,6 +135,8 @@ pub enum Reason {
     LearnerStuck,
     /// Members share a topology domain, or could, although `scheduling.antiAffinity` is `Required`.
     SpreadViolated,
+    /// The alarm `NOSPACE` refuses writes, or `CORRUPT` refuses reads and writes.
+    AlarmRaised,
     /// All voters serve.
     AllMembersServe,
     /// All pods match the specification.

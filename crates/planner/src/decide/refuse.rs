@@ -94,12 +94,14 @@ pub(crate) fn beyond_version(view: &View<'_>) -> Option<String> {
     versions::parse(&spec.version).filter(|version| *version < [0, 2, 0])?;
     let is_first_build =
         view.observed.auth.report.is_some_and(|report| report.root == RootUser::Unsupported);
-    let backup = spec.backup.as_ref()?;
+    let backup = spec.backup.as_ref();
+    let lookup = backup.and_then(|backup| backup.bucket_lookup);
     let fields = [
-        (is_first_build, "backup"),
-        (backup.bucket_lookup.is_some_and(|it| it != BucketLookup::Auto), "backup.bucketLookup"),
-        (backup.sse.is_some() || backup.sse_kms_key_id.is_some(), "backup.sse"),
-        (backup.checksums == Some(false), "backup.checksums"),
+        (spec.ui, "ui"),
+        (backup.is_some() && is_first_build, "backup"),
+        (lookup.is_some_and(|lookup| lookup != BucketLookup::Auto), "backup.bucketLookup"),
+        (backup.is_some_and(|it| it.sse.is_some() || it.sse_kms_key_id.is_some()), "backup.sse"),
+        (backup.is_some_and(|backup| backup.checksums == Some(false)), "backup.checksums"),
         (spec.revert.as_ref().is_some_and(|revert| revert.accept_loss), "revert.acceptLoss"),
     ];
     let (_, field) = fields.into_iter().find(|(is_set, _)| *is_set)?;

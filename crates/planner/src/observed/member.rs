@@ -15,6 +15,17 @@ pub struct LeaderReport {
     pub term: u64,
     /// All members of the cluster.
     pub members: BTreeMap<MemberId, ObservedMember>,
+    /// The most severe alarm that is raised.
+    pub alarm: Option<Alarm>,
+}
+
+/// An alarm of a cluster, in the order of severity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Alarm {
+    /// `NOSPACE`: writes are refused.
+    NoSpace,
+    /// `CORRUPT`: reads and writes are refused.
+    Corrupt,
 }
 
 /// An entry of the member list.
@@ -46,6 +57,12 @@ pub enum Health {
 }
 
 impl LeaderReport {
+    /// Returns whether the leader itself has answered.
+    #[must_use]
+    pub fn has_serving_leader(&self) -> bool {
+        self.members.get(&self.leader).is_some_and(|leader| leader.health.is_serving())
+    }
+
     /// Returns the ordinals of the voters: first those that know the operator's token, and among
     /// them the leader first.
     #[must_use]

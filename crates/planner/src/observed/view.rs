@@ -254,6 +254,11 @@ impl<'a> View<'a> {
         })
     }
 
+    /// Returns whether all pods are known to be as wanted.
+    pub(crate) fn are_pods_current(&self) -> bool {
+        self.revision().is_some() && self.outdated().next().is_none()
+    }
+
     /// Returns whether a pod must restart: it differs from the wanted revision, or its volume can
     /// only grow then.
     pub(crate) fn is_outdated(&self, ordinal: Ordinal, wanted: &str) -> bool {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::SignedDuration;
 
-use super::{auth, backup, follow, ignored, recover, restore, revert, volumes};
+use super::{alarm, auth, backup, follow, ignored, recover, restore, revert, volumes};
 use crate::crd::{
     AntiAffinity, Condition, ConditionStatus, ConditionType, MemberPhase, MemberRole,
     OperationType, RaftClusterStatus, Reason, RevertPhase, TlsSource, UpdateStrategy,
@@ -108,6 +108,9 @@ fn ready(
 ) -> State {
     if let Some(refusal) = &decision.refusal {
         return no(refusal.reason(), refusal.message());
+    }
+    if let Some(text) = alarm::message(view) {
+        return no(Reason::AlarmRaised, &text);
     }
     let is_complete = view.spec.replicas == status.ready_members;
     if view.spec.paused {
@@ -294,6 +297,9 @@ fn degraded(view: &View<'_>, status: &RaftClusterStatus) -> State {
     if view.leader_report().is_none() {
         return no(Reason::NoLeader, "clients are not served: there is no leader");
     }
+    if let Some(text) = alarm::message(view) {
+        return yes(Reason::AlarmRaised, &text);
+    }
     if view.voters().any(|(_, member)| !member.health.is_serving()) {
         return yes(Reason::MemberDown, &missing(view, status));
     }
@@ -358,11 +364,11 @@ fn updated(view: &View<'_>, decision: &Decision) -> State {
     if let Some(Refusal::Version(reason, text)) = &decision.refusal {
         return no(*reason, text);
     }
-    let outdated: Vec<String> =
-        view.outdated().map(|(ordinal, _)| view.pod_name(ordinal)).collect();
-    if outdated.is_empty() && (view.revision().is_some() || view.spec.replicas == 0) {
+    if view.are_pods_current() || (view.revision().is_none() && view.spec.replicas == 0) {
         return yes(Reason::AllUpdated, "all pods match the specification");
     }
+    let outdated: Vec<String> =
+        view.outdated().map(|(ordinal, _)| view.pod_name(ordinal)).collect();
     let set = view.observed.stateful_set.as_ref();
     let is_applied = set.is_some_and(|set| set.digest == view.observed.wanted_pods);
     let text = match (outdated.is_empty(), is_applied) {

@@ -16,6 +16,7 @@ const WARNINGS: &[(ConditionType, Reason, EventReason)] = &[
     (ConditionType::Restored, Reason::VolumesKept, EventReason::NotRestored),
     (ConditionType::Restored, Reason::OtherBackups, EventReason::NotRestored),
     (ConditionType::Restored, Reason::Unsupported, EventReason::NotRestored),
+    (ConditionType::Degraded, Reason::AlarmRaised, EventReason::AlarmRaised),
     (ConditionType::Degraded, Reason::LearnerStuck, EventReason::LearnerStuck),
     (ConditionType::Degraded, Reason::SpreadViolated, EventReason::SpreadViolated),
     (ConditionType::TLSReady, Reason::Expiring, EventReason::CertificateExpiring),
@@ -73,18 +74,7 @@ fn changes(before: &RaftClusterStatus, after: &RaftClusterStatus) -> Vec<Event> 
         events.push(event(EventReason::LeaderChanged, Severity::Normal, text));
     }
     let turned = |kind| (state(before, kind), state(after, kind));
-    if let (Some(old), Some(new)) = turned(ConditionType::Available) {
-        let was_served = old.0 == ConditionStatus::True;
-        let is_served = new.0 == ConditionStatus::True;
-        let is_meant = matches!(new.1, Reason::Hibernated | Reason::OperatorDenied);
-        if was_served && !is_served && !is_meant {
-            events.push(event(EventReason::QuorumLost, Severity::Warning, new.2.to_owned()));
-        }
-        let is_first = matches!(old.1, Reason::Bootstrapping | Reason::OperatorDenied);
-        if !was_served && is_served && !is_first {
-            events.push(event(EventReason::QuorumRestored, Severity::Normal, new.2.to_owned()));
-        }
-    }
+    events.extend(quorum_change(before, turned(ConditionType::Available)));
     if let (Some(old), Some(new)) = turned(ConditionType::Promoted)
         && old.0 != ConditionStatus::True
         && new.0 == ConditionStatus::True
@@ -114,6 +104,23 @@ fn changes(before: &RaftClusterStatus, after: &RaftClusterStatus) -> Vec<Event> 
 }
 
 type State<'a> = Option<(ConditionStatus, Reason, &'a str)>;
+
+/// Returns the event for a quorum that is lost or back. If the operator cannot tell, there is none.
+fn quorum_change(before: &RaftClusterStatus, (old, new): (State<'_>, State<'_>)) -> Option<Event> {
+    let ((was, why_before, _), (is, why, text)) = (old?, new?);
+    let is_alone = before.quorum.as_ref().is_some_and(|quorum| quorum.voters == 1);
+    let operation = before.operation.as_ref().map(|operation| operation.r#type);
+    if is_alone && operation == Some(OperationType::Update) {
+        // The operator restarts the only member. `UpdateBlocked` reports if it does not return.
+        return None;
+    }
+    if was != ConditionStatus::False && is == ConditionStatus::False && why != Reason::Hibernated {
+        return Some(event(EventReason::QuorumLost, Severity::Warning, text.to_owned()));
+    }
+    let is_back = was == ConditionStatus::False && is == ConditionStatus::True;
+    (is_back && why_before != Reason::Bootstrapping)
+        .then(|| event(EventReason::QuorumRestored, Severity::Normal, text.to_owned()))
+}
 
 /// Returns the event for backups that work again.
 fn backup_resumed((old, new): (State<'_>, State<'_>)) -> Option<Event> {

@@ -83,6 +83,8 @@ pub enum EventReason {
     QuorumLost,
     /// Clients are served again.
     QuorumRestored,
+    /// An alarm refuses requests of clients.
+    AlarmRaised,
     /// A learner does not catch up.
     LearnerStuck,
     /// A certificate is about to expire.
@@ -163,6 +165,7 @@ impl EventReason {
             EventReason::ClusterRecovered => "ClusterRecovered",
             EventReason::QuorumLost => "QuorumLost",
             EventReason::QuorumRestored => "QuorumRestored",
+            EventReason::AlarmRaised => "AlarmRaised",
             EventReason::LearnerStuck => "LearnerStuck",
             EventReason::CertificateExpiring => "CertificateExpiring",
             EventReason::CertificateInvalid => "CertificateInvalid",

@@ -173,6 +173,7 @@ impl World {
             leader: raft.leader?,
             term: raft.term,
             members: members.collect(),
+            alarm: None,
         })
     }
 

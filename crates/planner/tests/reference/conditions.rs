@@ -55,7 +55,7 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
             &[Healthy, Paused, Hibernated],
             &[Bootstrapping, Scaling, Updating, Resizing, Repairing, NoLeader, QuorumLost, DataLost,
               Recovering, Hibernated, Paused, Unreachable, OperatorDenied, InvalidSpec, Mismatch,
-              UnsupportedVersion, DowngradeForbidden],
+              UnsupportedVersion, DowngradeForbidden, AlarmRaised],
             &[Unreachable],
         ],
         ConditionType::Available => [
@@ -70,7 +70,7 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
             &[],
         ],
         ConditionType::Degraded => [
-            &[MemberDown, LearnerStuck, SpreadViolated],
+            &[AlarmRaised, MemberDown, LearnerStuck, SpreadViolated],
             &[AllMembersServe, NoLeader],
             &[OperatorDenied],
         ],

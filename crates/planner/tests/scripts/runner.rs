@@ -19,7 +19,7 @@ use planner::crd::{
     UpdateStrategy, in_bytes,
 };
 use planner::observed::{
-    AppliedPassword, Audience, AuthReport, Child, ClusterId, Domain, ExternalCertificate,
+    Alarm, AppliedPassword, Audience, AuthReport, Child, ClusterId, Domain, ExternalCertificate,
     FollowReport, Health, LeaderReport, MemberId, Membership, Observed, ObservedAuth,
     ObservedBudget, ObservedChild, ObservedCluster, ObservedMember, ObservedPod, ObservedRecovery,
     ObservedStatefulSet, ObservedToken, Ordinal, Password, PodState, RootUser, Uid, Validity,
@@ -157,8 +157,13 @@ impl ScriptRunner {
                 },
             );
         }
-        self.observed.leader_report =
-            Some(LeaderReport { cluster_id: CLUSTER, leader: id(0), term: 7, members });
+        self.observed.leader_report = Some(LeaderReport {
+            cluster_id: CLUSTER,
+            leader: id(0),
+            term: 7,
+            members,
+            alarm: None,
+        });
         self.observed.cluster.status = plan(&self.spec, &self.observed).status;
         self.observed.cluster.status = plan(&self.spec, &self.observed).status;
     }
@@ -299,6 +304,11 @@ impl ScriptRunner {
             }
             other => panic!("no such member: {other:?}"),
         }
+    }
+
+    fn alarm(&mut self, name: &str) {
+        let alarm = if name == "NOSPACE" { Alarm::NoSpace } else { Alarm::Corrupt };
+        self.observed.leader_report.as_mut().unwrap().alarm = Some(alarm);
     }
 
     /// Sets the state of certificates that the operator does not issue: none, one that expires in
@@ -528,10 +538,8 @@ impl Runner for ScriptRunner {
             "set" => self.observed.stateful_set.as_mut().unwrap().replicas = number(),
             "budget" if first == "none" => self.observed.budget = None,
             "budget" => self.budget(first.parse().ok()),
-            "told" => match first {
-                "none" => self.silenced = self.observed.leader_report.take(),
-                _ => self.observed.leader_report = self.silenced.take(),
-            },
+            "told" if first == "none" => self.silenced = self.observed.leader_report.take(),
+            "told" => self.observed.leader_report = self.silenced.take(),
             "survivor" => self.survivor(number(), &words[1..]),
             "stored" => self.stored(first),
             "node" => self.node(number(), words[1].1),
@@ -559,6 +567,8 @@ impl Runner for ScriptRunner {
             "client" => self.client_secret(first, words[1].1),
             "authority" => self.client_authority(first),
             "restorable" => return Ok(self.restorable()),
+            "alarm" => self.alarm(first),
+            "calm" => return Ok(plan(&self.spec, &self.observed).is_calm.to_string()),
             "founded" => self.founded(),
             "token" => return Ok(self.observed.cluster.token()),
             "forget" => self.observed.cluster.status = RaftClusterStatus::default(),

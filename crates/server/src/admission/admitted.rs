@@ -11,6 +11,7 @@ use etcd_api::holdfast::{
 };
 use member::Identity;
 use mvcc::Revision;
+use raft::RoleKind;
 use replica::{Behind, Published};
 use services::Sender;
 use settings::{ClusterStart, Config};
@@ -24,6 +25,9 @@ use crate::recovery::{self, Action, Decision};
 
 /// Maximum length of an approval in bytes.
 const APPROVAL_BYTES_MAX: usize = 64;
+
+/// Number of log entries by which a follower may be behind while the leader gives a summary.
+const LAG_ENTRIES_MAX: u64 = 1000;
 
 /// The service once the member has joined a cluster.
 #[derive(Clone, Debug)]
@@ -87,6 +91,20 @@ fn refusal(text: &str) -> Status {
     Status::failed_precondition(format!("holdfast: {text}"))
 }
 
+/// Returns `StateResponse::summary`. Only hashes from one process are compared.
+fn summary(published: &Published, core: &raft::Status) -> u64 {
+    let follows = |member: &raft::MemberStatus| {
+        member.last_contact_ticks <= core.election_timeout_ticks
+            && core.committed.0.saturating_sub(member.matched.0) <= LAG_ENTRIES_MAX
+    };
+    if published.role != RoleKind::Leader || !core.members.iter().all(follows) {
+        return 0;
+    }
+    let Published { term, membership, members, alarms, auth, .. } = published;
+    let facts = (term, membership, members, alarms, auth.is_enabled(), auth.revision());
+    mvcc::hash(format!("{facts:?}").as_bytes(), 0).max(1)
+}
+
 impl Admitted {
     fn identity(&self) -> &Identity {
         self.checks.handle().identity()
@@ -139,6 +157,7 @@ impl Admission for Admitted {
             history: published.lineage.id.map_or(0, |history| history.0),
             copy_of: handle.copy_of().unwrap_or_default(),
             is_rolled_back: matches!(handle.status().behind, Some(Behind::Awaits(_))),
+            summary: summary(&published, &handle.status().core),
         }))
     }
 

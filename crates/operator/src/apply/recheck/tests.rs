@@ -58,6 +58,7 @@ pub(in crate::apply) fn view() -> View {
         wanted_pods: Value::Null,
         outdated_metadata: Vec::new(),
         members: BTreeMap::new(),
+        answers: None,
     }
 }
 
@@ -73,6 +74,7 @@ pub(in crate::apply) fn view_of_one(member: Member) -> View {
         leader: MemberId(1),
         term: 1,
         members: BTreeMap::from([(MemberId(1), observed)]),
+        alarm: None,
     });
     view
 }

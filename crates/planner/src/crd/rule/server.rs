@@ -58,6 +58,10 @@ pub(in crate::crd) const EXTRA_ARGS: &[Rule] = &[
          spec.follow",
     ),
     (
+        "self.all(flag, !flag.matches('^--ui(=.*)?$'))",
+        "server.extraArgs contains --ui: use spec.ui",
+    ),
+    (
         "self.all(flag, self.filter(other, other.split('=')[0] == flag.split('=')[0]).size() == 1)",
         "server.extraArgs sets a flag twice: remove one of them",
     ),
