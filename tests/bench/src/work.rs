@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use launcher::usage;
 
 use crate::cases::{Case, Loss, Target, Tells, Tool, Work};
 use crate::cluster::{Cluster, Pin, Setup};
@@ -352,10 +353,10 @@ fn put(values: &mut Values, key: &str, value: f64) {
 }
 
 /// Returns the memory of all members together.
-fn memory_of(cluster: &Cluster<'_>) -> Result<measure::Memory> {
-    let mut sum = measure::Memory::default();
+fn memory_of(cluster: &Cluster<'_>) -> Result<usage::Memory> {
+    let mut sum = usage::Memory::default();
     for process in cluster.processes() {
-        let memory = measure::memory(process)?;
+        let memory = usage::memory(process)?;
         sum.rss += memory.rss;
         sum.anonymous += memory.anonymous;
         sum.file += memory.file;
@@ -378,7 +379,7 @@ impl Meter {
             disk: measure::disk_counts(cluster.directory())?,
             load: measure::load_average()?,
             ticks: CpuTicks::read()?,
-            client_seconds: measure::children_cpu_seconds()?,
+            client_seconds: usage::children_cpu_seconds()?,
             server_seconds: server_seconds(cluster)?,
         })
     }
@@ -387,7 +388,7 @@ impl Meter {
     fn finish(self, cluster: &Cluster<'_>, requests: f64, values: &mut Values) -> Result<()> {
         let each = |all: f64| all / requests.max(1.0);
         let server = server_seconds(cluster)? - self.server_seconds;
-        let client = measure::children_cpu_seconds()? - self.client_seconds;
+        let client = usage::children_cpu_seconds()? - self.client_seconds;
         put(values, metric::SERVER_CPU, each(server * 1e6));
         put(values, metric::CLIENT_CPU, each(client * 1e6));
         let steal = CpuTicks::read()?.steal_percent_since(self.ticks);
@@ -408,5 +409,5 @@ impl Meter {
 }
 
 fn server_seconds(cluster: &Cluster<'_>) -> Result<f64> {
-    cluster.processes().into_iter().map(measure::cpu_seconds).sum()
+    cluster.processes().into_iter().map(usage::cpu_seconds).sum()
 }

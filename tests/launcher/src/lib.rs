@@ -3,6 +3,7 @@
 //! - [`member::Flags`] are the flags that give a member its name, data and addresses. etcd and
 //!   Holdfast accept the same.
 //! - [`process::Process`] is a running program with its log. It is killed on drop.
+//! - [`usage`] reads how much processor time and memory it takes.
 //! - [`wait::until`] polls with a time limit.
 //!
 //! The callers choose the addresses, and decide when a member is ready. Tests reserve a network and
@@ -11,4 +12,5 @@
 
 pub mod member;
 pub mod process;
+pub mod usage;
 pub mod wait;

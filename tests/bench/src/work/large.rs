@@ -1,6 +1,7 @@
 //! Measures a store with many keys: filling it, memory, ranges over all keys, and restarts.
 
 use anyhow::{Result, ensure};
+use launcher::usage;
 
 use super::{Bench, Meter, memory_of, put};
 use crate::cluster::Cluster;
@@ -75,7 +76,7 @@ impl Bench {
         let quiet = probe("--warm-up=10")?.finish()?;
         let mut values = Values::new();
         let stored = (keys * (32 + 256)) as f64 / 1e6;
-        put(&mut values, "memory_factor", measure::memory(cluster.process(leader)?)?.rss / stored);
+        put(&mut values, "memory_factor", usage::memory(cluster.process(leader)?)?.rss / stored);
         let running = probe("--warm-up=0")?;
         // A member is healthy when it can serve a linearizable read.
         put(&mut values, "feed_s", cluster.restart(away)?.as_secs_f64());

@@ -4,7 +4,7 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::measure;
+use launcher::usage;
 
 const INTERVAL: Duration = Duration::from_millis(50);
 /// Free memory below which the processes are killed, in megabytes.
@@ -30,14 +30,14 @@ pub(super) fn during<T: Send>(processes: &[u32], work: impl FnOnce() -> T + Send
     thread::scope(|scope| {
         let (began, work, mut course) = (Instant::now(), scope.spawn(work), Course::default());
         while !work.is_finished() {
-            let running = processes.iter().filter_map(|process| measure::memory(*process).ok());
+            let running = processes.iter().filter_map(|process| usage::memory(*process).ok());
             let rss: f64 = running.map(|memory| memory.rss).sum();
             let is_same_minute = began.elapsed().as_secs() < 60 * course.minutes.len() as u64;
             match course.minutes.last_mut().filter(|_| is_same_minute) {
                 Some(highest) => *highest = highest.max(rss),
                 None => course.minutes.push(rss),
             }
-            let is_short = measure::available_megabytes().is_some_and(|mb| mb < RESERVE_MEGABYTES);
+            let is_short = usage::available_megabytes().is_some_and(|mb| mb < RESERVE_MEGABYTES);
             if is_short && !course.is_killed {
                 let ids = processes.iter().map(u32::to_string);
                 course.is_killed = Command::new("kill").arg("-KILL").args(ids).status().is_ok();

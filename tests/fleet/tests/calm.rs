@@ -1,0 +1,23 @@
+//! Runs the operator with a small fleet.
+
+use std::process::Command;
+
+use serde_json::Value;
+use tests::network::Network;
+use tests::programs::{operator, or_skip};
+
+#[test]
+fn calm_clusters_get_one_question_and_a_new_leader_is_shown() {
+    let name = "calm_clusters_get_one_question_and_a_new_leader_is_shown";
+    let Some(operator) = or_skip(name, Network::check().and_then(|()| operator())) else { return };
+    let mut fleet = Command::new(env!("CARGO_BIN_EXE_fleet"));
+    let output =
+        fleet.arg(operator).args(["--clusters=3", "--seconds=12", "--failures=1"]).output();
+    let output = output.unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let result: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let count = |name: &str| result["rest"][name].as_u64().unwrap();
+    // Asking all members takes eleven calls. The first looks end while the count begins.
+    assert!(count("calls") < 6 * count("questions"), "{result}");
+    assert_eq!(result["failures"].as_array().map(Vec::len), Some(1), "{result}");
+}
