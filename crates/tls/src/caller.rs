@@ -34,6 +34,15 @@ pub struct Tool {
     pub is_unverified: bool,
 }
 
+/// Certificates of a command line tool that are in no file.
+#[derive(Clone, Default)]
+pub struct Pem {
+    /// CA certificates that verify the member.
+    pub ca: Vec<u8>,
+    /// Client certificate to present, and its private key.
+    pub identity: Option<(Vec<u8>, Vec<u8>)>,
+}
+
 /// Whether the server's certificate is verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Verification {
@@ -66,13 +75,26 @@ impl CallerTls {
     ///
     /// If a file cannot be used.
     pub fn of_tool(tool: Tool) -> Result<CallerTls, TlsError> {
+        CallerTls::of_tool_with(tool, None)
+    }
+
+    /// Creates a configuration for a command line tool, which uses `pem` where it names no file.
+    ///
+    /// # Errors
+    ///
+    /// If a file or a part of `pem` cannot be used.
+    pub fn of_tool_with(tool: Tool, pem: Option<Pem>) -> Result<CallerTls, TlsError> {
         let verification = match tool.is_unverified {
             true => Verification::Impossible,
             false => Verification::Required,
         };
         let Tool { identity, trusted_ca, is_unverified: _ } = tool;
         let tls = TlsConfig { identity, trusted_ca, ..TlsConfig::default() };
-        CallerTls::make(FlagGroup::Tool, &tls, &POLICY, verification)
+        let files = files(&tls, Role::Calling);
+        let make = move || {
+            client_config(FlagGroup::Tool, &tls, &POLICY, verification, pem.as_ref()).map(Arc::new)
+        };
+        Ok(CallerTls { config: Reloading::new(files, CHECK_INTERVAL, make)? })
     }
 
     /// Creates a configuration for object stores. Public CAs are trusted, and those in a file.
@@ -93,7 +115,7 @@ impl CallerTls {
     ) -> Result<CallerTls, TlsError> {
         let (tls, policy) = (tls.clone(), policy.clone());
         let files = files(&tls, Role::Calling);
-        let make = move || client_config(side, &tls, &policy, verification).map(Arc::new);
+        let make = move || client_config(side, &tls, &policy, verification, None).map(Arc::new);
         Ok(CallerTls { config: Reloading::new(files, CHECK_INTERVAL, make)? })
     }
 
@@ -109,16 +131,18 @@ fn client_config(
     tls: &TlsConfig,
     policy: &TlsPolicy,
     verification: Verification,
+    pem: Option<&Pem>,
 ) -> Result<ClientConfig, TlsError> {
     let (provider, versions) = suites::provider(policy)?;
     let algorithms = provider.signature_verification_algorithms;
     let (chains, rules) = match (verification, &tls.trusted_ca) {
         (Verification::Impossible, _) => (None, Rules::default()),
         (Verification::Required, trusted_ca) => {
-            let mut roots = match trusted_ca {
-                Some(path) => material::roots(side, path)?,
-                None if side == FlagGroup::ObjectStore => Vec::new(),
-                None => material::system_roots(),
+            let mut roots = match (trusted_ca, pem) {
+                (Some(path), _) => material::roots(side, path)?,
+                (None, Some(pem)) => material::roots_in_memory(&pem.ca)?,
+                (None, None) if side == FlagGroup::ObjectStore => Vec::new(),
+                (None, None) => material::system_roots(),
             };
             if side == FlagGroup::ObjectStore {
                 roots.extend(material::public_roots());
@@ -136,9 +160,13 @@ fn client_config(
         (Some(files), _) => (Some(files), Role::Calling),
         (None, files) => (files.as_ref(), Role::Called),
     };
-    let mut config = match identity {
-        None => builder.with_no_client_auth(),
-        Some(files) => {
+    let mut config = match (identity, pem.and_then(|pem| pem.identity.as_ref())) {
+        (None, None) => builder.with_no_client_auth(),
+        (None, Some((certificate, key))) => {
+            let shown = material::shown_in_memory(certificate, key)?;
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(shown)))
+        }
+        (Some(files), _) => {
             if role == Role::Calling {
                 material::warn_of_expired(side.pair(role).0, &files.certificate);
             }

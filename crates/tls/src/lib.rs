@@ -61,7 +61,7 @@ mod x509;
 
 use std::sync::Arc;
 
-pub use caller::{CallerTls, Tool};
+pub use caller::{CallerTls, Pem, Tool};
 pub use error::TlsError;
 pub use error::handshake_failure;
 pub use fuzz::accepts_as_chain;

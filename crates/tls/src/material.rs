@@ -116,6 +116,33 @@ pub(crate) fn shown(
     let key_file = NamedFile { flag: key_flag, path: files.key.clone() };
     let chain = certificates(&certificate_file)?;
     let keys = keys(&key_file)?;
+    pair((chain, certificate_file), (keys, key_file))
+}
+
+/// Reads a tool's certificate and its key from memory.
+pub(crate) fn shown_in_memory(certificate: &[u8], key: &[u8]) -> Result<CertifiedKey, TlsError> {
+    let (certificate_file, key_file) =
+        (in_memory("the client certificate", "--cert"), in_memory("the client's key", "--key"));
+    let chain = certificates_in(&certificate_file, certificate)?;
+    let keys = keys_in(&key_file, key)?;
+    pair((chain, certificate_file), (keys, key_file))
+}
+
+/// Reads a tool's CA certificates from memory.
+pub(crate) fn roots_in_memory(bytes: &[u8]) -> Result<Vec<Certificate>, TlsError> {
+    certificates_in(&in_memory("the CA certificate", "--cacert"), bytes)
+}
+
+/// Returns how errors name bytes that are in no file. `flag` replaces them.
+fn in_memory(description: &str, flag: &'static str) -> NamedFile {
+    NamedFile { flag, path: description.into() }
+}
+
+/// Finds the key that belongs to the first certificate.
+fn pair(
+    (chain, certificate_file): (Vec<Certificate>, NamedFile),
+    (keys, key_file): (Vec<Arc<dyn SigningKey>>, NamedFile),
+) -> Result<CertifiedKey, TlsError> {
     let first = chain.first().expect("a file without certificates was refused");
     let Some(key) = keys.iter().find(|key| fits(first, key)) else {
         let reason = mismatch(&chain, &keys);
@@ -212,8 +239,12 @@ pub(crate) fn public_roots() -> Vec<Certificate> {
 
 /// Reads all certificates in a file. There must be at least one.
 fn certificates(source_file: &NamedFile) -> Result<Vec<Certificate>, TlsError> {
+    certificates_in(source_file, &read(source_file)?)
+}
+
+fn certificates_in(source_file: &NamedFile, bytes: &[u8]) -> Result<Vec<Certificate>, TlsError> {
     let mut found = Vec::new();
-    let blocks = blocks(source_file, CERTIFICATE_FORM)?;
+    let blocks = blocks_in(source_file, bytes, CERTIFICATE_FORM)?;
     for block in &blocks {
         if !matches!(block.label.as_deref(), None | Some("CERTIFICATE" | "X509 CERTIFICATE")) {
             continue;
@@ -235,7 +266,11 @@ const NOT_DER: &str = "it is encrypted, or binary but not DER; convert PKCS#12 (
 
 /// Reads all keys in a file. There must be at least one.
 pub(crate) fn keys(source_file: &NamedFile) -> Result<Vec<Arc<dyn SigningKey>>, TlsError> {
-    let blocks = blocks(source_file, KEY_FORMS)?;
+    keys_in(source_file, &read(source_file)?)
+}
+
+fn keys_in(source_file: &NamedFile, bytes: &[u8]) -> Result<Vec<Arc<dyn SigningKey>>, TlsError> {
+    let blocks = blocks_in(source_file, bytes, KEY_FORMS)?;
     let mut found = Vec::new();
     for block in &blocks {
         if block.label.as_ref().is_some_and(|label| !label.ends_with("PRIVATE KEY")) {
@@ -267,9 +302,20 @@ pub(crate) fn blocks(
     source_file: &NamedFile,
     expected: &'static str,
 ) -> Result<Vec<Block>, TlsError> {
-    let bytes = std::fs::read(&source_file.path)
-        .map_err(|source| TlsError::Unreadable { source_file: source_file.clone(), source })?;
-    pem::blocks(&bytes).map_err(|error| unusable(source_file, &error, expected))
+    blocks_in(source_file, &read(source_file)?, expected)
+}
+
+fn blocks_in(
+    source_file: &NamedFile,
+    bytes: &[u8],
+    expected: &'static str,
+) -> Result<Vec<Block>, TlsError> {
+    pem::blocks(bytes).map_err(|error| unusable(source_file, &error, expected))
+}
+
+fn read(source_file: &NamedFile) -> Result<Vec<u8>, TlsError> {
+    std::fs::read(&source_file.path)
+        .map_err(|source| TlsError::Unreadable { source_file: source_file.clone(), source })
 }
 
 /// Returns the error for a file without the expected content, which lists what it contains instead.

@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context as TaskContext, Poll};
@@ -75,12 +76,26 @@ impl Channel {
         tls: Option<&CallerTls>,
         credentials: &Credentials,
     ) -> Result<(Channel, Uri)> {
+        let (channel, origin) = Channel::open(endpoint, None, tls).await?;
+        Ok((channel.calling_as(&origin, credentials).await?, origin))
+    }
+
+    /// Connects without logging in. `forwarded` is an address that leads to the endpoint, whose
+    /// host is then only the name that TLS verifies.
+    pub async fn open(
+        endpoint: &Endpoint,
+        forwarded: Option<SocketAddr>,
+        tls: Option<&CallerTls>,
+    ) -> Result<(Channel, Uri)> {
         let url = &endpoint.url;
         let failed = || format!("cannot connect to {}", endpoint.text);
         let stream: Box<dyn Stream> = match url.socket_path() {
             Some(path) => Box::new(UnixStream::connect(path).await.with_context(failed)?),
             None => {
-                let stream = TcpStream::connect((url.host(), url.port())).await;
+                let stream = match forwarded {
+                    Some(address) => TcpStream::connect(address).await,
+                    None => TcpStream::connect((url.host(), url.port())).await,
+                };
                 let stream = stream.with_context(failed)?;
                 stream.set_nodelay(true).with_context(failed)?;
                 Box::new(stream)
@@ -103,17 +118,21 @@ impl Channel {
             .path_and_query("/")
             .build()
             .with_context(failed)?;
-        let channel = Channel { requests, caller: None, limit: None };
+        Ok((Channel { requests, caller: None, limit: None }, origin))
+    }
+
+    /// Returns a channel on the same connection that calls with these credentials. Logs a user in.
+    pub async fn calling_as(&self, origin: &Uri, credentials: &Credentials) -> Result<Channel> {
         let token = match credentials {
             Credentials::None => None,
             Credentials::Token(token) => Some(token.clone()),
             Credentials::User { name, password } => {
-                log_in(channel.clone(), origin.clone(), name, password).await?
+                log_in(self.with_token(None), origin.clone(), name, password).await?
             }
         }
         .map(|token| HeaderValue::try_from(token).context("the token is not valid text"))
         .transpose()?;
-        Ok((channel.with_token(token), origin))
+        Ok(self.with_token(token))
     }
 
     /// Returns a channel on the same connection that sends another token, or none.
