@@ -1,1 +1,74 @@
-//! Commands that call members.
+//! The commands that call members, with etcdctl's arguments, environment, output and exit codes.
+//!
+//! ```text
+//!   arguments ─► clap ─► commands ─► client ─► the first member that can serve the call
+//!                           └──────► output    simple, json, fields or table
+//! ```
+//!
+//! `holdfast` adds its own commands to [`command`], and `kubectl raft` calls [`run`].
+//!
+//! # Rules
+//!
+//! - A read is repeated on other members. A write is repeated only if it certainly had no effect
+//!   (module `client::retry`).
+//! - Keys and values reach a pipe unchanged. A terminal gets control characters as escapes.
+//!
+//! # Differences from etcdctl
+//!
+//! - `-w json` is JSON for every command, and an unsupported format is refused before the call.
+//! - Errors have our own texts, with a remedy.
+//! - A flag wins over its environment variable; etcdctl refuses the two together.
+//! - There is no `-w protobuf` and no discovery through DNS.
+//!
+//! Reference: etcd's `etcdctl/ctlv3/command` at 3.7.
+
+pub mod arguments;
+mod client;
+mod commands;
+pub mod failure;
+mod flags;
+mod output;
+mod password;
+mod quoting;
+mod range;
+pub mod table;
+
+use std::ffi::OsString;
+use std::io;
+
+use settings::Environment;
+
+pub use client::{Client, Forwarded, Preset, block_on};
+pub use commands::{command, execute, is_ours};
+pub use flags::Calling;
+pub use output::{Format, Printer};
+pub use tls::Pem;
+pub use transport::channel::Channel;
+
+/// Runs a command line against the members of `preset`, and returns the exit code. `program` names
+/// the caller in the help and in errors.
+///
+/// It blocks and starts a runtime of its own, so asynchronous callers use `spawn_blocking`.
+#[must_use]
+pub fn run(program: &str, words: &[OsString], preset: Preset) -> u8 {
+    let mut environment = environment();
+    // These describe another cluster.
+    for name in ["ENDPOINTS", "CACERT", "CERT", "KEY", "DISCOVERY_SRV"] {
+        environment.remove(&format!("ETCDCTL_{name}"));
+    }
+    let mut stdout = io::stdout();
+    let mut printer = Printer::of_stdout(&mut stdout);
+    let parsed = arguments::parse(command(program), words, &environment, is_ours, &mut printer);
+    let done = parsed.and_then(|matches| match matches {
+        Some(matches) => execute(&matches, &environment, Some(preset), &mut printer),
+        None => Ok(0),
+    });
+    done.unwrap_or_else(|error| failure::report(program.trim_end_matches([' ', '-']), error))
+}
+
+/// Returns the environment of this process.
+#[must_use]
+pub fn environment() -> Environment {
+    let variables = std::env::vars_os();
+    variables.filter_map(|(name, value)| Some((name.into_string().ok()?, value))).collect()
+}

@@ -1,0 +1,273 @@
+//! Calls the first member that can serve a call.
+
+mod access;
+pub(crate) mod retry;
+
+use std::io::{self, ErrorKind};
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, anyhow};
+use etcd_api::etcdserverpb::StatusRequest;
+use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use http::Uri;
+use tokio::time::{sleep, timeout};
+use tonic::Status;
+use transport::channel::{Channel, Credentials};
+
+use crate::flags::Calling;
+use access::{Access, Target};
+pub use access::{Forwarded, Preset};
+use retry::{Effect, Next};
+
+/// Pause before the members are tried again.
+pub(crate) const PAUSE: Duration = Duration::from_millis(100);
+
+/// Calls a method through [`Client::call`]: `rpc!(client, Write, KvClient.put(request))`.
+macro_rules! rpc {
+    ($client:expr, $effect:ident, $service:ident.$method:ident($request:expr)) => {{
+        let (effect, request) = ($crate::client::retry::Effect::$effect, $request);
+        let send = async |channel, origin| {
+            let service = $service::with_origin(channel, origin);
+            let request = effect.request(Clone::clone(&request));
+            Ok(service.max_decoding_message_size(usize::MAX).$method(request).await?.into_inner())
+        };
+        $client.call(effect, send).await
+    }};
+}
+pub(crate) use rpc;
+
+/// The members that a command may call, and its connection to one of them.
+#[derive(Clone)]
+pub struct Client {
+    access: Rc<Access>,
+    /// The members, beginning with the one that is called next.
+    targets: Vec<Target>,
+    connection: Option<(Channel, Uri)>,
+    /// Whether calls wait for a member that can serve them.
+    is_patient: bool,
+}
+
+impl Client {
+    /// Reads the flags and the certificates that they name.
+    ///
+    /// # Errors
+    ///
+    /// If they cannot be used.
+    pub fn new(flags: Calling, preset: Option<Preset>) -> Result<Client> {
+        let access = Rc::new(Access::new(flags, preset)?);
+        Ok(Client { targets: access.targets.clone(), access, connection: None, is_patient: true })
+    }
+
+    /// Returns a client for each endpoint, which calls only that one, and tries once.
+    #[must_use]
+    pub fn each(&self) -> Vec<Client> {
+        self.access.targets.iter().map(|target| self.only(target.clone())).collect()
+    }
+
+    /// Returns such a client for the member with these client URLs.
+    pub(crate) fn of_member(&self, urls: &[String]) -> Result<Client> {
+        Ok(self.only(self.access.target_for(urls)?))
+    }
+
+    fn only(&self, target: Target) -> Client {
+        let access = Rc::clone(&self.access);
+        Client { access, targets: vec![target], connection: None, is_patient: false }
+    }
+
+    /// Returns the endpoint that is called next, as the user wrote it.
+    #[must_use]
+    pub fn endpoint(&self) -> &str {
+        &self.targets[0].endpoint.text
+    }
+
+    /// Returns whether that endpoint is one of these URLs.
+    pub(crate) fn is_at(&self, urls: &[String]) -> bool {
+        let own = self.targets[0].endpoint.url.normalized();
+        urls.iter().any(|url| settings::Url::parse(url).is_ok_and(|url| url.normalized() == own))
+            || self.of_member(urls).is_ok_and(|other| other.endpoint() == self.endpoint())
+    }
+
+    pub(crate) fn flags(&self) -> &Calling {
+        &self.access.flags
+    }
+
+    /// Returns the time limit for a request.
+    #[must_use]
+    pub fn command_timeout(&self) -> Duration {
+        self.flags().command_timeout
+    }
+
+    /// Finds the credentials now, which may ask for a password.
+    ///
+    /// # Errors
+    ///
+    /// If they cannot be read.
+    pub fn prepare(&self) -> Result<()> {
+        self.access.credentials().map(drop)
+    }
+
+    /// Returns whether a new connection gets a new token.
+    pub(crate) fn can_log_in(&self) -> bool {
+        matches!(self.access.credentials(), Ok(Credentials::User { .. }))
+    }
+
+    /// Connects to the first member that can be reached. Returns the channel, and the origin of its
+    /// requests.
+    ///
+    /// # Errors
+    ///
+    /// If none can be reached, or the login fails.
+    pub async fn connect(&self) -> Result<(Channel, Uri)> {
+        let mut client = Client { is_patient: false, ..self.clone() };
+        client.call(Effect::Local, async |channel, origin| Ok((channel, origin))).await
+    }
+
+    /// Closes the connection, and turns to the next member.
+    pub(crate) fn move_on(&mut self) {
+        self.connection = None;
+        self.targets.rotate_left(1);
+    }
+
+    /// Sends a call until a member serves it, as far as [`retry::next`] allows. Tries each member
+    /// at least once.
+    pub(crate) async fn call<T>(
+        &mut self,
+        effect: Effect,
+        send: impl AsyncFn(Channel, Uri) -> Result<T, Status>,
+    ) -> Result<T> {
+        self.call_within(self.command_timeout(), effect, send).await
+    }
+
+    /// Does the same with another time limit for each request.
+    pub(crate) async fn call_within<T>(
+        &mut self,
+        limit: Duration,
+        effect: Effect,
+        send: impl AsyncFn(Channel, Uri) -> Result<T, Status>,
+    ) -> Result<T> {
+        self.prepare()?;
+        let began = Instant::now();
+        loop {
+            let mut errors = Vec::new();
+            for _ in 0..self.targets.len() {
+                match self.attempt(limit, effect, &send).await? {
+                    Ok(answer) => return Ok(answer),
+                    Err(error) => errors.push(error),
+                }
+                self.move_on();
+            }
+            // A member's answer says more than a refused connection.
+            let rank = |error: &anyhow::Error| (is_transient(error), error.is::<Status>());
+            let error = errors.into_iter().max_by_key(rank).expect("there is an endpoint");
+            let patience = if error.is::<Status>() { limit } else { self.flags().dial_timeout };
+            if !self.is_patient || !is_transient(&error) || patience <= began.elapsed() {
+                return Err(error);
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    /// Sends a call to one member. The outer error is final; after the inner one, another member
+    /// may be tried.
+    async fn attempt<T>(
+        &mut self,
+        limit: Duration,
+        effect: Effect,
+        send: &impl AsyncFn(Channel, Uri) -> Result<T, Status>,
+    ) -> Result<Result<T>> {
+        let mut may_log_in = self.can_log_in();
+        loop {
+            let (channel, origin) = match self.connection(effect).await {
+                Ok(connection) => connection,
+                Err(error) if error.is::<Status>() && !is_transient(&error) => return Err(error),
+                Err(error) => return Ok(Err(error)),
+            };
+            let status = match within(limit, send(channel, origin)).await {
+                Ok(answer) => return Ok(Ok(answer)),
+                Err(status) => status,
+            };
+            match retry::next(effect, &status) {
+                Next::Retry => return Ok(Err(status.into())),
+                Next::LogIn if may_log_in => (self.connection, may_log_in) = (None, false),
+                Next::LogIn | Next::Fail => return Err(status.into()),
+                Next::Unknown => {
+                    return Err(anyhow!(status).context(format!(
+                        "the outcome of the write at {} is unknown, so check it before you repeat \
+                         it",
+                        self.endpoint()
+                    )));
+                }
+            }
+        }
+    }
+
+    /// Returns the open connection, or connects and logs in.
+    async fn connection(&mut self, effect: Effect) -> Result<(Channel, Uri)> {
+        if let Some(open) = self.connection.as_ref().filter(|(channel, _)| !channel.is_closed()) {
+            return Ok(open.clone());
+        }
+        let Target { endpoint, forwarded } = &self.targets[0];
+        let opening = async {
+            let (channel, origin) =
+                Channel::open(endpoint, *forwarded, self.access.tls.as_ref()).await?;
+            // A process that hangs still accepts connections, and TLS refuses a client only after
+            // the handshake. A write would then have an unknown outcome.
+            if effect == Effect::Write || self.targets.len() > 1 {
+                probe(channel.clone(), origin.clone(), effect).await?;
+            }
+            anyhow::Ok((channel, origin))
+        };
+        let opened = timeout(self.flags().dial_timeout, opening).await;
+        let late = || format!("connecting to {} timed out", endpoint.text);
+        let (channel, origin) = opened.ok().with_context(late)??;
+        let login = channel.calling_as(&origin, self.access.credentials()?);
+        let late = || format!("logging in at {} timed out", endpoint.text);
+        let channel = timeout(self.command_timeout(), login).await.ok().with_context(late)??;
+        Ok(self.connection.insert((channel, origin)).clone())
+    }
+}
+
+/// Checks that a member answers, and has a leader if `effect` needs one. Any other refusal will do.
+pub(crate) async fn probe(channel: Channel, origin: Uri, effect: Effect) -> Result<(), Status> {
+    let mut service = MaintenanceClient::with_origin(channel, origin);
+    match service.status(effect.request(StatusRequest {})).await {
+        Err(status) if retry::next(Effect::Read, &status) == Next::Retry => Err(status),
+        Ok(_) | Err(_) => Ok(()),
+    }
+}
+
+/// Limits the time of a call.
+pub(crate) async fn within<T>(
+    limit: Duration,
+    call: impl Future<Output = Result<T, Status>>,
+) -> Result<T, Status> {
+    let text = "the request timed out: try another member, or raise --command-timeout";
+    timeout(limit, call).await.unwrap_or_else(|_| Err(Status::deadline_exceeded(text)))
+}
+
+/// Returns whether an error of a read may go away by itself.
+pub(crate) fn is_transient(error: &anyhow::Error) -> bool {
+    // This is how TLS reports a certificate that one side refuses.
+    let is_of_tls = |cause: &(dyn std::error::Error + 'static)| {
+        cause.downcast_ref().is_some_and(|error: &io::Error| error.kind() == ErrorKind::InvalidData)
+    };
+    let is_final = |status: &Status| retry::next(Effect::Read, status) != Next::Retry;
+    !error.chain().any(is_of_tls) && !error.downcast_ref().is_some_and(is_final)
+}
+
+/// Runs a future to completion on this thread.
+///
+/// # Errors
+///
+/// If the future fails, or no runtime can be started.
+pub fn block_on<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("cannot start the asynchronous runtime")?;
+    let result = runtime.block_on(work);
+    // A lookup of a name may still hang.
+    runtime.shutdown_background();
+    result
+}

@@ -1,0 +1,160 @@
+//! The commands, and what each of them needs before it runs.
+
+mod alarm;
+mod auth;
+mod endpoint;
+mod keys;
+mod lease;
+mod member;
+mod role;
+mod status;
+mod txn;
+mod usage;
+mod user;
+mod watch;
+
+use anyhow::Result;
+use clap::{Arg, ArgAction, ArgMatches, Args, FromArgMatches, Subcommand};
+use settings::Environment;
+
+use crate::arguments::{OUTPUT, innermost, map_leaves};
+use crate::client::{Client, Preset, block_on};
+use crate::failure::{BAD_FEATURE, exit};
+use crate::flags::Calling;
+use crate::output::{Format, Printer};
+
+#[derive(Subcommand)]
+enum Command {
+    /// Read a key, or a range of keys.
+    Get(keys::Get),
+    /// Write a key.
+    Put(keys::Put),
+    /// Delete a key, or a range of keys.
+    Del(keys::Del),
+    /// Run a transaction from the standard input.
+    ///
+    /// The input has three parts, each ended by an empty line: comparisons such as
+    /// `mod("key") > "0"`, the commands to run if all hold, and those to run otherwise. Comparisons
+    /// take `value`, `version`, `create`, `mod` or `lease`; commands are `get`, `put` and `del`.
+    Txn(txn::Txn),
+    /// Print changes of keys as they happen.
+    ///
+    /// If a member is lost, the watch continues on another one, and misses or repeats no change.
+    Watch(watch::Watch),
+    /// Grant, renew and revoke leases.
+    #[command(subcommand)]
+    Lease(lease::Lease),
+    /// Drop the history before a revision.
+    #[command(visible_alias = "compaction")]
+    Compact(keys::Compact),
+    /// Show all members of the cluster, and which one leads.
+    ///
+    /// Fails if a member in --endpoints does not answer. The other members follow these.
+    Status(status::Status),
+    /// Show which prefixes fill the store.
+    Usage(usage::Usage),
+    /// List, add and remove members.
+    #[command(subcommand)]
+    Member(member::Member),
+    /// Hand the leadership to another member.
+    MoveLeader(member::MoveLeader),
+    /// Check single members.
+    #[command(subcommand)]
+    Endpoint(endpoint::Endpoint),
+    /// List and disarm alarms.
+    #[command(subcommand)]
+    Alarm(alarm::Alarm),
+    /// Defragment members. Only members of etcd need it.
+    Defrag(endpoint::Members),
+    /// Manage users.
+    #[command(subcommand)]
+    User(user::User),
+    /// Manage roles and their permissions.
+    #[command(subcommand)]
+    Role(role::Role),
+    /// Turn authentication on or off.
+    #[command(subcommand)]
+    Auth(auth::Auth),
+}
+
+/// Returns a program with all commands of this crate.
+#[must_use]
+pub fn command(program: &str) -> clap::Command {
+    let calling = Calling::augment_args(clap::Command::new(""))
+        .mut_arg("endpoints", |flag| flag.action(ArgAction::Append));
+    let hex = Arg::new("hex")
+        .long("hex")
+        .action(ArgAction::SetTrue)
+        .help("Print keys, values and IDs as hexadecimal numbers")
+        .help_heading(OUTPUT);
+    let root = Command::augment_subcommands(clap::Command::new("holdfast"))
+        .bin_name(program)
+        .about("Read and change the keys, members and users of a cluster")
+        .subcommand_required(true)
+        .arg_required_else_help(true)
+        .disable_help_subcommand(true);
+    map_leaves(root, &|leaf| leaf.args([&Format::flag(), &hex]).args(calling.get_arguments()))
+}
+
+/// Returns whether a subcommand belongs to this crate.
+#[must_use]
+pub fn is_ours(name: &str) -> bool {
+    Command::has_subcommand(name)
+}
+
+/// Runs the command that `matches` names, and returns its exit code.
+///
+/// # Errors
+///
+/// If it fails.
+pub fn execute(
+    matches: &ArgMatches,
+    environment: &Environment,
+    preset: Option<Preset>,
+    out: &mut Printer<'_>,
+) -> Result<u8> {
+    let (command, flags) = (Command::from_arg_matches(matches)?, innermost(matches));
+    (out.chosen, out.is_hex) = (Format::chosen(flags), flags.get_flag("hex"));
+    if out.chosen == Some(Format::Table) && !command.takes_table() {
+        return Err(exit(BAD_FEATURE, "this command has no table: use -w simple, json or fields"));
+    }
+    let client = &mut Client::new(Calling::from_arg_matches(flags)?, preset)?;
+    block_on(async {
+        match command {
+            Command::Get(get) => get.run(client, out).await?,
+            Command::Put(put) => put.run(client, out).await?,
+            Command::Del(del) => del.run(client, out).await?,
+            Command::Txn(txn) => txn.run(client, out).await?,
+            Command::Watch(watch) => watch.run(client, environment, out).await?,
+            Command::Lease(lease) => lease.run(client, out).await?,
+            Command::Compact(compact) => compact.run(client, out).await?,
+            Command::Status(status) => return status.run(client, out).await,
+            Command::Usage(usage) => usage.run(client, out).await?,
+            Command::Member(member) => member.run(client, out).await?,
+            Command::MoveLeader(to) => to.run(client, out).await?,
+            Command::Endpoint(endpoint) => return endpoint.run(client, out).await,
+            Command::Alarm(alarm) => alarm.run(client, out).await?,
+            Command::Defrag(members) => return members.defragment(client, out).await,
+            Command::User(user) => user.run(client, out).await?,
+            Command::Role(role) => role.run(client, out).await?,
+            Command::Auth(auth) => auth.run(client, out).await?,
+        }
+        Ok(0)
+    })
+}
+
+impl Command {
+    /// Returns whether the command has a table, or prints its text instead as in etcdctl.
+    fn takes_table(&self) -> bool {
+        matches!(
+            self,
+            Command::Status(_)
+                | Command::Usage(_)
+                | Command::Endpoint(_)
+                | Command::Member(member::Member::List { .. })
+                | Command::Compact(_)
+                | Command::Defrag(_)
+                | Command::Auth(auth::Auth::Enable | auth::Auth::Disable)
+        )
+    }
+}

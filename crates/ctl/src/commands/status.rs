@@ -1,0 +1,193 @@
+//! `status`: finds all members from the given ones, and shows their status.
+
+use std::io::Write;
+
+use anyhow::{Result, ensure};
+use clap::{ArgAction, Args};
+use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_api::etcdserverpb::{Member, StatusRequest, StatusResponse};
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+
+use super::endpoint::status_fields;
+use super::keys::Consistency;
+use super::member;
+use crate::arguments::switch;
+use crate::client::{Client, rpc};
+use crate::failure::{describe_all, note};
+use crate::output::{Format, Printer};
+use crate::table;
+
+/// New columns go to the end, because scripts count them.
+const HEADINGS: [&str; 13] = [
+    "ENDPOINT", "ID", "VERSION", "DB SIZE", "IN USE", "LEADER", "LEARNER", "TERM", "INDEX",
+    "APPLIED", "REVISION", "ERRORS", "NAME",
+];
+
+#[derive(Args, Debug)]
+pub(super) struct Status {
+    /// With `false`, show only the members in --endpoints.
+    #[arg(long, value_name = "BOOL", value_parser = switch, action = ArgAction::Set)]
+    #[arg(num_args = 0..=1, require_equals = true)]
+    #[arg(default_value = "true", default_missing_value = "true")]
+    cluster: bool,
+}
+
+/// What is known of a member.
+struct Row {
+    endpoint: String,
+    /// Empty if no member has told it.
+    name: String,
+    answer: Result<StatusResponse, String>,
+}
+
+impl Status {
+    pub(super) async fn run(self, client: &mut Client, out: &mut Printer<'_>) -> Result<u8> {
+        client.prepare()?;
+        let mut given = client.each();
+        let answers = join_all(given.iter_mut().map(ask)).await;
+        let code = u8::from(answers.iter().any(Result::is_err));
+        let members = members(&mut given, &answers).await;
+        let (mut rows, mut shown) = (Vec::new(), Vec::new());
+        for (one, answer) in given.iter().zip(answers) {
+            let member = members.iter().find(|member| match &answer {
+                Ok(status) => id_of(status) == member.id,
+                Err(_) => one.is_at(&member.client_ur_ls),
+            });
+            shown.extend(member.map(|member| member.id));
+            let name = member.map(|member| member.name.clone()).unwrap_or_default();
+            let (endpoint, answer) = (one.endpoint().to_owned(), answer.map_err(describe_all));
+            rows.push(Row { endpoint, name, answer });
+        }
+        let others = members.iter().filter(|member| self.cluster && !shown.contains(&member.id));
+        rows.extend(join_all(others.map(|member| ask_other(client, member))).await);
+        print(&rows, out)?;
+        let mut errors = rows.iter().flat_map(|row| &row.answer).flat_map(|status| &status.errors);
+        if errors.any(|error| error.contains("NOSPACE")) {
+            note("The store is full: `holdfast usage` shows what fills it.");
+        }
+        Ok(code)
+    }
+}
+
+async fn ask(client: &mut Client) -> Result<StatusResponse> {
+    rpc!(client, Local, MaintenanceClient.status(StatusRequest {}))
+}
+
+fn id_of(status: &StatusResponse) -> u64 {
+    status.header.unwrap_or_default().member_id
+}
+
+/// Returns the members by name, as the endpoint with the most of the log knows them.
+async fn members(given: &mut [Client], answers: &[Result<StatusResponse>]) -> Vec<Member> {
+    let answered = given
+        .iter_mut()
+        .zip(answers)
+        .filter_map(|(one, answer)| Some((one, answer.as_ref().ok()?)));
+    let best = answered.max_by_key(|(_, status)| (!status.is_learner, status.raft_applied_index));
+    let Some((one, _)) = best else { return Vec::new() };
+    let mut members = match member::list(one, Consistency::Serializable).await {
+        Ok(list) => list.members,
+        Err(error) => {
+            note(&format!("warning: the members cannot be listed: {}", describe_all(error)));
+            Vec::new()
+        }
+    };
+    members.sort_by(|a, b| a.name.cmp(&b.name));
+    members
+}
+
+/// Asks a member that is not among the endpoints.
+async fn ask_other(client: &Client, member: &Member) -> Row {
+    let mut endpoint = member.client_ur_ls.first().cloned().unwrap_or_default();
+    let answer = async {
+        let mut one = client.of_member(&member.client_ur_ls)?;
+        one.endpoint().clone_into(&mut endpoint);
+        let status = ask(&mut one).await?;
+        ensure!(
+            id_of(&status) == member.id,
+            "member {:x} answers at this URL: check --advertise-client-urls",
+            id_of(&status)
+        );
+        Ok(status)
+    };
+    let answer = answer.await.map_err(describe_all);
+    Row { endpoint, name: member.name.clone(), answer }
+}
+
+fn print(rows: &[Row], out: &mut Printer<'_>) -> std::io::Result<()> {
+    let cells = Vec::from_iter(rows.iter().map(cells));
+    match out.chosen.unwrap_or(Format::Table) {
+        Format::Json => writeln!(out, "{}", Value::from_iter(rows.iter().map(to_json))),
+        Format::Table => table::print(out, &HEADINGS, &cells),
+        Format::Simple => table::print_lines(out, &cells),
+        Format::Fields => out.fields(|fields| {
+            rows.iter().fold(fields, |fields, Row { endpoint, name, answer }| {
+                let fields = fields.text("Name", name);
+                match answer {
+                    Ok(status) => status_fields(fields, endpoint, status),
+                    Err(error) => fields.text("Endpoint", endpoint).text("Error", error).end(),
+                }
+            })
+        }),
+    }
+}
+
+fn cells(Row { endpoint, name, answer }: &Row) -> Vec<String> {
+    let status = match answer {
+        Ok(status) => status,
+        Err(error) => {
+            let mut cells = vec![endpoint.clone()];
+            cells.resize(HEADINGS.len() - 2, String::new());
+            return [cells, vec![error.clone(), name.clone()]].concat();
+        }
+    };
+    let header = status.header.unwrap_or_default();
+    let bytes = |number: i64| table::size(u64::try_from(number).unwrap_or(0));
+    vec![
+        endpoint.clone(),
+        format!("{:x}", header.member_id),
+        status.version.clone(),
+        bytes(status.db_size),
+        bytes(status.db_size_in_use),
+        (status.leader == header.member_id).to_string(),
+        status.is_learner.to_string(),
+        status.raft_term.to_string(),
+        status.raft_index.to_string(),
+        status.raft_applied_index.to_string(),
+        header.revision.to_string(),
+        status.errors.join("; "),
+        name.clone(),
+    ]
+}
+
+/// Returns the JSON of etcdctl's `endpoint status`, or an error if the member did not answer.
+fn to_json(Row { endpoint, name, answer }: &Row) -> Value {
+    match answer {
+        Ok(status) => {
+            let header = status.header.unwrap_or_default();
+            json!({
+                "Endpoint": endpoint,
+                "Name": name,
+                "Status": {
+                    "header": {
+                        "cluster_id": header.cluster_id,
+                        "member_id": header.member_id,
+                        "revision": header.revision,
+                        "raft_term": header.raft_term,
+                    },
+                    "version": status.version,
+                    "dbSize": status.db_size,
+                    "leader": status.leader,
+                    "raftIndex": status.raft_index,
+                    "raftTerm": status.raft_term,
+                    "raftAppliedIndex": status.raft_applied_index,
+                    "errors": status.errors,
+                    "dbSizeInUse": status.db_size_in_use,
+                    "isLearner": status.is_learner,
+                },
+            })
+        }
+        Err(error) => json!({ "Endpoint": endpoint, "Name": name, "Error": error }),
+    }
+}

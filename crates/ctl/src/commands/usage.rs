@@ -1,0 +1,113 @@
+//! `usage`: shows which prefixes fill the store.
+
+use std::ffi::OsString;
+use std::io::Write;
+
+use anyhow::{Result, bail};
+use clap::Args;
+use etcd_api::holdfast::prefix_row::Kind;
+use etcd_api::holdfast::usage_client::UsageClient;
+use etcd_api::holdfast::{Amount, PrefixRow, PrefixesRequest, PrefixesResponse};
+use tonic::{Code, Status};
+
+use crate::client::{Client, rpc};
+use crate::output::fields::Fields;
+use crate::output::json::{self, Object, base64};
+use crate::output::{Format, Printer};
+use crate::quoting::quoted;
+use crate::range::bytes;
+use crate::table;
+
+const HEADINGS: [&str; 5] = ["PREFIX", "KEYS", "LIVE", "HISTORY", "WRITES"];
+
+#[derive(Args, Debug)]
+pub(super) struct Usage {
+    /// Only keys that begin with this. Needs the permission to read them.
+    #[arg(long)]
+    prefix: Option<OsString>,
+    /// Split the largest prefix at the next `/` until there are so many rows.
+    #[arg(long, value_name = "N", default_value_t = 20)]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=1000))]
+    rows: u32,
+}
+
+impl Usage {
+    pub(super) async fn run(self, client: &mut Client, out: &mut Printer<'_>) -> Result<()> {
+        let prefix = self.prefix.as_ref().map(bytes).unwrap_or_default();
+        let request = PrefixesRequest { prefix, rows: self.rows, one_level: false };
+        let is_unknown = |status: &Status| status.code() == Code::Unimplemented;
+        let usage = match rpc!(client, Local, UsageClient.prefixes(request)) {
+            Err(error) if error.downcast_ref().is_some_and(is_unknown) => {
+                bail!("{} runs etcd or an older Holdfast: upgrade it first", client.endpoint())
+            }
+            usage => usage?,
+        };
+        let mut rows = Vec::from_iter(usage.rows.iter().map(|row| cells(label(row), row.amount)));
+        match out.chosen.unwrap_or(Format::Table) {
+            Format::Json => writeln!(out, "{}", to_json(&usage))?,
+            Format::Simple => table::print_lines(out, &rows)?,
+            Format::Fields => out.fields(|fields| usage.rows.iter().fold(fields, to_fields))?,
+            Format::Table => {
+                rows.push(cells("total".to_owned(), usage.total));
+                table::print(out, &HEADINGS, &rows)?;
+                writeln!(
+                    out,
+                    "History and writes are those after revision {}. `holdfast compact {}` drops \
+                     them.",
+                    usage.compacted_revision.max(1),
+                    usage.revision
+                )?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn label(row: &PrefixRow) -> String {
+    let text = str::from_utf8(&row.prefix).map_or_else(|_| quoted(&row.prefix), str::to_owned);
+    match row.kind() {
+        Kind::Prefix => format!("{text}*"),
+        Kind::Key => text,
+        Kind::Others => format!("{text}* (others)"),
+    }
+}
+
+fn cells(label: String, amount: Option<Amount>) -> Vec<String> {
+    let Amount { keys, live_bytes, history_bytes, writes } = amount.unwrap_or_default();
+    let (live, history) = (table::size(live_bytes), table::size(history_bytes));
+    vec![label, keys.to_string(), live, history, writes.to_string()]
+}
+
+fn to_fields(fields: Fields, row: &PrefixRow) -> Fields {
+    let amount = row.amount.unwrap_or_default();
+    fields
+        .text("Prefix", &row.prefix)
+        .value("Kind", row.kind().as_str_name())
+        .value("Keys", amount.keys)
+        .value("LiveBytes", amount.live_bytes)
+        .value("HistoryBytes", amount.history_bytes)
+        .value("Writes", amount.writes)
+        .end()
+}
+
+fn to_json(usage: &PrefixesResponse) -> Object {
+    let with_amount = |json: Object, amount: Option<Amount>| {
+        let amount = amount.unwrap_or_default();
+        json.always("keys", amount.keys)
+            .always("liveBytes", amount.live_bytes)
+            .always("historyBytes", amount.history_bytes)
+            .always("writes", amount.writes)
+    };
+    let row = |row: &PrefixRow| {
+        let json = Object::default()
+            .always("prefix", String::from_utf8_lossy(&row.prefix))
+            .always("prefixBase64", base64(&row.prefix))
+            .always("kind", row.kind().as_str_name().to_lowercase());
+        with_amount(json, row.amount)
+    };
+    Object::default()
+        .always("revision", usage.revision)
+        .always("compactedRevision", usage.compacted_revision)
+        .raw("total", with_amount(Object::default(), usage.total))
+        .raw("rows", json::array(usage.rows.iter().map(row)))
+}

@@ -1,0 +1,131 @@
+//! Says why a command has failed, with the next step and the exit code.
+
+use std::error::Error;
+use std::io::{self, Write};
+
+use anyhow::anyhow;
+use etcd_api::Refusal;
+use settings::{ConfigError, escaped};
+use tonic::Status;
+
+// The exit codes of etcdctl.
+pub(crate) const FAILURE: u8 = 1;
+pub(crate) const BAD_CONNECTION: u8 = 2;
+pub(crate) const INVALID_INPUT: u8 = 3;
+pub(crate) const BAD_FEATURE: u8 = 4;
+pub(crate) const INTERRUPTED: u8 = 5;
+pub(crate) const BAD_ARGUMENTS: u8 = 128;
+
+/// An error with an exit code of its own.
+#[derive(Debug, thiserror::Error)]
+#[error("{text}")]
+struct Exit {
+    code: u8,
+    /// Lines that are safe to print.
+    text: String,
+}
+
+/// Returns an error that ends the program with `code`.
+pub(crate) fn exit(code: u8, text: impl AsRef<str>) -> anyhow::Error {
+    Exit { code, text: escaped(text.as_ref()).into_owned() }.into()
+}
+
+/// Returns an error about the command line, which has several lines.
+pub(crate) fn usage(code: u8, text: String) -> anyhow::Error {
+    Exit { code, text: Vec::from_iter(text.lines().map(escaped)).join("\n") }.into()
+}
+
+/// Returns a function that gives an error another exit code.
+pub(crate) fn with_code(code: u8) -> impl Fn(anyhow::Error) -> anyhow::Error {
+    move |error| exit(code, describe_all(error))
+}
+
+/// Prints an error to the standard error, and returns the exit code.
+#[must_use]
+pub fn report(program: &str, error: anyhow::Error) -> u8 {
+    let (code, text) = match error.downcast::<Exit>() {
+        Ok(Exit { code, text }) => (code, text),
+        Err(error) => (
+            error.downcast_ref().map_or(FAILURE, ConfigError::exit_status),
+            escaped(&describe_all(error)).into_owned(),
+        ),
+    };
+    // If the standard error fails, the exit code is all that is left.
+    drop(writeln!(io::stderr(), "{program}: {text}"));
+    code
+}
+
+/// Prints a line to the standard error.
+pub fn note(text: &str) {
+    // A note is no reason to stop.
+    drop(writeln!(io::stderr(), "{}", escaped(text)));
+}
+
+/// Returns an error with its causes and its remedy, as one line.
+#[must_use]
+pub fn describe_all(error: anyhow::Error) -> String {
+    format!("{:#}", explained(error))
+}
+
+/// The next step for each refusal. etcd's texts do not name one.
+const REMEDIES: [(Refusal, &str); 7] = [
+    (Refusal::UserNameEmpty, "authentication is on, so give --user"),
+    (Refusal::AuthFailed, "check --user and --password"),
+    (Refusal::InvalidAuthToken, "check --user or --operator-token-file, and try again"),
+    (Refusal::PermissionDenied, "give a --user that has the permission, or the role root"),
+    (Refusal::NoLeader, MAJORITY),
+    (Refusal::Timeout, MAJORITY),
+    (Refusal::NoSpace, "make room (see `holdfast usage`), then run `holdfast alarm disarm`"),
+];
+
+const MAJORITY: &str = "check with `holdfast status` that a majority of the members runs";
+
+/// Returns an error in which the answers of members are plain text.
+fn explained(error: anyhow::Error) -> anyhow::Error {
+    let remedy = error.chain().find_map(remedy);
+    if remedy.is_none() && !error.chain().any(<dyn Error>::is::<Status>) {
+        return error;
+    }
+    let mut causes = Vec::from_iter(error.chain().map(describe));
+    causes.dedup();
+    anyhow!(causes.join(": ") + &remedy.map(|remedy| format!("; {remedy}")).unwrap_or_default())
+}
+
+fn describe(cause: &(dyn Error + 'static)) -> String {
+    match cause.downcast_ref::<Status>() {
+        Some(status) if status.message().is_empty() => status.code().to_string(),
+        Some(status) => status.message().trim_start_matches("holdfast: ").to_owned(),
+        None => cause.to_string(),
+    }
+}
+
+fn remedy(cause: &(dyn Error + 'static)) -> Option<&'static str> {
+    if let Some(error) = cause.downcast_ref::<io::Error>() {
+        let is_unknown = error.to_string().ends_with("UnknownIssuer");
+        return is_unknown.then_some("name the CA of the members with --cacert");
+    }
+    let message = cause.downcast_ref::<Status>()?.message();
+    if message == "connection error" {
+        return Some("if the members use TLS, write https:// in --endpoints");
+    }
+    let found = REMEDIES.iter().find(|(refusal, _)| message.starts_with(refusal.text()));
+    found.map(|(_, remedy)| *remedy)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refusal_of_a_member_is_plain_text_with_a_remedy() {
+        let said = |error: anyhow::Error| format!("{:#}", explained(error.context("it failed")));
+        assert_eq!(
+            said(Status::invalid_argument(Refusal::UserNameEmpty.text()).into()),
+            "it failed: etcdserver: user name is empty; authentication is on, so give --user"
+        );
+        assert_eq!(said(Status::not_found("holdfast: no a").into()), "it failed: no a");
+        let unknown = io::Error::other("invalid peer certificate: UnknownIssuer");
+        assert!(said(unknown.into()).ends_with("with --cacert"));
+        assert_eq!(said(anyhow!("other")), "it failed: other");
+    }
+}

@@ -1,0 +1,131 @@
+//! Prints tables.
+
+use std::borrow::Cow;
+use std::io::{self, Write};
+
+use settings::escaped;
+
+/// Prints rows under headings. Each column is as wide as its longest cell.
+///
+/// # Errors
+///
+/// If writing fails.
+pub fn print(out: &mut dyn Write, headings: &[&str], rows: &[Vec<String>]) -> io::Result<()> {
+    let (rows, widths) = measured(headings, rows);
+    let rule: String = widths.iter().map(|width| "-".repeat(width + 2) + "+").collect();
+    let line = |cells: Vec<&str>| -> String {
+        let cells = cells.iter().zip(&widths).map(|(cell, width)| format!(" {cell:<width$} |"));
+        cells.collect()
+    };
+    writeln!(out, "+{rule}\n|{}\n+{rule}", line(headings.to_vec()))?;
+    for row in &rows {
+        writeln!(out, "|{}", line(row.iter().map(AsRef::as_ref).collect()))?;
+    }
+    writeln!(out, "+{rule}")
+}
+
+/// Prints a table as etcdctl does: headings in the middle, cells on the right.
+pub(crate) fn print_boxed(
+    out: &mut dyn Write,
+    headings: &[&str],
+    rows: &[Vec<String>],
+) -> io::Result<()> {
+    let (rows, widths) = measured(headings, rows);
+    let rule = |joint| Vec::from_iter(widths.iter().map(|width| "─".repeat(width + 2))).join(joint);
+    let cells = headings.iter().zip(&widths).map(|(cell, width)| format!(" {cell:^width$} │"));
+    writeln!(out, "┌{}┐\n│{}", rule("┬"), String::from_iter(cells))?;
+    if !rows.is_empty() {
+        writeln!(out, "├{}┤", rule("┼"))?;
+    }
+    for row in &rows {
+        let cells = row.iter().zip(&widths).map(|(cell, width)| format!(" {cell:>width$} │"));
+        writeln!(out, "│{}", String::from_iter(cells))?;
+    }
+    writeln!(out, "└{}┘", rule("┴"))
+}
+
+/// Prints each row as a line, with commas between its cells.
+///
+/// # Errors
+///
+/// If writing fails.
+pub fn print_lines(out: &mut dyn Write, rows: &[Vec<String>]) -> io::Result<()> {
+    rows.iter().try_for_each(|row| writeln!(out, "{}", escaped(&row.join(", "))))
+}
+
+/// Returns the escaped cells, and the width of each column.
+fn measured<'r>(
+    headings: &[&str],
+    rows: &'r [Vec<String>],
+) -> (Vec<Vec<Cow<'r, str>>>, Vec<usize>) {
+    let rows: Vec<Vec<Cow<'_, str>>> =
+        rows.iter().map(|row| row.iter().map(|cell| escaped(cell)).collect()).collect();
+    let width = |(at, heading): (usize, &&str)| {
+        let cells = rows.iter().map(|row| row[at].chars().count());
+        cells.chain([heading.len()]).max().unwrap_or(0)
+    };
+    let widths = headings.iter().enumerate().map(width).collect();
+    (rows, widths)
+}
+
+/// Formats a size with a decimal unit.
+#[must_use]
+pub fn size(bytes: u64) -> String {
+    match scaled(bytes) {
+        (_, "B") => format!("{bytes} B"),
+        (number, unit) => format!("{number:.1} {unit}"),
+    }
+}
+
+/// Formats a size as etcdctl does: with a decimal only below 10.
+pub(crate) fn short_size(bytes: u64) -> String {
+    let (number, unit) = scaled(bytes);
+    match (number * 10.0).round() / 10.0 {
+        number if number < 10.0 && unit != "B" => format!("{number:.1} {unit}"),
+        number => format!("{number:.0} {unit}"),
+    }
+}
+
+fn scaled(bytes: u64) -> (f64, &'static str) {
+    #[expect(clippy::cast_precision_loss, reason = "it is rounded anyway")]
+    let mut number = bytes as f64;
+    let mut units = ["B", "kB", "MB", "GB", "TB"].into_iter();
+    let mut unit = units.next().unwrap_or("B");
+    for larger in units {
+        if number < 1000.0 {
+            break;
+        }
+        number /= 1000.0;
+        unit = larger;
+    }
+    (number, unit)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn columns_are_as_wide_as_their_longest_cell() {
+        let mut out = Vec::new();
+        let rows = [vec!["a".to_owned(), "long".to_owned()], vec!["bcd".to_owned(), String::new()]];
+        print(&mut out, &["X", "YZ"], &rows).unwrap();
+        assert_eq!(
+            String::from_utf8(out).unwrap(),
+            "+-----+------+\n\
+             | X   | YZ   |\n\
+             +-----+------+\n\
+             | a   | long |\n\
+             | bcd |      |\n\
+             +-----+------+\n"
+        );
+    }
+
+    #[test]
+    fn sizes_have_one_decimal() {
+        let sizes = [(0, "0 B"), (999, "999 B"), (1000, "1.0 kB"), (25_300_000, "25.3 MB")];
+        for (bytes, text) in sizes {
+            assert_eq!(size(bytes), text);
+        }
+    }
+}
