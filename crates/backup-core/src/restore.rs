@@ -113,6 +113,7 @@ pub async fn restore(
         if let Some(loss) = loss.as_ref().filter(|_| !request.accepts_loss) {
             return Err(refuse(loss.clone()));
         }
+        store.on_planned_reads(planned_bytes(&history, &plan));
         match execute(store, &history, plan, request.past).await {
             Ok((state_machine, point)) => break (state_machine, point, loss),
             Err((path, error)) if error.is_of_file() => {
@@ -231,6 +232,12 @@ async fn replay(
         state_machine.drop_history();
     }
     Ok((state_machine, moment))
+}
+
+/// Returns the size of the files that a plan reads.
+pub(crate) fn planned_bytes(history: &History, plan: &Plan) -> u64 {
+    let files = plan.path.iter().map(|at| &history.files()[*at]);
+    files.filter(|file| !file.is_heartbeat()).map(|file| file.bytes).sum()
 }
 
 /// Loads a snapshot.

@@ -29,6 +29,9 @@ pub trait ObjectStore: Send + Sync {
     /// Reads a file, and decrypts it if it is encrypted.
     async fn read(&self, path: &str, sink: Sink<'_>) -> Result<(), StoreError>;
 
+    /// Learns that files of so many bytes are read next, for those who show the progress.
+    fn on_planned_reads(&self, _bytes: u64) {}
+
     /// Deletes a file, if it exists.
     async fn delete(&self, path: &str) -> Result<(), StoreError>;
 

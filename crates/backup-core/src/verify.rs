@@ -8,7 +8,7 @@ use crate::choice::{ChoiceError, Selector, choose};
 use crate::clock::Millis;
 use crate::history::{History, Point, Range, Shortfall, Wanted};
 use crate::listing::Listing;
-use crate::restore::{RestoreError, execute};
+use crate::restore::{RestoreError, execute, planned_bytes};
 use crate::store::{Cause, ObjectStore, StoreError};
 
 /// How much is read.
@@ -78,8 +78,10 @@ pub async fn verify(
         paths.extend(ends.filter(|end| has_keys(earlier, *end)).map(|end| (earlier, end)));
     }
     paths.extend(ends.into_iter().map(|end| (history, end)));
-    for (history, end) in paths {
-        let plan = history.whole(end);
+    let plans =
+        Vec::from_iter(paths.into_iter().map(|(history, end)| (history, history.whole(end))));
+    store.on_planned_reads(plans.iter().map(|(history, plan)| planned_bytes(history, plan)).sum());
+    for (history, plan) in plans {
         let path = plan.path.iter().map(|at| &history.files()[*at]);
         for file in path.filter(|file| !file.is_heartbeat()) {
             (files, bytes, from) = (files + 1, bytes + file.bytes, from.min(file.time));

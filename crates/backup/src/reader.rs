@@ -16,6 +16,7 @@ use settings::RepositoryConfig;
 use store::HistoryId;
 use thiserror::Error;
 
+pub use crate::repository::Reading;
 use crate::repository::Repository;
 
 /// How many levels below a URL backups are searched for: those of the operator are two below.
@@ -83,6 +84,11 @@ impl Reader {
         let now = clock.time(now.monotonic);
         let listing = Listing::read(&repository, depth, now).await?;
         Ok(Reader { repository, audience, listing, now, clock_warning: clock.warning() })
+    }
+
+    /// Tells `observer` how far restores and verifications have come.
+    pub fn observe(&mut self, observer: impl Fn(Reading) + Send + Sync + 'static) {
+        self.repository.observer = Some(Box::new(observer));
     }
 
     /// Claims nothing that needs another key than those given. Does nothing if none is given.

@@ -24,6 +24,17 @@ pub struct Repository {
     config: RepositoryConfig,
     /// The object store, and the credentials with which it was opened.
     bucket: Mutex<Option<(Credentials, Arc<Bucket>)>>,
+    /// Learns how far reading has come.
+    pub(crate) observer: Option<Box<dyn Fn(Reading) + Send + Sync>>,
+}
+
+/// Progress of a restore or a verification.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reading {
+    /// Files of so many bytes are read from now on.
+    Planned(u64),
+    /// So many more bytes have arrived.
+    Received(u64),
 }
 
 /// Where the files are.
@@ -36,7 +47,7 @@ impl Repository {
     /// Creates a repository. Nothing is read or sent yet.
     #[must_use]
     pub fn new(config: &RepositoryConfig) -> Repository {
-        Repository { config: config.clone(), bucket: Mutex::default() }
+        Repository { config: config.clone(), bucket: Mutex::default(), observer: None }
     }
 
     /// Returns the URL, with the path below it.
@@ -139,12 +150,19 @@ impl ObjectStore for Repository {
     async fn read(&self, path: &str, sink: Sink<'_>) -> Result<(), StoreError> {
         let unusable = |error| StoreError::new(Cause::Unusable, format_args!("{error:#}"));
         let mut opener = Opener::new(self.read_keys()?, path);
-        let mut decrypt = |piece: &[u8]| sink(&opener.push(piece).map_err(unusable)?);
+        let mut decrypt = |piece: &[u8]| {
+            self.observer.iter().for_each(|tell| tell(Reading::Received(piece.len() as u64)));
+            sink(&opener.push(piece).map_err(unusable)?)
+        };
         match self.backend()? {
             Backend::Volume(volume) => volume.read(path, &mut decrypt).await?,
             Backend::Bucket(bucket) => bucket.read(path, &mut decrypt).await?,
         }
         sink(&opener.finish().map_err(unusable)?)
+    }
+
+    fn on_planned_reads(&self, bytes: u64) {
+        self.observer.iter().for_each(|tell| tell(Reading::Planned(bytes)));
     }
 
     async fn delete(&self, path: &str) -> Result<(), StoreError> {
