@@ -168,8 +168,8 @@ const ALLOWED: &[Allowed] = &[
         workspace: &["etcd-api", "settings", "tls", "transport"],
         outside: Outside::Any,
     },
-    Allowed { name: "ui", workspace: &[], outside: Outside::Any },
-    Allowed { name: "plugin", workspace: &["ctl", "planner"], outside: Outside::Any },
+    Allowed { name: "ui", workspace: &[], outside: Outside::Only(&[]) },
+    Allowed { name: "plugin", workspace: &["ctl", "planner", "etcd-api"], outside: Outside::Any },
     Allowed { name: "planner", workspace: &[], outside: Outside::Blocking },
     Allowed {
         name: "operator",
@@ -187,6 +187,7 @@ const ALLOWED: &[Allowed] = &[
             "raft",
             "wal",
             "disk",
+            "ui",
         ],
         outside: Outside::Only(&[
             "anyhow",
@@ -217,6 +218,7 @@ const ALLOWED: &[Allowed] = &[
         outside: Outside::Any,
     },
     Allowed { name: "registry", workspace: &["xtask"], outside: Outside::Any },
+    Allowed { name: "fleet", workspace: &["etcd-api", "launcher"], outside: Outside::Any },
     Allowed { name: "load", workspace: &[], outside: Outside::Blocking },
     Allowed { name: "tests", workspace: &["etcd-api", "launcher", "xtask"], outside: Outside::Any },
     Allowed {

@@ -5,7 +5,6 @@ const Controls = (() => {
   /** Maximum movement of a click, in pixels. */
   const CLICK = 4;
   const STEP = 1.5;
-  const { element } = Probe;
 
   const byId = (id) => document.getElementById(id);
   const help = () => /** @type {HTMLDialogElement} */ (byId("help"));

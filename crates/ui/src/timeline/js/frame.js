@@ -1,5 +1,8 @@
 "use strict";
 
+/** Returns the spans that concern all lanes. A trace has broken links or outages, never both. */
+const troubles = ({ links, outages }) => (outages.length > 0 ? outages : links);
+
 /** Draws everything around the lanes: axis, broken links, notes and overview. */
 const Frame = (() => {
   /** Minimum distance of two marks on the axis, in pixels. */
@@ -8,7 +11,8 @@ const Frame = (() => {
   /** Draws the axis with its grid. */
   function paintAxis(ctx, { model, view, layout, palette }) {
     const { width, height, axis } = layout;
-    const step = View.step(((view.to - view.from) / width) * MARKS);
+    const least = ((view.to - view.from) / width) * MARKS;
+    const step = model.isLive ? View.clockStep(least) : View.step(least);
     Pen.letters(ctx, palette, 11);
     ctx.textAlign = "center";
     ctx.textBaseline = "middle";
@@ -44,14 +48,14 @@ const Frame = (() => {
     if (end < layout.width) ctx.fillRect(end, y, layout.width - end, height);
   }
 
-  /** Draws broken links: a bar at the top, and a shade over all lanes. */
+  /** Draws broken links and outages: a bar at the top, and a shade over all lanes. */
   function paintNetwork(ctx, scene) {
     const { model, layout, palette } = scene;
     const { y, height } = layout.network;
     Pen.letters(ctx, palette, 10.5, 500);
     ctx.textAlign = "left";
     ctx.textBaseline = "middle";
-    Lanes.eachSpan(ctx, scene, model.links, ({ text }, x1, x2) => {
+    Lanes.eachSpan(ctx, scene, troubles(model), ({ text, short }, x1, x2) => {
       ctx.fillStyle = palette.cut;
       ctx.globalAlpha = 0.09;
       ctx.fillRect(x1, y + height, x2 - x1, layout.height - y - height);
@@ -60,7 +64,7 @@ const Frame = (() => {
       ctx.globalAlpha = 1;
       ctx.fillRect(x1, y + 3, Math.min(2, x2 - x1), height - 6);
       const left = Math.max(x1, 0) + 7;
-      const fits = Pen.fitting(ctx, [text, ...shortened(text)], x2 - left - 3);
+      const fits = Pen.fitting(ctx, [text, ...(short ?? shortened(text))], x2 - left - 3);
       if (fits === undefined) return;
       ctx.fillStyle = palette.ink;
       ctx.fillText(fits, left, y + height / 2 + 0.5);
@@ -116,7 +120,7 @@ const Overview = (() => {
     const lanesTop = TERMS;
     const lanesEnd = lanesTop + pitch * model.members.length;
     paintTraffic(ctx, scene, lanesEnd + 3, height - lanesEnd - 4);
-    Lanes.eachSpan(ctx, scene, model.links, (_, x1, x2) => {
+    Lanes.eachSpan(ctx, scene, troubles(model), (_, x1, x2) => {
       ctx.fillStyle = palette.cut;
       ctx.globalAlpha = 0.22;
       ctx.fillRect(x1, lanesTop, x2 - x1, height - lanesTop);

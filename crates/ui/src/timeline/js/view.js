@@ -49,5 +49,12 @@ const View = (() => {
     return Math.max(1, factor * power);
   }
 
-  return { whole, clamp, zoom, pan, reveal, step };
+  /** Like `step`, for times of day: from a millisecond on, and in round minutes and hours. */
+  function clockStep(least) {
+    if (least <= 1e7) return step(Math.max(least, 1000));
+    const seconds = [30, 60, 120, 300, 600, 1800].find((round) => round * 1e6 >= least);
+    return seconds ? seconds * 1e6 : step(least / 3.6e9) * 3.6e9;
+  }
+
+  return { whole, clamp, zoom, pan, reveal, step, clockStep };
 })();

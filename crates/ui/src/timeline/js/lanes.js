@@ -284,7 +284,9 @@ const Lanes = (() => {
   function paintMarks(ctx, scene, member, { top, band, strip }) {
     const { palette, view } = scene;
     ctx.fillStyle = palette.ink;
-    const starts = member.up.filter(({ from }) => from >= view.from && from <= view.to);
+    const starts = member.up.filter(
+      ({ from, quiet }) => !quiet && from >= view.from && from <= view.to,
+    );
     const size = starts.length > 8 ? 4 : 6;
     for (const { from } of starts) {
       const x = Arrows.x(scene, from);

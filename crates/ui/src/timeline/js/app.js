@@ -277,7 +277,7 @@ const App = (() => {
   }
 
   /** Returns the text below the title. */
-  function facts({ members, messages, lost, termsSeen, events, start, end }) {
+  function facts({ members, messages, lost, termsSeen, events, start, end, isLive }) {
     byId("facts").textContent = [
       Words.counted(members.length, "member"),
       Words.counted(termsSeen, "term"),
@@ -285,6 +285,7 @@ const App = (() => {
       Words.counted(events.length, "event"),
     ].join(" · ");
     byId("duration").textContent = Words.duration(end - start);
+    if (isLive) byId("duration").previousElementSibling.textContent = "all records";
   }
 
   /** Prepares the page for printing: light, wide and without controls. */
@@ -309,7 +310,9 @@ const App = (() => {
   }
 
   function start() {
-    app.model = Model.read(JSON.parse(byId("trace").textContent));
+    // The live page puts the trace on the frame in which it shows this page.
+    const trace = byId("trace")?.textContent ?? frameElement.getAttribute("data-trace");
+    app.model = Model.read(JSON.parse(trace));
     const { members, messages, events } = app.model;
     facts(app.model);
     const event = readAddress();

@@ -4,6 +4,16 @@
 const Words = (() => {
   const MS = 1000;
   const SECOND = 1000 * MS;
+  const HOUR = 3600 * SECOND;
+
+  /** Of a live cluster: the members' names by number, and time 0 in milliseconds since 1970. */
+  let names;
+  let origin;
+
+  /** Uses the names and the clock of a trace, if it has them. */
+  function adopt(trace) {
+    ({ names, origin } = trace);
+  }
 
   /** Formats a duration, given in microseconds, with a suitable unit. */
   function duration(us) {
@@ -11,7 +21,10 @@ const Words = (() => {
     if (us < SECOND) return `${trim(us / MS, us < 10 * MS ? 2 : 1)} ms`;
     if (us < 600 * SECOND) return `${trim(us / SECOND, us < 10 * SECOND ? 2 : 1)} s`;
     const seconds = Math.round(us / SECOND);
-    return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
+    if (us < HOUR) return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
+    const hours = Math.floor(us / HOUR);
+    if (hours < 48) return `${hours} h ${Math.floor(seconds / 60) % 60} min`;
+    return `${Math.floor(hours / 24)} d ${hours % 24} h`;
   }
 
   /** Formats a number with a limited number of decimals, without trailing zeros. */
@@ -23,15 +36,26 @@ const Words = (() => {
    * Runs shorter than two seconds use milliseconds, so that a step of a script is one unit.
    */
   function time(us, step, end) {
+    if (origin !== undefined) return timeOfDay(us, step);
     const [unit, name] = end < 2 * SECOND ? [MS, "ms"] : [SECOND, "s"];
     const decimals = Math.max(0, Math.ceil(-Math.log10(step / unit) - 1e-9));
     return `${(us / unit).toFixed(decimals)} ${name}`;
   }
 
-  /** Formats the exact time of an event. */
-  const exact = (us, end) => time(us, us % MS === 0 ? MS : 1, end);
+  /** Formats a time by the reader's clock. Steps of hours get the day in place of seconds. */
+  function timeOfDay(us, step) {
+    const date = new Date(origin + Math.floor(us / MS));
+    const clock = date.toTimeString().slice(0, 8);
+    if (step >= HOUR) return `${date.toDateString().slice(4, 10)} ${clock.slice(0, 5)}`;
+    const decimals = Math.min(3, Math.ceil(-Math.log10(step / SECOND) - 1e-9));
+    const fraction = String(date.getMilliseconds() * MS + Math.floor(us % MS)).padStart(6, "0");
+    return decimals > 0 ? `${clock}.${fraction.slice(0, decimals)}` : clock;
+  }
 
-  const member = (id) => `m${id}`;
+  /** Formats the exact time of an event. */
+  const exact = (us, end) => time(us, us % MS === 0 || origin !== undefined ? MS : 1, end);
+
+  const member = (id) => names?.[id] ?? `m${id}`;
 
   /** Formats a count, for example `1,234`. */
   const count = (number) => number.toLocaleString("en");
@@ -95,7 +119,11 @@ const Words = (() => {
       case "start":
         return { who, text: "starts" };
       case "crash":
-        return { who, text: "crashes", strong: true };
+        return { who, text: what.text ?? "crashes", strong: true };
+      case "unknown":
+        return { who, text: "has no record of this time", quiet: true };
+      case "outage":
+        return { who: "", text: what.text, strong: true };
       case "pause":
         return { who, text: "is paused" };
       case "resume":
@@ -115,7 +143,7 @@ const Words = (() => {
       case "client":
         return { who: `c${what.client}`, text: what.text + (what.member > 0 ? ` (${who})` : "") };
       case "note":
-        return { who: "", text: what.text };
+        return { who, text: what.text };
       default:
         return { who, text: JSON.stringify(what) };
     }
@@ -137,10 +165,12 @@ const Words = (() => {
         return { who: from, text: `→ ${to} ${sent.body}`, kind };
       case "received":
         return { who: to, text: `← ${from} ${sent.body}`, kind, quiet: true };
+      case "unseen":
+        return { who: to, text: `has no record of ${sent.body}`, kind, quiet: true };
       default:
         return { who: from, text: `⇥ ${to} ${sent.body} (lost)`, kind };
     }
   }
 
-  return { duration, time, exact, member, count, counted, links, role, log, event };
+  return { adopt, duration, time, exact, member, count, counted, links, role, log, event };
 })();

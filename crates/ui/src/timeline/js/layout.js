@@ -17,7 +17,7 @@ const Layout = (() => {
   function fixed(model) {
     const rows = model.clientRows.length;
     return {
-      network: model.links.length > 0 ? NETWORK : 0,
+      network: model.links.length + model.outages.length > 0 ? NETWORK : 0,
       notes: model.notes.length > 0 ? NOTES : 0,
       clients: rows > 0 ? rows * CLIENT + 14 : 0,
     };

@@ -3,7 +3,7 @@
 /** List of events. Only visible rows exist as elements. */
 const List = (() => {
   const ROW = 24;
-  const { element, swatch } = Probe;
+  const { swatch } = Probe;
 
   /** Connects the list to its elements. `pick` is called with the number of an event. */
   function bind(app, pick) {

@@ -5,8 +5,8 @@ const Probe = (() => {
   const REACH = 6;
 
   /**
-   * Returns the item under a point: `{ message }`, `{ event }`, `{ links }`, `{ lane, at }` or
-   * nothing.
+   * Returns the item under a point: `{ message }`, `{ event }`, `{ links }`, `{ outage }`,
+   * `{ lane, at }` or nothing.
    */
   function under(scene, x, y) {
     const { model, view, layout } = scene;
@@ -18,7 +18,8 @@ const Probe = (() => {
     const { network } = layout;
     if (y >= network.y && y < network.y + network.height) {
       const links = Model.spanAt(model.links, at);
-      return links ? { links } : undefined;
+      const outage = Model.spanAt(model.outages, at);
+      return (links && { links }) || (outage && { outage });
     }
     const lane = layout.lanes.findIndex(({ top, bottom }) => y >= top && y <= bottom);
     return lane >= 0 ? { lane, at } : undefined;
@@ -49,14 +50,6 @@ const Probe = (() => {
     return near.length > 0 ? near[0].event : undefined;
   }
 
-  /** Creates an element with a class, and text or children. */
-  function element(name, className, ...content) {
-    const made = document.createElement(name);
-    if (className) made.className = className;
-    made.append(...content);
-    return made;
-  }
-
   /** Creates a dash in the colour of a kind. */
   function swatch(kind) {
     const mark = element("i", "swatch");
@@ -68,6 +61,7 @@ const Probe = (() => {
   function tell(model, target) {
     if (target.message !== undefined) return tellMessage(model, target.message);
     if (target.event !== undefined) return tellEvent(model, target.event);
+    if (target.outage) return [element("p", "", target.outage.text)];
     if (target.links) return tellLinks(model, target.links);
     return tellMember(model, target.lane, target.at);
   }
@@ -82,6 +76,7 @@ const Probe = (() => {
       [Model.RECEIVED]: `arrived at ${exact(endAt)}, after ${Words.duration(endAt - sentAt)}`,
       [Model.LOST]: endAt === sentAt ? "lost immediately" : `lost at ${exact(endAt)}`,
       [Model.UNDER_WAY]: "still in flight at the end of the run",
+      [Model.UNSEEN]: "its arrival is in no record",
     };
     const arrived = messages.fate[number] === Model.RECEIVED;
     const lines = [
@@ -136,11 +131,12 @@ const Probe = (() => {
     const member = model.members[lane];
     const state = Model.stateAt(member, at);
     const rounded = Words.time(at, 1, model.end);
+    /** @type {HTMLElement[]} */
     const lines = [element("h3", "", member.name, element("small", "", `at ${rounded}`))];
     if (!state.up) {
       return [...lines, element("p", "", state.began ? "down" : "not started yet")];
     }
-    if (state.role) lines.push(element("p", "", Words.role(state.role)));
+    lines.push(element("p", "", state.role ? Words.role(state.role) : "role unknown"));
     if (state.log) lines.push(logTable(state.log));
     if (state.membership) lines.push(element("p", "body", state.membership));
     const faults = [state.paused && "paused", state.stalled && "disk stalls"].filter(Boolean);
@@ -189,5 +185,5 @@ const Probe = (() => {
     return undefined;
   }
 
-  return { under, tell, element, swatch, consequences, cause };
+  return { under, tell, swatch, consequences, cause };
 })();

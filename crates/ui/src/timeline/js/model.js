@@ -12,6 +12,8 @@ const Model = (() => {
   const UNDER_WAY = 0;
   const RECEIVED = 1;
   const LOST = 2;
+  /** In a live cluster: the receiver has no record of the message. */
+  const UNSEEN = 3;
   /** Number of messages that share an upper limit for their end; see `eachMessage`. */
   const BLOCK = 128;
 
@@ -32,7 +34,7 @@ const Model = (() => {
     return {
       id,
       lane,
-      name: `m${id}`,
+      name: Words.member(id),
       up: [],
       roles: [],
       paused: [],
@@ -77,6 +79,18 @@ const Model = (() => {
       close(member.up, at);
       open(member.up, at);
     },
+    /** In a live cluster: nothing is known of a member until its next event. */
+    unknown(build, { what, at }) {
+      const { up, roles } = build.member(what.member);
+      close(roles, at);
+      if (up.length === 0) open(up, at, { quiet: true });
+    },
+    outage(build, { what, at }) {
+      const { outages } = build.model;
+      // Outages that different members have measured may overlap by a little.
+      if (outages.length > 0) outages.at(-1).to = Math.min(outages.at(-1).to, at);
+      outages.push({ from: at, to: at + what.duration, text: what.text, short: what.short });
+    },
     crash(build, { what, at }) {
       const { up, roles, paused, logs } = build.member(what.member);
       [up, roles, paused].forEach((spans) => close(spans, at));
@@ -99,7 +113,9 @@ const Model = (() => {
       if (member.stalls === 0) close(member.stalled, at);
     },
     role(build, { what, at }, event) {
-      const { roles } = build.member(what.member);
+      const { up, roles } = build.member(what.member);
+      // In a live cluster, the start after a crash may be in no record.
+      if (up.at(-1)?.to <= at && build.model.isLive) open(up, at, { quiet: true });
       close(roles, at);
       open(roles, at, { role: what.role, term: what.term, leader: what.leader, event });
     },
@@ -114,6 +130,7 @@ const Model = (() => {
     sent: readSent,
     received: (build, event, number) => readEnd(build, event, number, RECEIVED),
     lost: (build, event, number) => readEnd(build, event, number, LOST),
+    unseen: (build, event, number) => readEnd(build, event, number, UNSEEN),
     links(build, { what, at }) {
       close(build.model.links, at);
       const { broken } = what;
@@ -126,8 +143,8 @@ const Model = (() => {
       build.model.requests.push({ at, event, client: what.client, failed });
     },
     note(build, { what, at }, event) {
-      const who = /^m(\d+)\b/.exec(what.text);
-      const lane = who ? build.lanes.get(Number(who[1])) : undefined;
+      const named = /^m(\d+)\b/.exec(what.text);
+      const lane = build.lanes.get(what.member ?? Number(named?.[1]));
       const notes = lane === undefined ? build.model.notes : build.model.members[lane].notes;
       notes.push({ at, text: what.text, event });
     },
@@ -173,19 +190,22 @@ const Model = (() => {
   /** Builds the model of a trace. */
   function read(trace) {
     const { events } = trace;
+    Words.adopt(trace);
     const members = memberIds(events).map(newMember);
     const sent = events.reduce((count, { what }) => count + (what.kind === "sent" ? 1 : 0), 0);
     const first = events.length > 0 ? events[0].at : 0;
     const model = {
       title: trace.title,
+      isLive: trace.origin !== undefined,
       events,
       start: first,
-      end: events.reduce((end, { at }) => Math.max(end, at), first),
+      end: events.reduce((end, { at }) => Math.max(end, at), trace.end ?? first),
       members,
       messages: newMessages(sent),
       /** Number of the message for each event, or -1. */
       messageOf: new Int32Array(events.length).fill(-1),
       links: [],
+      outages: [],
       notes: [],
       /** Requests and answers of clients, each with its `row`. */
       requests: [],
@@ -279,5 +299,5 @@ const Model = (() => {
     };
   }
 
-  return { UNDER_WAY, RECEIVED, LOST, read, eachMessage, lastBefore, spanAt, stateAt };
+  return { UNDER_WAY, RECEIVED, LOST, UNSEEN, read, eachMessage, lastBefore, spanAt, stateAt };
 })();

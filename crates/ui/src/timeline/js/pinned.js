@@ -2,8 +2,6 @@
 
 /** Detailed texts: the tooltip, the pinned item, and the states of members. */
 const Pinned = (() => {
-  const { element } = Probe;
-
   /** Shows the tooltip for the item under the pointer. */
   function tip(app, target, x, y) {
     const box = document.getElementById("tip");
@@ -75,7 +73,8 @@ const Pinned = (() => {
       return made;
     };
     const { network, notes } = layout;
-    if (network.height > 0) label("row-name", network.y, network.height, "broken links");
+    const troubles = model.outages.length > 0 ? "no writes" : "broken links";
+    if (network.height > 0) label("row-name", network.y, network.height, troubles);
     if (notes.height > 0) label("row-name", notes.y, notes.height, "notes");
     app.cards = model.members.map((member, lane) => {
       const { top, bottom } = layout.lanes[lane];
@@ -102,7 +101,7 @@ const Pinned = (() => {
       const name = state.role ? state.role.role : "";
       role.dataset.role = state.up ? name : "down";
       if (!state.up) role.textContent = state.began ? "down" : "not yet";
-      else role.textContent = state.role ? `${name} ${state.role.term}` : "";
+      else role.textContent = state.role ? `${name} ${state.role.term}` : "no record";
       const { last, last_term: term, committed } = state.log || {};
       log.textContent = state.up && state.log ? `${last}@${term} c${committed}` : "";
     });

@@ -1,0 +1,207 @@
+/** The browser for keys and their history. */
+
+import { call } from "./api.js";
+import {
+  bytes,
+  count,
+  hex,
+  hexDump,
+  keyText,
+  number,
+  parseKey,
+  shortKey,
+  size,
+  toArray,
+  valueText,
+} from "./format.js";
+import {
+  address,
+  button,
+  card,
+  crumbs,
+  empty,
+  failure,
+  link,
+  muted,
+  withAttributes,
+} from "./widgets.js";
+
+/** Time limit for a whole value, in milliseconds. */
+const TIMEOUT = 60_000;
+
+/** Length of a binary value up to which it is shown, in bytes. A download has all of it. */
+const DUMP_MAX = 64 * 1024;
+
+export function open(root, first) {
+  const [list, detail] = [element("div", "key-list"), element("div", "key-detail")];
+  const revision = muted();
+  const listCard = card("Keys", revision, search(first.prefix), crumbs("keys", first.prefix), list);
+  root.append(element("div", "browser", listCard, detail));
+  let selected = "";
+
+  function mark() {
+    const href = address("keys", { prefix: first.prefix, key: selected });
+    for (const row of list.querySelectorAll("a")) {
+      row.setAttribute(
+        "aria-current",
+        String(selected !== "" && row.getAttribute("href") === href),
+      );
+    }
+  }
+
+  function select({ key }) {
+    selected = key;
+    mark();
+    detail.replaceChildren(
+      key ? history(key) : empty("Choose a key to see its value and history."),
+    );
+    if (key) detail.scrollIntoView({ block: "nearest" });
+  }
+
+  paged(list, "More keys", async (from) => {
+    const page = await call("keys", { prefix: btoa(first.prefix), from });
+    revision.textContent = `Revision ${count(page.revision)}`;
+    const rows = (page.rows ?? []).map((row) => keyRow(row, first.prefix));
+    setTimeout(mark);
+    const none = "No key that you may read has this prefix.";
+    return { rows: rows.length > 0 || from ? rows : [empty(none)], next: page.next };
+  });
+  select(first);
+  return {
+    /** Keeps the list if only the key changes. */
+    move(place) {
+      if (place.prefix !== first.prefix) return false;
+      select(place);
+      return true;
+    },
+  };
+}
+
+/** Fills a box page by page. `load` returns the rows of a page, and where the next one begins. */
+async function paged(box, label, load, from) {
+  const waiting = box.appendChild(empty("Loading…"));
+  try {
+    const { rows, next } = await load(from);
+    waiting.replaceWith(...rows);
+    // The button that had the focus is gone.
+    if (from && rows.length > 0) withAttributes(rows[0], { tabindex: 0 }).focus();
+    if (!next) return;
+    const more = box.appendChild(
+      button(
+        "more",
+        () => {
+          more.remove();
+          paged(box, label, load, next);
+        },
+        label,
+      ),
+    );
+  } catch (error) {
+    waiting.replaceWith(failure(error));
+  }
+}
+
+function search(prefix) {
+  const input = withAttributes(element("input", "key"), {
+    "aria-label": "Prefix of keys",
+    placeholder: "Prefix; \\xNN for any byte",
+    autocapitalize: "none",
+    spellcheck: false,
+    value: keyText(prefix),
+  });
+  const form = element("form", "search", input, element("button", "", "List"));
+  form.addEventListener("submit", (event) => {
+    event.preventDefault();
+    location.hash = address("keys", { prefix: parseKey(input.value) });
+  });
+  return form;
+}
+
+function keyRow(row, prefix) {
+  const key = bytes(row.key);
+  const label = element("span", "key", shortKey(key.slice(prefix.lastIndexOf("/") + 1) || key));
+  return row.keys
+    ? link(
+        address("keys", { prefix: key }),
+        "folder",
+        label,
+        muted(Words.counted(number(row.keys), "key")),
+      )
+    : link(address("keys", { prefix, key }), "", label, muted(size(row.value_bytes)));
+}
+
+function history(key) {
+  const versions = element("div", "versions");
+  paged(versions, "Older versions", async (revision) => {
+    const page = await call("history", { key: btoa(key), revision });
+    const found = page.versions ?? [];
+    const rows = found.map((one, place) => version(key, one, !revision && place === 0));
+    if (page.more) return { rows, next: String(BigInt(found.at(-1).revision) - 1n) };
+    if (found.length === 0 && !revision) rows.push(empty("This key does not exist."));
+    if (page.compacted_revision) {
+      rows.push(
+        empty(`The history before revision ${count(page.compacted_revision)} is compacted.`),
+      );
+    }
+    return { rows, next: undefined };
+  });
+  return card(element("span", "key", keyText(key)), "", versions);
+}
+
+function version(key, found, isLatest) {
+  const title = element("b", "", `Revision ${count(found.revision)}`);
+  if (!found.version) {
+    return element("article", "", element("h3", "", title, element("span", "tag bad", "deleted")));
+  }
+  const facts = [`version ${count(found.version)}`, size(found.value_bytes)];
+  if (found.lease) facts.push(`lease ${hex(found.lease)}`);
+  const tag = isLatest ? element("span", "tag", "latest") : "";
+  const body = element("div", "", ...value(bytes(found.value), number(found.value_bytes)));
+  const whole = (use) => async () => {
+    try {
+      const request = { key: btoa(key), revision: found.revision, whole: true };
+      const [same] = (await call("history", request, TIMEOUT)).versions ?? [];
+      if (same?.revision === found.revision) use(bytes(same.value));
+      else body.append(empty("This version has been compacted."));
+    } catch (error) {
+      body.append(failure(error));
+    }
+  };
+  const actions = element(
+    "span",
+    "aside",
+    button(
+      "",
+      whole((raw) => download(raw, found.revision)),
+      "Download",
+    ),
+  );
+  if (bytes(found.value).length < number(found.value_bytes)) {
+    const showAll = (raw) => body.replaceChildren(...value(raw, raw.length));
+    actions.prepend(button("", whole(showAll), "Show all"));
+  }
+  return element(
+    "article",
+    "",
+    element("h3", "", title, tag, muted(facts.join(" · ")), actions),
+    body,
+  );
+}
+
+/** Shows a value or its beginning: as text if it is one, otherwise in hexadecimal. */
+function value(raw, length) {
+  if (length === 0) return [muted("The value is empty.")];
+  const text = valueText(raw, raw.length < length);
+  const shown = text === undefined ? raw.slice(0, DUMP_MAX) : raw;
+  const block = element("pre", text === undefined ? "binary" : "", text ?? hexDump(shown));
+  block.tabIndex = 0;
+  return shown.length < length
+    ? [block, muted(`These are the first ${size(shown.length)}.`)]
+    : [block];
+}
+
+function download(raw, revision) {
+  const href = URL.createObjectURL(new Blob([toArray(raw)], { type: "application/octet-stream" }));
+  withAttributes(link(href, ""), { download: `value-${revision}.bin` }).click();
+  setTimeout(() => URL.revokeObjectURL(href), TIMEOUT);
+}
