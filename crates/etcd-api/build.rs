@@ -8,7 +8,7 @@ use protox::prost_reflect::prost::Message;
 
 const PROTO: &str = "../../proto";
 
-const FILES: [&str; 14] = [
+const FILES: [&str; 15] = [
     "authpb/auth.proto",
     "etcdserverpb/auth.proto",
     "etcdserverpb/cluster.proto",
@@ -20,6 +20,7 @@ const FILES: [&str; 14] = [
     "holdfast/v1/admission.proto",
     "holdfast/v1/backups.proto",
     "holdfast/v1/following.proto",
+    "holdfast/v1/inspection.proto",
     "holdfast/v1/usage.proto",
     "v3electionpb/v3election.proto",
     "v3lockpb/v3lock.proto",

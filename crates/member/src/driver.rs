@@ -32,6 +32,7 @@ use crate::linger::Linger;
 use crate::log_writer::LogWriter;
 use crate::peer::{Dismissal, Local, Peers};
 use crate::random::random;
+use crate::recorder::Recorder;
 use crate::tick_clock::{self, TickClock};
 
 /// What to do with a member whose data was lost.
@@ -91,6 +92,7 @@ pub struct Driver {
     /// Whether this process is known to be the member, and not a copy.
     is_member: bool,
     absence: AbsenceLog,
+    recorder: Recorder,
 }
 
 impl Driver {
@@ -105,7 +107,9 @@ impl Driver {
         let published = replica.published();
         let mut peers = Peers::new(local.clone());
         peers.follow(&published);
+        let me = MemberId(shared.identity.member_id);
         Ok(Driver {
+            recorder: Recorder::new(me, shared.record.clone(), &published),
             replica,
             log_writer: LogWriter::start(shared.clone(), metrics.clone())?,
             shared,
@@ -188,6 +192,7 @@ impl Driver {
             let inspections = self.shared.inbox.take(&mut self.events);
             // After the requests were taken: so a lease that is valid now is valid for them.
             let now = tick_clock::now();
+            self.recorder.on_events(&self.events, &self.published, now);
             if self.tick_clock.take_late(now) {
                 self.replica.feed(Event::TicksLate);
             }
@@ -222,6 +227,10 @@ impl Driver {
             let millis = passed.as_millis();
             warn!(millis, "tick came late: the process was paused or is overloaded");
             self.replica.feed(Event::Paused);
+            self.recorder.on_pause(passed - self.tick);
+        }
+        if let Some(since) = self.writing_since {
+            self.recorder.on_syncing(since.elapsed());
         }
         self.check_address();
         self.replica.feed(Event::Tick);
@@ -286,7 +295,9 @@ impl Driver {
             if let Event::Written(_) = event
                 && let Some(since) = self.writing_since.take()
             {
-                self.linger.on_written(since.elapsed());
+                let duration = since.elapsed();
+                self.linger.on_written(duration);
+                self.recorder.on_synced(duration);
             }
             self.replica.feed(event);
         }
@@ -335,7 +346,11 @@ impl Driver {
 
     fn perform(&mut self, output: Output) {
         let Output { published, messages, replies, jobs, removed } = output;
+        if let Some(published) = &published {
+            self.recorder.on_published(&self.published, published);
+        }
         if !messages.is_empty() {
+            self.recorder.on_outgoing(&messages);
             self.refused.extend(self.peers.send(messages));
         }
         if let Some(published) = published {

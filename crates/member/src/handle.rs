@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 use raft::membership::Change;
 use raft::{EntryId, MemberId};
 use replica::{
@@ -23,7 +24,9 @@ use crate::features::{Feature, Features};
 use crate::inbox::Inbox;
 use crate::peer_faults::PeerFaults;
 use crate::reached::Reached;
+use crate::record::Record;
 use crate::remembered::Remembered;
+use crate::tick_clock;
 use crate::token_uses::TokenUses;
 use crate::weight::weight;
 
@@ -58,6 +61,8 @@ pub struct Shared {
     pub(crate) peer_faults: PeerFaults,
     /// Since when each peer is connected.
     pub(crate) reached: Reached,
+    /// Elections and faults that this member has seen.
+    pub(crate) record: Arc<Mutex<Record>>,
     bulk: Bulk,
     pub(crate) features: Features,
     pub(crate) address: Address,
@@ -93,6 +98,7 @@ impl Shared {
             inbox: Inbox::default(),
             peer_faults: PeerFaults::default(),
             reached: Reached::default(),
+            record: Arc::new(Mutex::new(Record::new(tick_clock::now()))),
             bulk: Bulk::default(),
             features: Features::default(),
             address,
@@ -179,6 +185,19 @@ impl Handle {
     #[must_use]
     pub fn connected_for(&self, peer: u64) -> Option<Duration> {
         self.shared.reached.duration(peer)
+    }
+
+    /// Returns the elections and faults that this member has seen.
+    #[must_use]
+    pub fn record(&self) -> etcd_api::holdfast::Record {
+        self.shared.record.lock().read(self.identity().member_id, tick_clock::now())
+    }
+
+    /// Returns how long this member has run, and how many events it has recorded in that time.
+    #[must_use]
+    pub fn recorded(&self) -> (Duration, u64) {
+        let record = self.shared.record.lock();
+        (record.uptime(tick_clock::now()), record.len())
     }
 
     /// Returns a channel that changes after each publication. Watches follow it.

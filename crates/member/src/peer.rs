@@ -44,6 +44,7 @@ mod link;
 mod listen;
 mod net;
 mod outbox;
+mod questions;
 mod reverse;
 mod snapshot;
 mod wire;
@@ -51,7 +52,7 @@ mod wire;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::Mutex;
 use raft::{Body, MemberId, Message};
@@ -75,6 +76,7 @@ pub use listen::{accept, bind};
 use net::Stream;
 pub use net::{CallError, ClientTls};
 use outbox::Posted;
+pub use questions::{Answerer, PeerAnswer, Unanswered};
 use reverse::ReverseConnections;
 
 /// What connections need to know about the local member.
@@ -103,6 +105,10 @@ pub struct Local {
     dismissed: OnceLock<Dismissal>,
     /// Wakes the links that wait to connect, because a peer has asked to be called.
     call_wanted: Notify,
+    /// The links to the peers, for questions. The driver owns them.
+    links: Mutex<HashMap<u64, Weak<Link>>>,
+    /// Answers the questions of peers, once all parts of the member have started.
+    answerer: OnceLock<Answerer>,
 }
 
 /// Why a peer permanently refuses messages from this member.
@@ -139,7 +145,24 @@ impl Local {
             removed_peers: watch::Sender::default(),
             dismissed: OnceLock::new(),
             call_wanted: Notify::new(),
+            links: Mutex::default(),
+            answerer: OnceLock::new(),
         })
+    }
+
+    /// Sets the function that answers the questions of peers.
+    pub fn set_answerer(&self, answerer: Answerer) {
+        assert!(self.answerer.set(answerer).is_ok(), "a member has one answerer");
+    }
+
+    /// Asks a peer about a topic, on the connection for messages.
+    ///
+    /// # Errors
+    ///
+    /// See [`Unanswered`].
+    pub async fn ask(&self, peer: u64, topic: u8) -> Result<PeerAnswer, Unanswered> {
+        let link = self.links.lock().get(&peer).and_then(Weak::upgrade);
+        link.ok_or(Unanswered::NotConnected)?.ask(topic).await
     }
 
     /// Returns this member's greeting for a peer.
@@ -300,6 +323,7 @@ impl Peers {
             let stays = known.contains_key(&id.0) || published.membership.contains(*id);
             if !stays {
                 link.end();
+                self.local.links.lock().remove(&id.0);
                 self.local.metrics.network.forget_peer(id.0);
                 self.local.shared.peer_faults.clear(id.0);
             }
@@ -311,6 +335,7 @@ impl Peers {
                 Some(link) => link.move_to(urls),
                 None => {
                     let link = Link::start(MemberId(id), urls, self.local.clone());
+                    self.local.links.lock().insert(id, Arc::downgrade(&link));
                     self.links.insert(MemberId(id), link);
                 }
             }

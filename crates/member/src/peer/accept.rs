@@ -18,13 +18,13 @@ use transport::pages::Pages;
 
 use super::frame::{
     PeerFrame, SUPPORTS_HISTORIES, SUPPORTS_REPORTS, SUPPORTS_REPORTS_TOO, SUPPORTS_USERS,
-    put_introduction, put_pong, put_timed_pong, read_frame,
+    put_answer, put_introduction, put_pong, put_timed_pong, read_frame,
 };
 use super::hello::{self, Hello, ListedMember, MemberList, Purpose, Verdict};
 use super::net::{Frames, HELLO_TIMEOUT, HelloError, Silence, Stream, read_hello};
 use super::outbox::Outbox;
 use super::wire::put_frame;
-use super::{Dismissal, Local, snapshot};
+use super::{Dismissal, Local, questions, snapshot};
 use crate::counters::PeerMetrics;
 use crate::handle::unix_millis;
 use crate::random::jitter;
@@ -355,14 +355,33 @@ impl Caller<'_> {
             | PeerFrame::Verdict(_)
             | PeerFrame::SnapshotWaits
             | PeerFrame::TimedPong(..)
-            | PeerFrame::Tokens(_) => {}
+            | PeerFrame::Tokens(_)
+            | PeerFrame::Answer(..) => {}
         }
         self.has_told_support = true;
         self.local.shared.features.set(self.from, self.supports);
         self.local.on_connection(self.from, self.supports == Feature::Reports);
     }
 
+    /// Answers a question. Another thread prepares the answer, because that may block.
+    fn on_question(&self, number: u64, topic: u8) {
+        // A member that is still starting does not answer.
+        let Some(answerer) = self.local.answerer.get().cloned() else { return };
+        let outbox = self.outbox.clone();
+        spawn_blocking(move || {
+            let answer = answerer(topic);
+            outbox.post_frame(|out| match &answer {
+                Some(answer) => put_answer(out, number, answer),
+                None => put_pong(out, number),
+            });
+            outbox.flush();
+        });
+    }
+
     fn on_ping(&self, number: u64) {
+        if let Some(topic) = questions::topic(number) {
+            return self.on_question(number, topic);
+        }
         self.outbox.post_frame(|out| match number {
             SUPPORTS_REPORTS => put_pong(out, SUPPORTS_REPORTS_TOO),
             _ if self.supports < Feature::Reports => put_pong(out, number),
@@ -405,6 +424,7 @@ impl Caller<'_> {
                 },
                 PeerFrame::Pong(_)
                 | PeerFrame::TimedPong(..)
+                | PeerFrame::Answer(..)
                 | PeerFrame::Introduction { .. }
                 | PeerFrame::SnapshotWaits => {
                     anyhow::bail!("the caller sent a frame that only the called peer may send")

@@ -9,6 +9,7 @@
 //!   messages 1…8, 200 ping 8         ───►     the first pings tell what the caller supports
 //!                                    ◄───      201 pong 8; 205 pong 8 and the time 8
 //!   206 tokens in use                ───►
+//!                                    ◄───      207 answer to a ping that is a question 8, its bytes
 //!                                    ◄───      messages 1…8, 204 a snapshot is ready to be fetched
 //! ```
 //!
@@ -23,7 +24,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use replica::PeerMessage;
 
-use super::bytes::{Reader, WireError, put_i64, put_list, put_u8, put_u64};
+use super::bytes::{Reader, WireError, put_bytes, put_i64, put_list, put_u8, put_u64};
 use super::hello::{self, Verdict};
 use super::wire::{message, put_frame};
 
@@ -62,6 +63,8 @@ pub(crate) enum PeerFrame {
     TimedPong(u64, i64),
     /// Tokens of users, each with the time that it has left.
     Tokens(Vec<(u64, Duration)>),
+    /// The answer to a ping that is a question: see the module `questions`.
+    Answer(u64, Bytes),
 }
 
 const PING: u8 = 200;
@@ -71,6 +74,7 @@ const VERDICT: u8 = 203;
 const SNAPSHOT_WAITS: u8 = 204;
 const TIMED_PONG: u8 = 205;
 const TOKENS: u8 = 206;
+const ANSWER: u8 = 207;
 
 /// Reads the body of a frame on a connection for messages.
 pub(crate) fn read_frame(body: Bytes) -> Result<PeerFrame, WireError> {
@@ -89,6 +93,7 @@ pub(crate) fn read_frame(body: Bytes) -> Result<PeerFrame, WireError> {
             let token = |from: &mut Reader| Ok((from.u64()?, Duration::from_millis(from.u64()?)));
             fields(body, |from| from.list(token)).map(PeerFrame::Tokens)
         }
+        Some(&ANSWER) => fields(body, |from| Ok(PeerFrame::Answer(from.u64()?, from.bytes()?))),
         Some(_) | None => message(body).map(PeerFrame::Message),
     }
 }
@@ -109,6 +114,15 @@ pub(crate) fn put_timed_pong(out: &mut Vec<u8>, number: u64, unix_millis: i64) {
         put_u8(out, TIMED_PONG);
         put_u64(out, number);
         put_i64(out, unix_millis);
+    });
+}
+
+/// Appends the answer to a question, as a frame.
+pub(crate) fn put_answer(out: &mut Vec<u8>, number: u64, answer: &[u8]) {
+    put_frame(out, |out| {
+        put_u8(out, ANSWER);
+        put_u64(out, number);
+        put_bytes(out, answer);
     });
 }
 

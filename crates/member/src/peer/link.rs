@@ -24,6 +24,7 @@ use super::frame::{
 use super::hello::{Purpose, Verdict};
 use super::net::{Frames, Silence, Stream};
 use super::outbox::{Outbox, Posted};
+use super::questions::{self, PeerAnswer, Questions, Unanswered};
 use super::{Dismissal, Local, snapshot};
 use crate::clocks::SKEW_MILLIS_MIN;
 use crate::counters::PeerMetrics;
@@ -64,6 +65,7 @@ pub(crate) struct Link {
     id: MemberId,
     local: Arc<Local>,
     outbox: Outbox,
+    questions: Questions,
     /// The peer's URLs. Empty once the link has ended.
     urls: watch::Sender<Vec<Url>>,
     gone: AtomicBool,
@@ -77,6 +79,7 @@ impl Link {
         let link = Arc::new(Link {
             id,
             outbox: Outbox::default(),
+            questions: Questions::default(),
             urls: watch::Sender::new(urls),
             gone: AtomicBool::new(false),
             metrics: local.metrics.network.peer(id.0),
@@ -125,6 +128,11 @@ impl Link {
     pub(crate) fn flush(&self) {
         let sent = self.outbox.flush();
         self.metrics.sent_bytes.add(sent as u64);
+    }
+
+    /// Asks the peer about a topic.
+    pub(crate) async fn ask(&self, topic: u8) -> Result<PeerAnswer, Unanswered> {
+        self.questions.ask(&self.outbox, topic).await
     }
 
     /// Returns whether the peer can be reached on a connection of either side.
@@ -270,6 +278,7 @@ impl Link {
         self.outbox.post_frame(|out| put_ping(out, SUPPORTS_HISTORIES));
         self.outbox.post_frame(|out| put_ping(out, SUPPORTS_REPORTS));
         self.outbox.flush();
+        self.questions.open();
         let mut session = Session::default();
         tokio::select! {
             () = self.outbox.drain() => {}
@@ -280,6 +289,7 @@ impl Link {
             }
             _ = urls.changed() => {}
         }
+        self.questions.close();
         self.outbox.disconnect();
         self.metrics.connected.set(0);
         self.metrics.disconnected.increment();
@@ -334,6 +344,12 @@ impl Link {
                     self.tell_tokens(session);
                     self.outbox.flush();
                     local.on_connection(peer, true);
+                }
+                PeerFrame::Answer(number, body) => self.questions.on_answer(number, Some(body)),
+                PeerFrame::Pong(number) | PeerFrame::TimedPong(number, _)
+                    if questions::topic(number).is_some() =>
+                {
+                    self.questions.on_answer(number, None);
                 }
                 PeerFrame::Pong(sent) => self.metrics.round_trip.observe(self.since(sent)),
                 PeerFrame::TimedPong(sent, theirs) => self.on_timed_pong(sent, theirs, session),
