@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use http::header::CONTENT_TYPE;
-use http::{Request, Response, Uri, Version};
+use http::{HeaderMap, Request, Response, Uri, Version};
 use hyper::body::Incoming;
 use parking_lot::Mutex;
 use tonic::Status;
@@ -20,7 +20,7 @@ use self::traced::TracedCall;
 use crate::gateway::{self, Gateway, websocket};
 use crate::listener::Serves;
 use crate::memory::{Account, Charge};
-use crate::pages::{Channel, PageFuture, Pages};
+use crate::pages::{Channel, PageFuture, Pages, site};
 use crate::peer::Peer;
 use crate::request::{Held, MessageSource, RequestBody, take_held};
 use crate::routes::{Call, Routes};
@@ -32,6 +32,9 @@ const CALL_BYTES: usize = 4096;
 
 /// Memory that a header counts as, without its name and value, in bytes.
 const HEADER_BYTES: usize = 96;
+
+/// The gateway for the calls of the live page, whose longest part is a key.
+const PAGE_GATEWAY: Gateway = Gateway { document_bytes_max: 4 << 20 };
 
 /// Dispatches the requests of one connection.
 #[derive(Clone)]
@@ -112,6 +115,7 @@ impl Dispatch {
         if !is_call {
             clean_path(request.uri_mut());
             return match self.gateway {
+                _ if site::has(request.uri().path()) => self.answer_site(request),
                 Some(gateway) if gateway::has(request.uri().path()) => {
                     self.answer_json(request, gateway)
                 }
@@ -151,10 +155,30 @@ impl Dispatch {
         if let Some(answer) = self.pages.refuse(&request, self.channel).or_else(foreign) {
             return Pending::Page(Box::pin(std::future::ready(answer)));
         }
+        if let Some(session) = session {
+            let account = Arc::clone(&self.account);
+            let (response, begun) = gateway.upgrade(request, account, self.service());
+            *session.lock() = begun;
+            return known(response);
+        }
         let headers = self.pages.headers(&request);
+        self.call_gateway(request, gateway, headers)
+    }
+
+    /// Answers a request for a file or a call of the live page.
+    #[cold]
+    fn answer_site(&self, request: Request<Incoming>) -> Pending {
+        match self.pages.answer_site(&request, self.channel) {
+            Some(answer) => Pending::Page(Box::pin(std::future::ready(answer))),
+            None => self.call_gateway(request, PAGE_GATEWAY, site::headers()),
+        }
+    }
+
+    /// Returns the function with which the gateway calls a service.
+    fn service(&self) -> impl FnOnce(Request<tonic::body::Body>) -> gateway::Pending + use<> {
         let (routes, peer) = (Arc::clone(&self.routes), Arc::clone(&self.peer));
         let account = Arc::clone(&self.account);
-        let call = move |request: Request<tonic::body::Body>| -> gateway::Pending {
+        move |request| {
             let (mut parts, body) = request.into_parts();
             parts.extensions.insert(peer);
             let body = RequestBody::new(MessageSource::Converted(body), parts.uri.path(), account);
@@ -168,13 +192,18 @@ impl Dispatch {
                     }
                 }
             })
-        };
-        if let Some(session) = session {
-            let (response, begun) = gateway.upgrade(request, Arc::clone(&self.account), call);
-            *session.lock() = begun;
-            return known(response);
         }
-        let answer = gateway.answer(request.map(tonic::body::Body::new), &self.account, call);
+    }
+
+    /// Passes a request to the gateway, and adds `headers` to the response.
+    fn call_gateway(
+        &self,
+        request: Request<Incoming>,
+        gateway: Gateway,
+        headers: HeaderMap,
+    ) -> Pending {
+        let request = request.map(tonic::body::Body::new);
+        let answer = gateway.answer(request, &self.account, self.service());
         Pending::Json(Box::pin(async move {
             let mut response = answer.await;
             response.headers_mut().extend(headers);

@@ -9,6 +9,7 @@
 //! | `/members` | the member list; only at the addresses for peers, which also have `/version` |
 //! | `/metrics` | metrics for Prometheus |
 //! | `/debug/vars` | variables of the process, as JSON |
+//! | `/ui/` | the live page (`site`); only on client URLs |
 //!
 //! Texts, codes and headers are etcd's, because probes and scripts compare them. The pages get
 //! their data from a [`Health`], which the member implements.
@@ -22,6 +23,7 @@ mod access;
 mod checks;
 mod page;
 mod query;
+pub(crate) mod site;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -37,6 +39,7 @@ use http_body_util::Full;
 
 pub use access::Channel;
 pub use checks::{Check, Probe};
+pub use site::Files;
 
 use access::Access;
 use checks::Answerer;
@@ -141,19 +144,36 @@ pub struct Pages {
     health: Arc<dyn Health>,
     read_timeout: Duration,
     access: Access,
+    /// The files of the live page; `None` if it is off.
+    site: Option<Files>,
 }
 
 impl Pages {
     /// Creates the pages of a member. Reads that take longer than `read_timeout` fail.
     #[must_use]
     pub fn new(health: Arc<dyn Health>, read_timeout: Duration) -> Pages {
-        Pages { health, read_timeout, access: Access::all() }
+        Pages { health, read_timeout, access: Access::all(), site: None }
     }
 
     /// Restricts the requests on client URLs that are answered.
     #[must_use]
     pub fn restricted(self, security: &HttpSecurity) -> Pages {
         Pages { access: Access::new(security), ..self }
+    }
+
+    /// Serves the live page with these files, unless there are none.
+    #[must_use]
+    pub fn with_site(self, site: Option<Files>) -> Pages {
+        Pages { site, ..self }
+    }
+
+    /// Answers a request for the live page. Returns `None` for a call that may go to the gateway.
+    pub(crate) fn answer_site<B>(
+        &self,
+        request: &Request<B>,
+        channel: Channel,
+    ) -> Option<Response<Full<Bytes>>> {
+        self.access.answer(request, channel).or_else(|| site::answer(self.site, request))
     }
 
     /// Returns the answer for addresses without pages.

@@ -7,6 +7,8 @@ use etcd_api::DESCRIPTORS;
 use prost_reflect::{DescriptorPool, MessageDescriptor};
 use tonic::Status;
 
+use crate::pages::site;
+
 /// Paths below `/v3/`, with the path of the gRPC method.
 const PATHS: &[(&str, &str)] = &[
     ("kv/range", "/etcdserverpb.KV/Range"),
@@ -53,6 +55,7 @@ const PATHS: &[(&str, &str)] = &[
     ("auth/role/delete", "/etcdserverpb.Auth/RoleDelete"),
     ("auth/role/grant", "/etcdserverpb.Auth/RoleGrantPermission"),
     ("auth/role/revoke", "/etcdserverpb.Auth/RoleRevokePermission"),
+    ("usage/prefixes", "/holdfast.v1.Usage/Prefixes"),
     ("lock/lock", "/v3lockpb.Lock/Lock"),
     ("lock/unlock", "/v3lockpb.Lock/Unlock"),
     ("election/campaign", "/v3electionpb.Election/Campaign"),
@@ -60,6 +63,17 @@ const PATHS: &[(&str, &str)] = &[
     ("election/leader", "/v3electionpb.Election/Leader"),
     ("election/observe", "/v3electionpb.Election/Observe"),
     ("election/resign", "/v3electionpb.Election/Resign"),
+];
+
+/// Paths below `/ui/api/`, for the live page. None of these methods writes.
+const PAGE_PATHS: &[(&str, &str)] = &[
+    ("overview", "/holdfast.v1.Inspection/Overview"),
+    ("timeline", "/holdfast.v1.Inspection/Timeline"),
+    ("delays", "/holdfast.v1.Inspection/Delays"),
+    ("keys", "/holdfast.v1.Inspection/Keys"),
+    ("history", "/holdfast.v1.Inspection/History"),
+    ("usage", "/holdfast.v1.Usage/Prefixes"),
+    ("login", "/etcdserverpb.Auth/Authenticate"),
 ];
 
 /// Number of messages in one direction.
@@ -82,10 +96,14 @@ pub(super) struct Method {
     pub(super) answers: Shape,
 }
 
-static METHODS: LazyLock<HashMap<&str, Method>> = LazyLock::new(|| {
-    let pool = DescriptorPool::decode(DESCRIPTORS).expect("the build has checked them");
-    PATHS.iter().map(|(path, method)| (*path, Method::new(&pool, method))).collect()
-});
+static POOL: LazyLock<DescriptorPool> =
+    LazyLock::new(|| DescriptorPool::decode(DESCRIPTORS).expect("the build has checked them"));
+static METHODS: LazyLock<HashMap<&str, Method>> = LazyLock::new(|| by_path(PATHS));
+static PAGE_METHODS: LazyLock<HashMap<&str, Method>> = LazyLock::new(|| by_path(PAGE_PATHS));
+
+fn by_path(paths: &[(&'static str, &'static str)]) -> HashMap<&'static str, Method> {
+    paths.iter().map(|(path, method)| (*path, Method::new(&POOL, method))).collect()
+}
 
 impl Method {
     fn new(pool: &DescriptorPool, path: &'static str) -> Method {
@@ -112,7 +130,8 @@ pub(super) fn nth(number: usize) -> &'static Method {
 /// Returns the method that a request calls, or the refusal if there is none.
 pub(super) fn find(verb: &http::Method, path: &str) -> Result<&'static Method, Status> {
     let below = path.strip_prefix("/v3/").or_else(|| path.strip_prefix("/v3beta/"));
-    let Some(method) = below.and_then(|path| METHODS.get(path)) else {
+    let of_page = || PAGE_METHODS.get(path.strip_prefix(site::CALLS)?);
+    let Some(method) = below.and_then(|path| METHODS.get(path)).or_else(of_page) else {
         return Err(Status::not_found("Not Found"));
     };
     if verb != http::Method::POST {
@@ -130,6 +149,7 @@ mod tests {
     #[test]
     fn every_path_has_a_method() {
         assert_eq!(METHODS.len(), PATHS.len());
+        assert_eq!(PAGE_METHODS.len(), PAGE_PATHS.len());
         let watch = find(&http::Method::POST, "/v3beta/watch").unwrap();
         assert_eq!((watch.requests, watch.answers), (Shape::Stream, Shape::Stream));
     }
@@ -138,6 +158,7 @@ mod tests {
     fn other_paths_and_verbs_are_refused_with_the_codes_of_etcd() {
         for (verb, path, code) in [
             (http::Method::POST, "/v3/kv/rang", Code::NotFound),
+            (http::Method::POST, "/ui/api/kv/put", Code::NotFound),
             (http::Method::GET, "/v3/kv/range", Code::Unimplemented),
         ] {
             assert_eq!(find(&verb, path).unwrap_err().code(), code, "{verb} {path}");
