@@ -42,9 +42,15 @@ impl Process {
             ..Process::default()
         };
         process.read_stat(&read("/proc/self/stat"), boot_seconds(&read("/proc/stat")));
-        process.resident_bytes = resident_bytes(&read("/proc/self/status")).unwrap_or(0);
+        process.resident_bytes = Process::resident_bytes().unwrap_or(0);
         (process.received_bytes, process.sent_bytes) = network_bytes(&read("/proc/self/net/dev"));
         process
+    }
+
+    /// Reads only the resident memory in bytes, which is much cheaper than all metrics.
+    #[must_use]
+    pub fn resident_bytes() -> Option<u64> {
+        resident_bytes(&fs::read_to_string("/proc/self/status").ok()?)
     }
 
     /// Parses `/proc/self/stat` (`proc_pid_stat(5)`). Its second field, in parentheses, may contain

@@ -19,15 +19,22 @@ impl Volume {
         Volume { data_dir: data_dir.to_owned() }
     }
 
-    /// Adds the sizes to the page, unless the file system does not tell them.
-    pub fn describe(&self, page: &mut Page) {
+    /// Returns the size and the free space in bytes, if the file system tells them.
+    #[must_use]
+    pub fn sizes(&self) -> Option<(u64, u64)> {
         // The data directory does not exist before the member has data.
         let mut places = self.data_dir.ancestors().filter(|place| !place.as_os_str().is_empty());
-        let Some(found) = places.find_map(|place| statvfs(place).ok()) else { return };
+        let found = places.find_map(|place| statvfs(place).ok())?;
+        Some((found.f_blocks * found.f_frsize, found.f_bavail * found.f_frsize))
+    }
+
+    /// Adds the sizes to the page, unless the file system does not tell them.
+    pub fn describe(&self, page: &mut Page) {
+        let Some((size, free)) = self.sizes() else { return };
         let name = "holdfast_volume_bytes";
-        page.value(name, "Size of the volume in bytes.", found.f_blocks * found.f_frsize);
+        page.value(name, "Size of the volume in bytes.", size);
         let name = "holdfast_volume_free_bytes";
-        page.value(name, "Free space on the volume in bytes.", found.f_bavail * found.f_frsize);
+        page.value(name, "Free space on the volume in bytes.", free);
     }
 }
 

@@ -150,7 +150,8 @@ pub(crate) fn note_change(change: &AuthChange) {
     }
 }
 
-fn first_key(txn: &Txn) -> Option<&bytes::Bytes> {
+/// Returns the first key that a transaction concerns.
+pub(crate) fn first_key(txn: &Txn) -> Option<&bytes::Bytes> {
     if let Some(compare) = txn.compare.first() {
         return Some(&compare.key);
     }

@@ -42,7 +42,7 @@ use store::{Auth, Caller};
 use tokens::Tokens;
 use tonic::Request;
 use tonic::metadata::{AsciiMetadataValue, MetadataMap};
-use transport::Peer;
+use transport::{Peer, Remote};
 
 /// The headers with a token, in the order in which they count.
 const TOKEN_HEADERS: [&str; 2] = ["token", "authorization"];
@@ -135,6 +135,11 @@ impl Sender {
     pub(crate) fn with_token(metadata: &MetadataMap) -> Sender {
         let token = TOKEN_HEADERS.iter().find_map(|name| metadata.get(*name));
         Sender { token: token.cloned(), peer: None, proven: None }
+    }
+
+    /// Returns the client's address.
+    pub(crate) fn remote(&self) -> Option<Remote> {
+        self.peer.as_ref().map(|peer| peer.remote)
     }
 
     /// Returns whether its stream was opened with a password that has been replaced since.

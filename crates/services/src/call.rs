@@ -10,7 +10,7 @@ use tokio_stream::Stream;
 use tonic::{Code, Response, Status};
 
 use crate::audit;
-use crate::counters::{MethodMetrics, Metrics, Outcome, RequestKind};
+use crate::counters::{MethodMetrics, Metrics, RequestKind, Timed};
 
 /// A method of a service, with its metrics.
 #[derive(Clone, Debug)]
@@ -67,10 +67,21 @@ impl Method {
         kind: RequestKind,
         work: impl Future<Output = Result<T, Status>>,
     ) -> Result<Response<T>, Status> {
-        let begun = Instant::now();
+        self.answer_timed(self.metrics.requests.time(kind, Instant::now()), work).await
+    }
+
+    /// Like [`Method::answer_kind`], for a request that is timed already.
+    ///
+    /// # Errors
+    ///
+    /// If `work` fails.
+    pub(crate) async fn answer_timed<T>(
+        &self,
+        timed: Timed<'_>,
+        work: impl Future<Output = Result<T, Status>>,
+    ) -> Result<Response<T>, Status> {
         let result = self.answer(work).await;
-        let outcome = if result.is_ok() { Outcome::Success } else { Outcome::Failure };
-        self.metrics.requests.on_request(kind, outcome, begun.elapsed());
+        timed.end(&result);
         result
     }
 

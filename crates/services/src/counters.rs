@@ -2,6 +2,7 @@
 
 mod requests;
 mod rpc;
+mod slow;
 mod watches;
 
 use std::sync::Arc;
@@ -9,8 +10,11 @@ use std::sync::Arc;
 use metrics::Page;
 use settings::{Config, MetricsDetail};
 
+pub(crate) use requests::Timed;
 pub use requests::{Outcome, RequestKind};
 pub(crate) use rpc::MethodMetrics;
+pub(crate) use slow::key_span;
+pub(crate) use watches::{LAGGING_MAX, Watchers};
 
 use requests::RequestDurations;
 use rpc::RpcMetrics;

@@ -29,7 +29,7 @@ use crate::audit;
 use crate::authentication::Sender;
 use crate::call::{Counted, Method};
 use crate::convert::{self, TxnRequest, delete_range_answer, put_answer, txn_answer};
-use crate::counters::{Metrics, Outcome, RequestKind};
+use crate::counters::{Metrics, RequestKind, Timed};
 
 const NAME: &str = "etcdserverpb.KV";
 
@@ -55,6 +55,10 @@ impl KvService {
     pub(crate) fn new(admission: Admission, limits: Limits, metrics: Arc<Metrics>) -> KvService {
         let methods = Methods::new(&metrics);
         KvService { admission, limits, metrics, methods }
+    }
+
+    fn time(&self, kind: RequestKind, key: &Bytes, range_end: &Bytes) -> Timed<'_> {
+        self.metrics.requests.time(kind, Instant::now()).of_keys(key, range_end)
     }
 
     async fn put_key(&self, request: Request<api::PutRequest>) -> Result<Answer, Status> {
@@ -119,8 +123,13 @@ impl KvService {
         audit::note_txn(&txn);
         let consistency = Consistency::of(is_serializable);
         store::check_txn(&txn, self.limits.txn_operations_max).map_err(refused)?;
-        let (kind, result) = if txn.is_read_only() {
-            (RequestKind::ReadonlyTxn, self.read_txn(&sender, published, consistency, txn).await)
+        let kind = if txn.is_read_only() { RequestKind::ReadonlyTxn } else { RequestKind::Txn };
+        let mut timed = self.metrics.requests.time(kind, begun);
+        if let Some(key) = audit::first_key(&txn) {
+            timed = timed.of_keys(key, &Bytes::new());
+        }
+        let result = if kind == RequestKind::ReadonlyTxn {
+            self.read_txn(&sender, published, consistency, txn).await
         } else {
             // Otherwise it would keep old tree nodes until they have left the processor's cache.
             drop(published);
@@ -128,15 +137,13 @@ impl KvService {
                 Some((mirror, request)) => Box::pin(forward::txn(mirror, &request)).await,
                 None => Ok(None),
             };
-            let result = match done {
+            match done {
                 Ok(Some(done)) => Ok(done),
                 Ok(None) => self.write_txn(&sender, len, txn).await,
                 Err(status) => Err(status),
-            };
-            (RequestKind::Txn, result)
+            }
         };
-        let outcome = if result.is_ok() { Outcome::Success } else { Outcome::Failure };
-        self.metrics.requests.on_request(kind, outcome, begun.elapsed());
+        timed.end(&result);
         result
     }
 
@@ -281,8 +288,10 @@ impl Kv for KvService {
         &self,
         request: Request<api::RangeRequest>,
     ) -> Result<Response<Encoded>, Status> {
+        let api::RangeRequest { key, range_end, .. } = request.get_ref();
+        let timed = self.time(RequestKind::Range, key, range_end);
         let work = pin!(self.read(request));
-        self.methods.range.answer_kind(RequestKind::Range, work).await.map(respond)
+        self.methods.range.answer_timed(timed, work).await.map(respond)
     }
 
     async fn range_stream(
@@ -293,19 +302,19 @@ impl Kv for KvService {
     }
 
     async fn put(&self, request: Request<api::PutRequest>) -> Result<Response<Encoded>, Status> {
+        let timed = self.time(RequestKind::Put, &request.get_ref().key, &Bytes::new());
         let work = pin!(self.put_key(request));
-        self.methods.put.answer_kind(RequestKind::Put, work).await.map(respond)
+        self.methods.put.answer_timed(timed, work).await.map(respond)
     }
 
     async fn delete_range(
         &self,
         request: Request<api::DeleteRangeRequest>,
     ) -> Result<Response<Encoded>, Status> {
-        self.methods
-            .delete_range
-            .answer_kind(RequestKind::DeleteRange, pin!(self.delete_keys(request)))
-            .await
-            .map(respond)
+        let api::DeleteRangeRequest { key, range_end, .. } = request.get_ref();
+        let timed = self.time(RequestKind::DeleteRange, key, range_end);
+        let work = pin!(self.delete_keys(request));
+        self.methods.delete_range.answer_timed(timed, work).await.map(respond)
     }
 
     async fn txn(&self, request: Request<Undecoded>) -> Result<Response<Encoded>, Status> {

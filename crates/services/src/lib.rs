@@ -41,12 +41,14 @@ mod counters;
 mod election;
 mod following;
 mod health;
+mod inspection;
 mod kv;
 mod lease;
 mod lock;
 mod maintenance;
 mod queue;
 mod quorum;
+mod usage;
 mod watch;
 
 use std::sync::Arc;
@@ -61,6 +63,7 @@ use etcd_api::etcdserverpb::maintenance_server::MaintenanceServer;
 use etcd_api::health::health_server::HealthServer;
 use etcd_api::holdfast::backups_server::BackupsServer;
 use etcd_api::holdfast::following_server::FollowingServer;
+use etcd_api::holdfast::usage_server::UsageServer;
 use etcd_api::v3electionpb::election_server::ElectionServer;
 use etcd_api::v3lockpb::lock_server::LockServer;
 use settings::Config;
@@ -73,6 +76,7 @@ pub use auth::grant;
 pub use authentication::secret::replace_exposed_secret;
 pub use authentication::{Authenticator, Sender};
 pub use counters::{Metrics, Outcome, RequestKind};
+pub use inspection::{InspectionService, Inspector};
 
 use auth::AuthService;
 use backups::BackupsService;
@@ -84,6 +88,7 @@ use kv::KvService;
 use lease::LeaseService;
 use lock::LockService;
 use maintenance::MaintenanceService;
+use usage::UsageService;
 use watch::WatchService;
 
 /// Maximum length of a response in bytes, as in etcd.
@@ -134,6 +139,7 @@ pub fn routes(
         ElectionServer::new(ElectionService::new(admission.clone(), watch.clone(), metrics));
     let backups = BackupsServer::new(BackupsService::new(admission.clone(), backup, metrics));
     let following = FollowingServer::new(FollowingService::new(admission.clone(), metrics));
+    let usage = UsageServer::new(UsageService::new(admission.clone(), metrics));
     let kv = KvServer::new(KvService::new(admission.clone(), limits, Arc::clone(metrics)))
         .max_decoding_message_size(request_bytes_max)
         .max_encoding_message_size(ANSWER_BYTES_MAX);
@@ -158,6 +164,7 @@ pub fn routes(
         .add_service(election.max_decoding_message_size(request_bytes_max))
         .add_service(following.max_decoding_message_size(request_bytes_max))
         .add_service(backups.max_decoding_message_size(request_bytes_max))
+        .add_service(usage.max_decoding_message_size(request_bytes_max))
         .add_service(health.max_decoding_message_size(request_bytes_max))
 }
 

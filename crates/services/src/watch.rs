@@ -78,12 +78,7 @@ impl WatchService {
         metrics: &Arc<Metrics>,
     ) -> WatchService {
         let shard = Arc::new(Shard::new(admission.clone(), limits, Arc::clone(metrics)));
-        let followed = Arc::downgrade(&shard);
-        metrics.watch.follow(move || {
-            if let Some(shard) = followed.upgrade() {
-                shard.update_metrics();
-            }
-        });
+        metrics.watch.follow(Arc::<Shard>::downgrade(&shard));
         let method = Method::new(metrics, "etcdserverpb.Watch", "Watch");
         WatchService { admission, method, shard }
     }

@@ -1,8 +1,12 @@
 //! Durations of requests by kind.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use metrics::{Gauge, Histogram, Page, Type, Unit};
+use tonic::{Code, Status};
+
+use super::slow::{SlowRequests, key_span};
 
 /// Durations of requests by kind.
 #[derive(Debug)]
@@ -13,6 +17,51 @@ pub struct RequestDurations {
     slow_logged_at: Gauge,
     /// Durations by kind and outcome.
     requests: [[Histogram; 2]; RequestKind::ALL.len()],
+    pub(crate) slow: SlowRequests,
+}
+
+/// A request in progress. If it is slow, it is kept for the live page, even if its client gives up.
+pub(crate) struct Timed<'m> {
+    durations: &'m RequestDurations,
+    kind: RequestKind,
+    begun: Instant,
+    /// Its key and range end. The key is empty if it has none.
+    keys: (Bytes, Bytes),
+    /// Its code and duration, once it has ended.
+    ended: Option<(Code, Duration)>,
+}
+
+impl Timed<'_> {
+    /// Sets the keys of the request.
+    pub(crate) fn of_keys(mut self, key: &Bytes, range_end: &Bytes) -> Self {
+        self.keys = (key.clone(), range_end.clone());
+        self
+    }
+
+    /// Records the end of the request.
+    pub(crate) fn end<T>(mut self, result: &Result<T, Status>) {
+        let outcome = if result.is_ok() { Outcome::Success } else { Outcome::Failure };
+        let duration = self.begun.elapsed();
+        self.durations.on_request(self.kind, outcome, duration);
+        self.ended = Some((result.as_ref().err().map_or(Code::Ok, Status::code), duration));
+    }
+}
+
+impl Drop for Timed<'_> {
+    fn drop(&mut self) {
+        let (code, duration) =
+            self.ended.unwrap_or_else(|| (Code::Cancelled, self.begun.elapsed()));
+        if self.durations.slow_request < duration {
+            let (key, range_end) = &self.keys;
+            let keys = (!key.is_empty()).then(|| key_span(key, range_end));
+            self.durations.slow.push(
+                format!("{:?}", self.kind),
+                keys,
+                format!("{code:?}"),
+                duration,
+            );
+        }
+    }
 }
 
 /// Kinds of requests whose duration is measured.
@@ -78,7 +127,23 @@ impl RequestDurations {
             slow_request,
             slow_logged_at: Gauge::default(),
             requests: RequestKind::ALL.map(|_| [Outcome::Failure, Outcome::Success].map(request)),
+            slow: SlowRequests::default(),
         }
+    }
+
+    /// Times a request that began at `begun`.
+    pub(crate) fn time(&self, kind: RequestKind, begun: Instant) -> Timed<'_> {
+        Timed { durations: self, kind, begun, keys: Default::default(), ended: None }
+    }
+
+    /// Returns the duration above which a request is slow.
+    pub(crate) fn slow_request(&self) -> Duration {
+        self.slow_request
+    }
+
+    /// Returns the durations of the failed and the successful requests of a kind.
+    pub(crate) fn of_kind(&self, kind: RequestKind) -> &[Histogram; 2] {
+        &self.requests[kind as usize]
     }
 
     /// Records a request that has ended.

@@ -1,15 +1,17 @@
 //! Metrics of watches.
 
-use std::fmt;
+use std::cmp::Reverse;
+use std::sync::{Arc, Weak};
 
+use etcd_api::holdfast::LaggingWatcher;
 use metrics::{Counter, Gauge, Page};
 use parking_lot::Mutex;
 
-/// Metrics of watches. Groups of watchers register a function with [`WatchMetrics::follow`] that
-/// updates the numbers before they are read.
+/// Metrics of watches. Shards register with [`WatchMetrics::follow`], and update the numbers before
+/// they are read.
 #[derive(Debug, Default)]
 pub(crate) struct WatchMetrics {
-    refreshers: Refreshers,
+    shards: Mutex<Vec<Weak<dyn Watchers>>>,
     /// Open streams.
     pub(crate) streams: Gauge,
     /// Watchers on all streams.
@@ -24,24 +26,38 @@ pub(crate) struct WatchMetrics {
     pub(crate) cancelled_compacted: Counter,
 }
 
-/// Functions that update the metrics of watches.
-#[derive(Default)]
-struct Refreshers(Mutex<Vec<Box<dyn Fn() + Send + Sync>>>);
+/// Maximum number of lagging watchers that a member reports.
+pub(crate) const LAGGING_MAX: usize = 50;
 
-impl fmt::Debug for Refreshers {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Refreshers({})", self.0.lock().len())
-    }
+/// The watchers of one shard.
+pub(crate) trait Watchers: Send + Sync {
+    /// Updates the numbers in the metrics.
+    fn update_metrics(&self);
+
+    /// Returns the watchers that are furthest behind.
+    fn lagging(&self) -> Vec<LaggingWatcher>;
 }
 
 impl WatchMetrics {
-    /// Calls `refresh` before the metrics are read.
-    pub(crate) fn follow(&self, refresh: impl Fn() + Send + Sync + 'static) {
-        self.refreshers.0.lock().push(Box::new(refresh));
+    /// Adds the watchers of a shard.
+    pub(crate) fn follow(&self, shard: Weak<dyn Watchers>) {
+        self.shards.lock().push(shard);
+    }
+
+    fn shards(&self) -> Vec<Arc<dyn Watchers>> {
+        self.shards.lock().iter().filter_map(Weak::upgrade).collect()
+    }
+
+    /// Returns the watchers that are furthest behind, in that order.
+    pub(crate) fn lagging(&self) -> Vec<LaggingWatcher> {
+        let mut all: Vec<_> = self.shards().iter().flat_map(|shard| shard.lagging()).collect();
+        all.sort_by_key(|watcher| Reverse(watcher.revisions));
+        all.truncate(LAGGING_MAX);
+        all
     }
 
     pub(super) fn describe(&self, page: &mut Page) {
-        self.refreshers.0.lock().iter().for_each(|refresh| refresh());
+        self.shards().iter().for_each(|shard| shard.update_metrics());
         let gauges = [
             ("etcd_debugging_mvcc_watch_stream_total", "Streams of watches.", &self.streams),
             ("etcd_debugging_mvcc_watcher_total", "Watchers.", &self.watchers),

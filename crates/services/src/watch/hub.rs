@@ -33,6 +33,7 @@
 //!   created.
 
 mod group;
+mod lag;
 mod progress;
 mod slice;
 mod stream;

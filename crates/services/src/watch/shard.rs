@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use etcd_api::Refusal;
 use etcd_api::etcdserverpb::watch_request::RequestUnion;
+use etcd_api::holdfast::LaggingWatcher;
 use member::{IntoRefusal, random};
 use parking_lot::Mutex;
 use store::{Access, Auth, Caller};
@@ -18,7 +19,7 @@ use super::hub::{Counts, Hub, Limits, Moment, Stream, Work};
 use super::outgoing::Outgoing;
 use crate::authentication::Sender;
 use crate::convert::Header;
-use crate::counters::Metrics;
+use crate::counters::{LAGGING_MAX, Metrics, Watchers, key_span};
 use crate::{Admission, GRPC_OVERHEAD_BYTES, audit};
 
 /// Default interval of progress notifications, as in etcd.
@@ -336,13 +337,6 @@ impl Shard {
         Some(Turn { work, answers, next_tick: state.hub.next_tick() })
     }
 
-    /// Updates the metrics.
-    pub(super) fn update_metrics(&self) {
-        let published = self.admission.handle().published();
-        let now = Moment { view: &published.view, term: published.term.0 };
-        self.state.lock().update_metrics(&self.metrics, &now);
-    }
-
     /// Ends all streams.
     fn close_all(&self) {
         let mut state = self.state.lock();
@@ -350,6 +344,31 @@ impl Shard {
         for waker in std::mem::take(&mut state.wakers).into_values() {
             waker.wake();
         }
+    }
+}
+
+impl Watchers for Shard {
+    fn update_metrics(&self) {
+        let published = self.admission.handle().published();
+        let now = Moment { view: &published.view, term: published.term.0 };
+        self.state.lock().update_metrics(&self.metrics, &now);
+    }
+
+    fn lagging(&self) -> Vec<LaggingWatcher> {
+        let published = self.admission.handle().published();
+        let now = Moment { view: &published.view, term: published.term.0 };
+        let state = self.state.lock();
+        let lagging = state.hub.lagging(&now, LAGGING_MAX).into_iter().map(|lag| {
+            let (key, range_end) = lag.interest.keys();
+            let client = state.senders.get(&lag.stream).and_then(Sender::remote);
+            LaggingWatcher {
+                keys: Some(key_span(key, range_end)),
+                revisions: lag.revisions,
+                is_blocked: lag.is_blocked,
+                client: client.map(|client| client.to_string()).unwrap_or_default(),
+            }
+        });
+        lagging.collect()
     }
 }
 

@@ -1,0 +1,194 @@
+//! The service behind the live page: the state of the cluster, its outages, and its keys.
+//!
+//! ```text
+//!   page ─► Inspection ─► Viewer: who asks, and which keys may be shown
+//!               ├─► Inspector ─► this member; each peer's Inspector, over the peer connections
+//!               │                   └─► records ─► outages (pure)
+//!               └─► keys, from the published state
+//! ```
+//!
+//! Nothing runs between two calls, and no call needs a leader: the page must work when the cluster
+//! does not.
+
+mod inspector;
+mod keys;
+mod outages;
+mod viewer;
+
+use std::sync::Arc;
+
+use etcd_api::holdfast as api;
+use etcd_api::holdfast::inspection_server::{Inspection, InspectionServer};
+use replica::Published;
+use store::AlarmKind;
+use tonic::{Request, Response, Status};
+
+use crate::admission::{Admission, Learner};
+use crate::authentication::Sender;
+use crate::call::Method;
+use crate::counters::Metrics;
+use viewer::Viewer;
+
+pub use inspector::Inspector;
+
+/// Serves the data of the live page.
+#[derive(Clone, Debug)]
+pub struct InspectionService {
+    admission: Admission,
+    inspector: Inspector,
+    overview: Method,
+    timeline: Method,
+    delays: Method,
+    keys: Method,
+    history: Method,
+}
+
+impl InspectionService {
+    /// Creates the service, ready for [`Routes`](transport::Routes).
+    #[must_use]
+    pub fn server(
+        admission: Admission,
+        inspector: &Inspector,
+        metrics: &Arc<Metrics>,
+    ) -> InspectionServer<InspectionService> {
+        let method = |name| Method::new(metrics, "holdfast.v1.Inspection", name);
+        InspectionServer::new(InspectionService {
+            admission,
+            inspector: inspector.clone(),
+            overview: method("Overview"),
+            timeline: method("Timeline"),
+            delays: method("Delays"),
+            keys: method("Keys"),
+            history: method("History"),
+        })
+    }
+
+    async fn admit<T>(&self, request: &Request<T>) -> Result<(Arc<Published>, Viewer), Status> {
+        let published = self.admission.admit_own(request.metadata(), Learner::Serves).await?;
+        let caller = self.admission.caller(&published.auth, &Sender::of(request))?;
+        let viewer = Viewer::new(published.auth.clone(), caller).map_err(member::refused)?;
+        Ok((published, viewer))
+    }
+
+    async fn survey(
+        &self,
+        request: Request<api::OverviewRequest>,
+    ) -> Result<api::OverviewResponse, Status> {
+        let (published, viewer) = self.admit(&request).await?;
+        let members = self.inspector.states(&published).await.into_iter().map(|(id, state)| {
+            api::MemberOverview {
+                id,
+                name: published
+                    .members
+                    .get(&id)
+                    .map(|known| known.name.clone())
+                    .unwrap_or_default(),
+                is_learner: published.is_learner(id),
+                reach: state.as_ref().err().copied().unwrap_or(api::Reach::Answered).into(),
+                state: state.ok(),
+            }
+        });
+        let alarms = published.alarms.iter().filter_map(|(member_id, kind)| {
+            let name = match kind {
+                AlarmKind::NoSpace => "NOSPACE",
+                AlarmKind::Corrupt => "CORRUPT",
+                AlarmKind::None => return None,
+            };
+            Some(api::RaisedAlarm { member_id: *member_id, name: name.to_owned() })
+        });
+        let identity = self.admission.handle().identity();
+        Ok(api::OverviewResponse {
+            cluster_id: identity.cluster_id,
+            member_id: identity.member_id,
+            members: members.collect(),
+            alarms: alarms.collect(),
+            user: viewer.name().to_owned(),
+            readable_prefixes: viewer.prefixes(),
+        })
+    }
+
+    async fn explain(
+        &self,
+        request: Request<api::TimelineRequest>,
+    ) -> Result<api::TimelineResponse, Status> {
+        let (published, _) = self.admit(&request).await?;
+        let records = self.inspector.records(&published).await;
+        let voters: Vec<u64> = published.membership.voters().map(|voter| voter.0).collect();
+        Ok(api::TimelineResponse { outages: outages::find(&records, &voters), records })
+    }
+
+    async fn list_delays(
+        &self,
+        request: Request<api::DelaysRequest>,
+    ) -> Result<api::DelaysResponse, Status> {
+        let (published, viewer) = self.admit(&request).await?;
+        let mut members = self.inspector.delays(&published).await;
+        members.iter_mut().for_each(|delays| viewer.restrict(delays));
+        Ok(api::DelaysResponse { members })
+    }
+
+    async fn list_keys(
+        &self,
+        request: Request<api::KeysRequest>,
+    ) -> Result<api::KeysResponse, Status> {
+        let (published, viewer) = self.admit(&request).await?;
+        self.admission.check_copy(&published)?;
+        crate::audit::note_key(&request.get_ref().prefix);
+        Ok(keys::list(&published.view, &viewer.spans(), request.get_ref()))
+    }
+
+    async fn list_versions(
+        &self,
+        request: Request<api::HistoryRequest>,
+    ) -> Result<api::HistoryResponse, Status> {
+        let published = self.admission.admit(request.metadata(), Learner::Serves).await?;
+        self.admission.check_read(
+            &published,
+            &Sender::of(&request),
+            &request.get_ref().key,
+            &[],
+        )?;
+        Ok(keys::history(&published.view, request.get_ref()))
+    }
+}
+
+#[tonic::async_trait]
+impl Inspection for InspectionService {
+    async fn overview(
+        &self,
+        request: Request<api::OverviewRequest>,
+    ) -> Result<Response<api::OverviewResponse>, Status> {
+        self.overview.answer(self.survey(request)).await
+    }
+
+    async fn timeline(
+        &self,
+        request: Request<api::TimelineRequest>,
+    ) -> Result<Response<api::TimelineResponse>, Status> {
+        self.timeline.answer(self.explain(request)).await
+    }
+
+    async fn delays(
+        &self,
+        request: Request<api::DelaysRequest>,
+    ) -> Result<Response<api::DelaysResponse>, Status> {
+        self.delays.answer(self.list_delays(request)).await
+    }
+
+    async fn keys(
+        &self,
+        request: Request<api::KeysRequest>,
+    ) -> Result<Response<api::KeysResponse>, Status> {
+        self.keys.answer(self.list_keys(request)).await
+    }
+
+    async fn history(
+        &self,
+        request: Request<api::HistoryRequest>,
+    ) -> Result<Response<api::HistoryResponse>, Status> {
+        self.history.answer(self.list_versions(request)).await
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,106 @@
+//! Lists keys like the files of a directory, and the versions of a key. Each answer is limited, and
+//! takes O(log n) for each of its rows.
+
+use std::num::NonZeroUsize;
+
+use bytes::Bytes;
+use etcd_api::holdfast as api;
+use mvcc::{KeyRange, RangeRequest, Revision, Version, View};
+
+use super::viewer::Span;
+
+/// Maximum number of rows in a page of keys.
+const ROWS_MAX: usize = 100;
+
+/// Total length of keys after which a page ends, in bytes.
+const PAGE_BYTES_MAX: usize = 256 << 10;
+
+/// Maximum number of versions in an answer.
+const VERSIONS_MAX: usize = 20;
+
+/// Length after which a value is cut, in bytes, unless the whole one is asked for.
+const VALUE_BYTES_MAX: usize = 2 << 10;
+
+/// Returns the first key of a span, and the number of its keys.
+fn first<'v>(view: &'v View, span: &Span) -> Option<(&'v Version, usize)> {
+    let keys = match &span.end {
+        Some(end) => KeyRange::Between(&span.start, end),
+        None => KeyRange::From(&span.start),
+    };
+    let request = RangeRequest { limit: Some(NonZeroUsize::MIN), ..RangeRequest::of(keys) };
+    let found = view.range(&request).expect("the current revision can be read");
+    Some((found.versions.first()?, found.count))
+}
+
+/// Returns the row for the first key of a span, and where the keys after that row begin.
+fn row(view: &View, span: &Span, prefix_len: usize) -> Option<(api::KeyRow, Option<Vec<u8>>)> {
+    let (version, _) = first(view, span)?;
+    let key = version.key();
+    let Some(slash) = key[prefix_len..].iter().position(|byte| *byte == b'/') else {
+        let row = api::KeyRow {
+            key: Bytes::copy_from_slice(key),
+            keys: 0,
+            value_bytes: version.value().bytes().len() as u64,
+            mod_revision: version.mod_revision().0,
+        };
+        return Some((row, Span::of_request(key, &[]).end));
+    };
+    let key = &key[..=prefix_len + slash];
+    let below = Span::of_prefix(key).within(span);
+    let keys = first(view, &below).map_or(0, |(_, count)| count as u64);
+    Some((api::KeyRow { key: Bytes::copy_from_slice(key), keys, ..Default::default() }, below.end))
+}
+
+/// Returns a page of the keys below a prefix. It has only keys in `readable`, which must be sorted
+/// by their start.
+pub(super) fn list(
+    view: &View,
+    readable: &[Span],
+    request: &api::KeysRequest,
+) -> api::KeysResponse {
+    let mut page = api::KeysResponse { revision: view.revision().0, ..Default::default() };
+    let from = Span { start: request.from.to_vec(), end: None };
+    // The keys that no row covers yet.
+    let mut rest = Span::of_prefix(&request.prefix).within(&from);
+    let mut bytes = 0;
+    for span in readable {
+        while let Some((row, after)) = row(view, &rest.within(span), request.prefix.len()) {
+            if let Some(last) = page.rows.last_mut().filter(|last| last.key == row.key) {
+                // Several spans have keys with this prefix.
+                last.keys += row.keys;
+            } else if page.rows.len() == ROWS_MAX || PAGE_BYTES_MAX < bytes {
+                page.next = row.key;
+                return page;
+            } else {
+                bytes += row.key.len();
+                page.rows.push(row);
+            }
+            let Some(after) = after else { return page };
+            rest.start = after;
+        }
+    }
+    page
+}
+
+/// Returns the latest versions of a key up to a revision.
+pub(super) fn history(view: &View, request: &api::HistoryRequest) -> api::HistoryResponse {
+    let upto = if request.revision == 0 { view.revision() } else { Revision(request.revision) };
+    let (len, bytes_max) =
+        if request.whole { (1, usize::MAX) } else { (VERSIONS_MAX, VALUE_BYTES_MAX) };
+    let mut older = view.versions(&request.key, upto.min(view.revision()));
+    let versions = older.by_ref().take(len).map(|version| {
+        let value = version.value().bytes();
+        api::KeyVersion {
+            revision: version.mod_revision().0,
+            version: version.version(),
+            lease: version.lease().unwrap_or(0),
+            value: Bytes::copy_from_slice(&value[..value.len().min(bytes_max)]),
+            value_bytes: value.len() as u64,
+        }
+    });
+    api::HistoryResponse {
+        versions: versions.collect(),
+        more: older.next().is_some(),
+        compacted_revision: view.compacted().map_or(0, |revision| revision.0),
+    }
+}
