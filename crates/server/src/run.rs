@@ -6,6 +6,8 @@
 //!                                      name and URLs published: "ready to serve client requests"
 //! ```
 
+mod listening;
+
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::thread::available_parallelism;
@@ -19,7 +21,7 @@ use member::peer::{self, Host, Incarnations, Local};
 use member::{Driver, Exit, Handle, Identity, Shared, background};
 use raft::MemberId;
 use replica::{Replica, TransferRefusal};
-use services::Authenticator;
+use services::{Authenticator, InspectionService, Inspector};
 use settings::{ClusterStart, Config, ETCD_VERSION, Url};
 use tls::TlsFactory;
 use tokio::signal::unix::{SignalKind, signal};
@@ -78,12 +80,8 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     let spans = config.spans.as_ref().map(Spans::start).transpose()?.map(Arc::new);
     let health = Arc::new(MemberHealth::new(metrics.clone()));
     let pages = Pages::new(health.clone(), PROBE_TIMEOUT).restricted(&config.security);
-    let pages = Arc::new(pages);
-    let host = Arc::new(Host::with_pages(pages.clone()));
-    for url in &config.urls.listen_peer {
-        let listener = peer::bind(url).await?;
-        tokio::spawn(peer::accept(listener, tls.peer_server(), host.clone()));
-    }
+    let pages = Arc::new(pages.with_site(config.ui.then_some(ui::live::file)));
+    let host = listen_for_peers(&config, &tls, pages.clone()).await?;
 
     // Signals are handled from here on, because joining can take long, and PID 1 of a container
     // ignores signals that have no handler.
@@ -99,7 +97,7 @@ async fn run_member(config: Config) -> Result<ExitCode> {
         start(&config, replica, incarnations, &tls, metrics.member.clone())?;
     host.set(local.clone());
     let known = known_peers(&config, tls.peer_client().as_ref())?;
-    tokio::spawn(peer::discover_members(local, known));
+    tokio::spawn(peer::discover_members(local.clone(), known));
 
     // A member that the cluster knows already serves clients at once, even without a leader. A new
     // one waits until `announce` has published it.
@@ -114,10 +112,12 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     tokio::spawn(services::replace_exposed_secret(handle.clone()));
     let parts = Parts::start(&config, handle.clone())?;
     health.set(parts.clone());
+    let (backup, counted) = (parts.backup.clone(), &metrics.services);
+    let inspector = Inspector::start(local, &handle, backup, counted, &config.data_dir);
     let server = transport::serve(transport::Plan {
         listeners,
         shards,
-        routes: &|_| routes(&config, &parts, &authenticator, &decisions, &metrics.services),
+        routes: &|_| routes(&config, &parts, &authenticator, &decisions, &inspector, counted),
         pages,
         tls: tls.client_server(),
         metrics: Arc::clone(&metrics.clients),
@@ -125,6 +125,7 @@ async fn run_member(config: Config) -> Result<ExitCode> {
         spans: spans.clone(),
         opened,
     });
+    listening::log_clients(&config, server.addresses());
     tokio::spawn(announce(config.clone(), handle.clone(), open, authenticator));
 
     let exit = tokio::select! {
@@ -146,6 +147,21 @@ async fn run_member(config: Config) -> Result<ExitCode> {
         Exit::Stopped | Exit::Removed => ExitCode::SUCCESS,
         Exit::DataLost | Exit::Fault(_) => ExitCode::FAILURE,
     })
+}
+
+/// Listens on the peer URLs. Returns what answers there.
+async fn listen_for_peers(
+    config: &Config,
+    tls: &TlsFactory,
+    pages: Arc<Pages>,
+) -> Result<Arc<Host>> {
+    let host = Arc::new(Host::with_pages(pages));
+    for url in &config.urls.listen_peer {
+        let listener = peer::bind(url).await?;
+        info!(url = url.as_str(), "listening for peers");
+        tokio::spawn(peer::accept(listener, tls.peer_server(), host.clone()));
+    }
+    Ok(host)
 }
 
 /// Starts the driver of the replica.
@@ -200,12 +216,16 @@ fn routes(
     Parts { handle, mirror, backup }: &Parts,
     authenticator: &Arc<Authenticator>,
     decisions: &Arc<Decisions>,
+    inspector: &Inspector,
     metrics: &Arc<services::Metrics>,
 ) -> Routes {
     let (authenticator, bytes_max) = (authenticator.clone(), config.limits.request_bytes);
     let checks = services::Admission::new(handle.clone(), authenticator, mirror.clone(), bytes_max);
-    services::routes(config, checks.clone(), backup.clone(), metrics)
-        .add_service(AdmissionServer::new(Admitted { checks, decisions: decisions.clone() }))
+    let mut routes = services::routes(config, checks.clone(), backup.clone(), metrics);
+    if config.ui {
+        routes = routes.add_service(InspectionService::server(checks.clone(), inspector, metrics));
+    }
+    routes.add_service(AdmissionServer::new(Admitted { checks, decisions: decisions.clone() }))
 }
 
 /// Publishes the name and client URLs of this member in the cluster, then lets clients connect.
