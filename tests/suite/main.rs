@@ -12,5 +12,6 @@ mod differential;
 mod draw;
 mod kubernetes;
 mod manual;
+mod page;
 mod process;
 mod watchers;

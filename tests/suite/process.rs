@@ -21,7 +21,7 @@ mod etcd_files;
 pub(crate) mod follow;
 mod follow_users;
 mod formats;
-mod gateway;
+pub(crate) mod gateway;
 mod handover;
 mod history;
 mod large;

@@ -25,7 +25,7 @@ fn post(cluster: &Cluster, path: &str, document: &str) -> Result<(String, BufRea
 }
 
 /// Returns the response for a page, with its headers.
-pub(super) fn get(url: &str, path: &str) -> Result<String> {
+pub(crate) fn get(url: &str, path: &str) -> Result<String> {
     let address = url.strip_prefix("http://").context("the URL has another scheme")?;
     let (mut stream, mut response) = (TcpStream::connect(address)?, String::new());
     write!(stream, "GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n")?;
