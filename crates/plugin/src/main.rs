@@ -1,3 +1,5 @@
 //! The program `kubectl-raft`.
 
-fn main() {}
+fn main() -> std::process::ExitCode {
+    plugin::run(std::env::args_os().collect())
+}

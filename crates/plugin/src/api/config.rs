@@ -1,0 +1,106 @@
+//! Combines the kubeconfig with the flags that override it.
+
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
+use kube::Config;
+use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
+use x509_parser::pem::Pem;
+
+use crate::flags::Connection;
+use crate::text::quoted;
+
+pub(super) async fn load(flags: &Connection) -> Result<Config> {
+    let mut config = base(flags).await?;
+    if let Some(path) = &flags.certificate_authority {
+        config.root_cert = Some(authorities(path)?);
+        config.root_cert_file = None;
+    }
+    config.accept_invalid_certs =
+        flags.insecure_skip_tls_verify.unwrap_or(config.accept_invalid_certs);
+    config.tls_server_name = flags.tls_server_name.clone().or(config.tls_server_name);
+    let user = &mut config.auth_info;
+    if let Some(token) = &flags.token {
+        user.token = Some(token.clone().into());
+        (user.token_file, user.exec, user.auth_provider, user.username) = (None, None, None, None);
+    }
+    if let Some(path) = &flags.client_certificate {
+        (user.client_certificate, user.client_certificate_data) = (Some(path.clone()), None);
+    }
+    if let Some(path) = &flags.client_key {
+        (user.client_key, user.client_key_data) = (Some(path.clone()), None);
+    }
+    user.impersonate = flags.as_user.clone().or(user.impersonate.take());
+    user.impersonate_uid = flags.as_uid.clone().or(user.impersonate_uid.take());
+    if !flags.as_group.is_empty() {
+        user.impersonate_groups = Some(flags.as_group.clone());
+    }
+    Ok(config)
+}
+
+/// Reads the kubeconfig. Without one, `--server` or the pod's own account applies.
+async fn base(flags: &Connection) -> Result<Config> {
+    let server = flags.server.as_deref().map(|url| {
+        let url = if url.contains("://") { url.to_owned() } else { format!("https://{url}") };
+        url.parse().context("--server is not a URL")
+    });
+    let server = server.transpose()?;
+    let file = flags.kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from);
+    let is_chosen = flags.kubeconfig.is_some()
+        || [&flags.context, &flags.cluster, &flags.user].iter().any(|name| name.is_some());
+    let file = match file {
+        Ok(file) => file,
+        Err(error) if !is_chosen && is_missing(&error) => {
+            let config = server.map(Config::new).or_else(|| Config::incluster().ok());
+            return config.context("there is no kubeconfig: set KUBECONFIG, or add --kubeconfig");
+        }
+        Err(error) => return Err(anyhow::anyhow!("{error}")),
+    };
+    // The library would continue without credentials.
+    if let Some(user) = &flags.user {
+        let is_known = file.auth_infos.iter().any(|known| known.name == *user);
+        ensure!(is_known, "the kubeconfig has no user {user}");
+    }
+    if let Some(context) = &flags.context {
+        let is_known = file.contexts.iter().any(|known| known.name == *context);
+        ensure!(is_known, "the kubeconfig has no context {context}");
+    }
+    if let Some(server) = server.clone().filter(|_| file.contexts.is_empty()) {
+        return Ok(Config::new(server));
+    }
+    let options = KubeConfigOptions {
+        context: flags.context.clone(),
+        cluster: flags.cluster.clone(),
+        user: flags.user.clone(),
+    };
+    let config = Config::from_custom_kubeconfig(file, &options).await;
+    let mut config = config.context("cannot use the kubeconfig")?;
+    config.cluster_url = server.unwrap_or(config.cluster_url);
+    Ok(config)
+}
+
+fn is_missing(error: &KubeconfigError) -> bool {
+    matches!(error, KubeconfigError::FindPath)
+        || matches!(error, KubeconfigError::ReadConfig(cause, _)
+            if cause.kind() == std::io::ErrorKind::NotFound)
+}
+
+fn authorities(path: &Path) -> Result<Vec<Vec<u8>>> {
+    let failed = || format!("cannot read certificates from {}", path.display());
+    let file = std::fs::read(path).with_context(failed)?;
+    let all = Pem::iter_from_buffer(&file).map(|pem| pem.map(|pem| pem.contents));
+    all.collect::<Result<Vec<_>, _>>().ok().filter(|all| !all.is_empty()).with_context(failed)
+}
+
+/// Returns the flags without which a suggested command would reach another Kubernetes.
+pub(super) fn for_suggestions(flags: &Connection) -> String {
+    let kubeconfig = flags.kubeconfig.as_ref().map(|path| path.display().to_string());
+    let all = [
+        ("kubeconfig", &kubeconfig),
+        ("context", &flags.context),
+        ("cluster", &flags.cluster),
+        ("server", &flags.server),
+    ];
+    let given = all.into_iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
+    given.map(|(name, value)| format!(" --{name} {}", quoted(value))).collect()
+}

@@ -1,0 +1,200 @@
+//! Decides how a revert and a recovery proceed, and what may be approved.
+//!
+//! Functions that return a change return a merge patch for `spec`. The caller applies it only to
+//! the version of the object that the function saw.
+
+use anyhow::{Result, bail, ensure};
+use planner::crd::{ConditionType, Reason};
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, Proposal, RevertRequest};
+use crate::text::quoted;
+
+/// Number of failed Jobs after which waiting for a revert has no point.
+const FAILURES_MAX: u32 = 2;
+
+/// Where a revert or a recovery stands.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Stage {
+    /// The operator is at work, or waits. Says for what.
+    Waiting(String),
+    /// The user must decide.
+    Proposed(Proposal),
+    /// It is over. Says how it ended.
+    Finished(String),
+}
+
+/// What the user follows.
+#[derive(Clone, Debug)]
+pub(crate) enum Subject {
+    /// This request in `spec.revert`.
+    Revert(RevertRequest),
+    /// The recovery of the cluster that had this ID.
+    Recovery(Option<String>),
+}
+
+impl Subject {
+    pub(crate) fn stage(&self, cluster: &Cluster) -> Result<Stage> {
+        cluster.ensure_not_paused()?;
+        match self {
+            Subject::Revert(request) => revert_stage(cluster, request),
+            Subject::Recovery(lost_id) => Ok(recovery_stage(cluster, lost_id.as_ref())),
+        }
+    }
+
+    /// Returns the change that approves `shown`. `None` if that is not the proposal any more.
+    pub(crate) fn approve(&self, cluster: &Cluster, shown: &Proposal) -> Result<Option<Value>> {
+        let is_same = matches!(self.stage(cluster)?, Stage::Proposed(now) if now.id == shown.id);
+        Ok(is_same.then(|| json!({"approve": shown.id})))
+    }
+
+    /// Returns the change that removes the request and its approval.
+    pub(crate) fn withdraw(&self, cluster: &Cluster) -> Option<Value> {
+        match self {
+            Subject::Revert(request) => (cluster.spec.revert.as_ref() == Some(request))
+                .then(|| without_approval(cluster, "revert-", json!({"revert": null}))),
+            Subject::Recovery(_) => {
+                Some(without_approval(cluster, "recover-", json!({"lost": null})))
+            }
+        }
+    }
+
+    /// Returns the command that continues.
+    pub(crate) fn command(&self, cluster: &Cluster) -> String {
+        cluster.command(match self {
+            Subject::Revert(_) => "revert",
+            Subject::Recovery(_) => "recover",
+        })
+    }
+}
+
+/// Adds to a change that it removes an approval of one kind.
+fn without_approval(cluster: &Cluster, kind: &str, mut change: Value) -> Value {
+    if cluster.spec.approve.as_ref().is_some_and(|id| id.starts_with(kind)) {
+        change["approve"] = Value::Null;
+    }
+    change
+}
+
+/// Returns a proposal without the sentence that says how to approve it by hand.
+fn shown(Proposal { id, text }: &Proposal) -> Proposal {
+    let text = text.replace(&format!(" To start this, set spec.approve to {id}"), "");
+    Proposal { id: id.clone(), text }
+}
+
+/// Describes a request.
+pub(crate) fn describe(request: &RevertRequest) -> String {
+    let keys = match request.prefix.as_str() {
+        "" => "all keys".to_owned(),
+        prefix => format!("the keys that begin with {}", quoted(prefix)),
+    };
+    match (&request.time, &request.revision) {
+        (Some(time), _) => format!("{keys} back to {time}"),
+        (None, Some(revision)) => format!("{keys} back to revision {revision}"),
+        (None, None) => format!("{keys} back"),
+    }
+}
+
+/// Returns the change that requests a revert. `None` if it is requested already.
+pub(crate) fn request_revert(cluster: &Cluster, request: &RevertRequest) -> Result<Option<Value>> {
+    cluster.ensure_backups()?;
+    cluster.ensure_awake()?;
+    cluster.ensure_not_paused()?;
+    if let Some(present) = &cluster.spec.revert {
+        let command = cluster.command("revert");
+        ensure!(
+            present == request,
+            "a revert is already requested, of {}: continue it with {command}, or add --cancel to \
+             that to withdraw it",
+            describe(present)
+        );
+        return Ok(None);
+    }
+    ensure!(
+        cluster.is(ConditionType::Available),
+        "{} has no leader, and a revert needs one: see {}",
+        cluster.name(),
+        cluster.command("status")
+    );
+    let revert = json!({
+        "time": request.time,
+        "revision": request.revision,
+        "prefix": Some(&request.prefix).filter(|prefix| !prefix.is_empty()),
+        "acceptLoss": request.accept_loss.then_some(true),
+    });
+    // Operator 0.1.0 gives equal proposals equal IDs, so an old approval could match the new one.
+    Ok(Some(without_approval(cluster, "revert-", json!({"revert": revert}))))
+}
+
+fn revert_stage(cluster: &Cluster, request: &RevertRequest) -> Result<Stage> {
+    ensure!(
+        cluster.spec.revert.as_ref() == Some(request),
+        "somebody else changed or removed spec.revert of {}",
+        cluster.name()
+    );
+    let Some(revert) = cluster.status.revert.as_ref().filter(|_| cluster.is_observed()) else {
+        return Ok(Stage::Waiting("waiting for the operator".to_owned()));
+    };
+    if revert.finished {
+        return Ok(Stage::Finished(revert.text.clone()));
+    }
+    if revert.failures >= FAILURES_MAX {
+        let (text, command) = (&revert.text, cluster.command("revert"));
+        bail!("{text}\nThe operator keeps trying. To stop that, run {command} --cancel");
+    }
+    Ok(match cluster.revert_proposal() {
+        Some(proposal) => {
+            let mut proposal = shown(&proposal);
+            if revert.phase.is_none() {
+                proposal.text += " This version of the operator does not count again: it also \
+                                  puts back keys that change from now on.";
+            }
+            Stage::Proposed(proposal)
+        }
+        None if revert.id.is_some() && revert.text.starts_with("waiting for approval") => {
+            Stage::Waiting("waiting for the approved changes to be written".to_owned())
+        }
+        None => Stage::Waiting(revert.text.clone()),
+    })
+}
+
+/// Returns the change that declares members lost. Fails if there is nothing to recover.
+pub(crate) fn request_recovery(cluster: &Cluster, lost: &[String]) -> Result<Option<Value>> {
+    cluster.ensure_awake()?;
+    cluster.ensure_not_paused()?;
+    let name = cluster.name();
+    ensure!(!cluster.is(ConditionType::Available), "{name} has a quorum: nothing needs recovery");
+    let mut all = cluster.spec.lost.clone();
+    for member in lost {
+        let pod = cluster.pod_name(member)?;
+        if !all.contains(&pod) {
+            all.push(pod);
+        }
+    }
+    Ok((all != cluster.spec.lost).then(|| json!({"lost": all})))
+}
+
+fn recovery_stage(cluster: &Cluster, lost_id: Option<&String>) -> Stage {
+    let (name, status) = (cluster.name(), &cluster.status);
+    let available = cluster.condition(ConditionType::Available);
+    if !cluster.is_observed() {
+        return Stage::Waiting("waiting for the operator".to_owned());
+    }
+    if cluster.is(ConditionType::Available) && status.recovery.is_none() {
+        return Stage::Finished(match &status.cluster_id {
+            Some(id) if Some(id) != lost_id => format!("{name} serves again, as cluster {id}"),
+            _ => format!("{name} has a quorum again"),
+        });
+    }
+    let is_recovering = available.is_some_and(|it| it.has_reason(Reason::Recovering));
+    match &status.proposal {
+        Some(proposal) if cluster.spec.approve.as_ref() == Some(&proposal.id) => {
+            Stage::Waiting("waiting for the operator".to_owned())
+        }
+        Some(proposal) if !is_recovering => Stage::Proposed(shown(proposal)),
+        _ => {
+            let text = available.map_or_else(|| cluster.activity(), |it| it.message.clone());
+            Stage::Waiting(text.replace("name the pod in spec.lost", "run again with --lost POD"))
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! Decides the changes of a specification that steer a cluster, and builds the one of a copy.
+//!
+//! A change is a merge patch for `spec`. `None` means that the specification already says so.
+
+use anyhow::{Context as _, Result, ensure};
+use jiff::Timestamp;
+use serde_json::{Value, json};
+
+use crate::cluster::Cluster;
+use crate::flags::Restore;
+use crate::quorum::{Downtime, Refusal};
+
+/// The annotation that `kubectl rollout restart` sets. Tools such as Argo CD know it.
+const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+
+/// Fields that describe the state of one cluster, and not how a cluster is run.
+const NOT_COPIED: [&str; 6] = ["restore", "revert", "approve", "lost", "paused", "follow"];
+
+pub(crate) fn sleep(cluster: &Cluster) -> Result<Option<Value>> {
+    cluster.ensure_not_paused()?;
+    Ok((cluster.spec.replicas > 0).then(|| json!({"replicas": 0})))
+}
+
+pub(crate) fn wake(cluster: &Cluster, replicas: Option<u32>) -> Result<Option<Value>> {
+    cluster.ensure_not_paused()?;
+    let (name, present) = (cluster.name(), cluster.spec.replicas);
+    if present > 0 {
+        ensure!(
+            replicas.is_none_or(|replicas| replicas == present),
+            "{name} is awake with {present} members: change their number with kubectl scale"
+        );
+        return Ok(None);
+    }
+    let replicas = replicas.or(cluster.voters()).with_context(|| {
+        format!("the status does not say how many members {name} had: add --replicas")
+    })?;
+    Ok(Some(json!({"replicas": replicas})))
+}
+
+/// Changes the pod template, so that the operator restarts the members one at a time, and only
+/// while the others are a quorum.
+pub(crate) fn restart(cluster: &Cluster, downtime: Downtime, now: Timestamp) -> Result<Value> {
+    cluster.ensure_not_paused()?;
+    cluster.ensure_awake()?;
+    let voters = cluster.status.quorum.as_ref().map(|quorum| quorum.voters);
+    let is_single = cluster.spec.replicas == 1 || voters == Some(1);
+    ensure!(!is_single || downtime == Downtime::Accepted, Refusal::OnlyMember);
+    let annotations = json!({RESTARTED_AT: format!("{now:.3}")});
+    Ok(json!({"podTemplate": {"metadata": {"annotations": annotations}}}))
+}
+
+/// Fails if the operator may take another member away while the user restarts `pod`.
+pub(crate) fn ensure_operator_rests(cluster: &Cluster, pod: &str) -> Result<()> {
+    let is_busy = cluster.status.operation.as_ref().is_some_and(|it| match it.r#type.as_str() {
+        "Update" => !cluster.is_supervised(),
+        "Replace" => it.member.as_deref() != Some(pod),
+        _ => true,
+    });
+    ensure!(
+        cluster.spec.paused || (cluster.is_observed() && !is_busy),
+        "the operator is changing {} ({}): wait for it with {} --wait",
+        cluster.name(),
+        cluster.activity(),
+        cluster.command("status")
+    );
+    Ok(())
+}
+
+/// A new cluster that begins with the backups of another one.
+#[derive(Debug)]
+pub(crate) struct Copy {
+    pub(crate) manifest: Value,
+    /// What the user should know before it is created.
+    pub(crate) warnings: Vec<String>,
+}
+
+pub(crate) fn copy(source: &Cluster, flags: &Restore) -> Result<Copy> {
+    source.ensure_backups()?;
+    let (name, new) = (source.name(), &flags.new);
+    let revert = source.command("revert");
+    ensure!(name != new, "the new cluster needs another name; to go back in place, use {revert}");
+    let mut spec = source.object["spec"].as_object().cloned().unwrap_or_default();
+    spec.retain(|field, _| !NOT_COPIED.contains(&field.as_str()));
+    let mut warnings = Vec::new();
+    for (field, what) in [("clients", "Secrets"), ("service", "addresses")] {
+        if spec.remove(field).is_some() {
+            warnings.push(format!("spec.{field} is not copied: its {what} belong to {name}"));
+        }
+    }
+    let mut spec = Value::Object(spec);
+    for side in ["client", "peer"] {
+        if source.field(&format!("/tls/{side}/secretRef")).is_some() {
+            spec["tls"][side] = json!({"auto": {}});
+            warnings.push(format!(
+                "the operator issues the {side} certificates of {new}: yours name {name}"
+            ));
+        }
+    }
+    let has_role = source.field("/backup/auth").is_some_and(|auth| auth["secretRef"].is_null());
+    if has_role && source.field("/podTemplate/serviceAccountName").is_none() {
+        warnings.push(format!("the cloud's role must also trust the ServiceAccount {new}"));
+    }
+    let ranges = source.ranges();
+    if let Some(at) = flags.at
+        && !ranges.iter().any(|range| range.from <= at && (range.growing || at <= range.until))
+    {
+        let backups = source.command("backups");
+        warnings.push(format!("{at} is not among the restorable moments that {backups} shows"));
+    }
+    spec["replicas"] = json!(flags.replicas.or(source.size()).context("add --replicas")?);
+    spec["restore"] = json!({
+        "cluster": name,
+        "time": flags.at,
+        "revision": flags.revision.map(|revision| revision.to_string()),
+        "backup": flags.backup,
+        "acceptLoss": flags.accept_loss.then_some(true),
+    });
+    if let Some(restore) = spec["restore"].as_object_mut() {
+        restore.retain(|_, value| !value.is_null());
+    }
+    let manifest = json!({
+        "apiVersion": source.object["apiVersion"],
+        "kind": source.object["kind"],
+        "metadata": {"name": new, "namespace": source.metadata.namespace},
+        "spec": spec,
+    });
+    Ok(Copy { manifest, warnings })
+}
+
+/// Returns the path of a field in `wanted` that `stored` lacks. The API server silently drops
+/// fields that its definition of the kind does not have.
+pub(crate) fn dropped_field(wanted: &Value, stored: &Value) -> Option<String> {
+    let mut fields = wanted.as_object()?.iter().filter(|(_, value)| !value.is_null());
+    fields.find_map(|(name, value)| match stored.get(name) {
+        Some(stored) => dropped_field(value, stored).map(|path| format!("{name}.{path}")),
+        None => Some(name.clone()),
+    })
+}

@@ -1,0 +1,128 @@
+//! `backup`, `backups` and `restore`.
+
+use anyhow::{Context as _, Result, bail, ensure};
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use kube::Resource as _;
+use kube::api::DynamicObject;
+use planner::crd::{ConditionType, RaftBackup, RaftCluster, Reason};
+use serde_json::json;
+
+use super::{status, steer};
+use crate::api::{self, Kubernetes, Progress, explain, object_name, valid_name};
+use crate::change::{self, Copy};
+use crate::cluster::{Backup, Cluster};
+use crate::flags::{self, Format, Restore};
+use crate::output::{self, confirm, note};
+use crate::summary::{self, Restorable};
+use crate::text::{WARNING, or_dash, paragraph};
+
+fn read(object: &DynamicObject) -> Result<Backup> {
+    serde_json::from_value(serde_json::to_value(object)?).context("cannot read a RaftBackup")
+}
+
+/// Lists the RaftBackups in the namespace.
+pub(super) async fn all(kubernetes: &Kubernetes) -> Result<Vec<Backup>> {
+    let objects = api::list(&kubernetes.untyped::<RaftBackup>(), "").await;
+    objects.map_err(|error| api::of_kind(error, "RaftBackup"))?.iter().map(read).collect()
+}
+
+pub(super) async fn take(kubernetes: &Kubernetes, flags: &flags::Backup) -> Result<()> {
+    let cluster = kubernetes.cluster(&flags.name).await?;
+    cluster.ensure_backups()?;
+    cluster.ensure_awake()?;
+    let timed = || format!("{}-{}", flags.name, Timestamp::now().strftime("%Y%m%d-%H%M%S"));
+    let name = flags.backup.clone().unwrap_or_else(timed);
+    let manifest = json!({
+        "apiVersion": RaftBackup::api_version(&()),
+        "kind": "RaftBackup",
+        "metadata": {"name": valid_name(&name)?},
+        "spec": {"cluster": flags.name, "keepDays": flags.keep},
+    });
+    let mut object = kubernetes.create::<RaftBackup>(&manifest).await?;
+    let mut text = format!("backup {name} is requested");
+    if flags.waiting.wait {
+        let look = async || {
+            let object = kubernetes.untyped::<RaftBackup>().get(&name).await.map_err(explain)?;
+            Ok(match read(&object)?.complete() {
+                Some(complete) if complete.is_true() => Progress::Done(object),
+                Some(complete) => Progress::Waiting(complete.message.clone()),
+                None => Progress::Waiting(format!("waiting for the operator to store {name}")),
+            })
+        };
+        object = api::wait(flags.waiting.timeout, look).await?;
+        let status = read(&object)?.status;
+        let (revision, expiry) = (or_dash(status.revision), or_dash(status.expires_at));
+        text = format!("backup {name} holds revision {revision}, and is kept until {expiry}");
+    }
+    output::result(flags.output, &object, &[object_name("raftbackup", &name)], || text)
+}
+
+pub(super) async fn list(kubernetes: &Kubernetes, flags: &flags::Backups) -> Result<()> {
+    let cluster = kubernetes.cluster(&flags.name).await?;
+    cluster.ensure_backups()?;
+    let found = Restorable::of(&cluster, &all(kubernetes).await?);
+    let found = found.context("spec.backup has no url")?;
+    let names = found.snapshots.iter().map(|it| object_name("raftbackup", &it.name));
+    output::result(flags.output, &found, &Vec::from_iter(names), || {
+        summary::backups(&found, status::detail(flags.output), Timestamp::now())
+    })
+}
+
+pub(super) async fn restore(kubernetes: &Kubernetes, flags: &Restore) -> Result<()> {
+    let source = kubernetes.cluster(&flags.name).await?;
+    let Copy { manifest, warnings } = change::copy(&source, flags)?;
+    let (name, new) = (source.name(), valid_name(&flags.new)?);
+    kubernetes.try_create::<RaftCluster>(&manifest).await?;
+    let claims = kubernetes.api::<PersistentVolumeClaim>();
+    let selector = api::selector(new);
+    ensure!(
+        api::list(&claims, &selector).await.map_err(explain)?.is_empty(),
+        "an earlier cluster {new} has left volumes, and nothing is restored over them: choose \
+         another name, or delete them with {}",
+        source.kubectl(&format!("delete pvc -l {selector}"))
+    );
+    let (state, lacks) = match (flags.at, flags.revision, &flags.backup) {
+        (Some(time), ..) => (format!("the state of {time}"), "later writes"),
+        (_, Some(revision), _) => (format!("revision {revision}"), "later writes"),
+        (_, _, Some(backup)) => (format!("the backup {backup}"), "later writes"),
+        (None, None, None) => ("the latest backup".to_owned(), "writes that are not backed up yet"),
+    };
+    let plan =
+        format!("{new} begins with {state} of {name}, and lacks {lacks}. {name} stays as it is.");
+    note(&paragraph("", &plan));
+    warnings.iter().for_each(|warning| note(&paragraph(&format!("{WARNING} "), warning)));
+    if flags.dry_run {
+        let format = flags.output.filter(|format| *format != Format::Wide).or(Some(Format::Yaml));
+        return output::result(format, &manifest, &[object_name("raftcluster", new)], String::new);
+    }
+    if !flags.yes {
+        let answer = confirm(&format!("Create {new}?")).await?;
+        let is_confirmed = answer.context("there is no terminal to ask: add --yes")?;
+        ensure!(is_confirmed, "nothing is created");
+    }
+    let copy = kubernetes.read(&kubernetes.create::<RaftCluster>(&manifest).await?)?;
+    if !flags.waiting.wait {
+        return steer::show(flags.output, &copy, "is being restored");
+    }
+    let look = async || restored(kubernetes.again(&copy).await?);
+    let (copy, text) = api::wait(flags.waiting.timeout, look).await?;
+    steer::show(flags.output, &copy, &text)
+}
+
+fn restored(copy: Cluster) -> Result<Progress<(Cluster, String)>> {
+    let (name, is_ready) = (copy.name(), copy.is(ConditionType::Ready));
+    let text = match copy.condition(ConditionType::Restored) {
+        Some(it) if it.is_true() && is_ready => format!("is ready: {}", it.message),
+        // Operator 0.1.0 lacks the condition, and never begins empty with `spec.restore`.
+        None if is_ready => "is ready; this operator does not report what it restored".to_owned(),
+        Some(it) if it.has_reason(Reason::RestoreFailed) => bail!(
+            "{}\nThe operator keeps trying. Correct spec.restore of {name}, or run {}",
+            it.message,
+            copy.kubectl(&format!("delete raftcluster {name}"))
+        ),
+        Some(it) if it.is_false() && is_ready => bail!("{name} is not restored: {}", it.message),
+        Some(_) | None => return Ok(Progress::Waiting(copy.activity())),
+    };
+    Ok(Progress::Done((copy, text)))
+}

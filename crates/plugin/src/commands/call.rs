@@ -1,0 +1,59 @@
+//! `ctl` and `top`: commands of `holdfast`, run through forwarded ports.
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use anyhow::Result;
+use clap::error::ErrorKind;
+use ctl::Preset;
+
+use crate::api::Kubernetes;
+use crate::flags::{Caller, Connection, Ctl, Top};
+use crate::members::Members;
+
+/// A connection through the API server and a node takes longer than the default of `ctl` allows.
+const DIAL_TIMEOUT: &str = "--dial-timeout=8s";
+
+pub(super) async fn ctl(connection: &Connection, flags: Ctl) -> Result<ExitCode> {
+    let program = program(&flags.caller);
+    let words = [OsString::from("ctl")].into_iter().chain(flags.arguments.iter().cloned());
+    let parsed = ctl::command(&program).try_get_matches_from(words);
+    if parsed.is_err_and(|error| error.kind() == ErrorKind::DisplayHelp) {
+        return run(program, flags.arguments, Preset::default()).await;
+    }
+    let kubernetes = Kubernetes::connect(connection).await?;
+    call(&kubernetes, &flags.caller, flags.member.as_deref(), flags.arguments).await
+}
+
+pub(super) async fn top(kubernetes: &Kubernetes, flags: Top) -> Result<ExitCode> {
+    let mut arguments = vec![OsString::from("usage")];
+    arguments
+        .extend(flags.prefix.map(|prefix| [OsString::from("--prefix="), prefix].join("".as_ref())));
+    arguments.extend(flags.output.map(|format| format!("--write-out={format}").into()));
+    call(kubernetes, &flags.caller, None, arguments).await
+}
+
+fn program(caller: &Caller) -> String {
+    format!("kubectl raft ctl {} --", caller.name)
+}
+
+async fn call(
+    kubernetes: &Kubernetes,
+    caller: &Caller,
+    member: Option<&str>,
+    mut arguments: Vec<OsString>,
+) -> Result<ExitCode> {
+    let is_given = |word: &OsString| word.as_encoded_bytes().starts_with(b"--dial-timeout");
+    if !arguments.iter().any(is_given) && std::env::var_os("ETCDCTL_DIAL_TIMEOUT").is_none() {
+        arguments.insert(0, DIAL_TIMEOUT.into());
+    }
+    let cluster = kubernetes.cluster(&caller.name).await?;
+    let members = Members::open(kubernetes, &cluster, caller.secret.as_deref(), member).await?;
+    run(program(caller), arguments, members.preset().await?).await
+}
+
+async fn run(program: String, arguments: Vec<OsString>, preset: Preset) -> Result<ExitCode> {
+    // This thread keeps forwarding the ports meanwhile.
+    let command = tokio::task::spawn_blocking(move || ctl::run(&program, &arguments, preset));
+    Ok(ExitCode::from(command.await?))
+}

@@ -1,0 +1,169 @@
+//! Connections to the members of a cluster, through ports that Kubernetes forwards.
+
+mod forward;
+mod survey;
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use ctl::{Channel, Pem, Preset};
+use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_api::etcdserverpb::{StatusRequest, StatusResponse};
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use http::Uri;
+use k8s_openapi::api::core::v1::{Pod, Secret};
+use kube::ResourceExt as _;
+use tonic::Code;
+
+use crate::api::{self, Kubernetes, explain, valid_name};
+use crate::cluster::Cluster;
+use crate::secrets::{self, AUTHORITIES, CERTIFICATE, KEY};
+use forward::Forward;
+
+/// Name of the server's container.
+pub(crate) const CONTAINER: &str = "holdfast";
+
+/// Time in which a member must be reached and answer.
+const ANSWER_LIMIT: Duration = Duration::from_secs(8);
+
+/// The members of a cluster that run, and the credentials for them.
+pub(crate) struct Members {
+    forwards: Vec<Forward>,
+    /// The credentials, without endpoints.
+    credentials: Preset,
+}
+
+/// A connection to a member, and the origin of requests to it.
+pub(crate) type Link = (Channel, Uri);
+
+/// Returns whether a pod is ready and stays.
+pub(crate) fn is_ready(pod: &Pod) -> bool {
+    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    pod.metadata.deletion_timestamp.is_none()
+        && conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
+}
+
+fn runs(pod: &Pod) -> bool {
+    let mut all = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
+    let server = all.find(|container| container.name == CONTAINER);
+    server.and_then(|server| server.state.as_ref()).is_some_and(|state| state.running.is_some())
+}
+
+/// Lists the pods of the members.
+pub(crate) async fn pods(kubernetes: &Kubernetes, cluster: &Cluster) -> Result<Vec<Pod>> {
+    api::list(&kubernetes.api(), &api::selector(cluster.name())).await.map_err(explain)
+}
+
+async fn secret(kubernetes: &Kubernetes, name: &str) -> Result<Secret> {
+    let secret = kubernetes.api::<Secret>().get(valid_name(name)?).await;
+    secret.map_err(explain).with_context(|| format!("cannot read Secret {name}"))
+}
+
+/// Reads the client certificate in the Secret `chosen`, or that of the cluster. `None` without TLS.
+pub(crate) async fn certificate(
+    kubernetes: &Kubernetes,
+    cluster: &Cluster,
+    chosen: Option<&str>,
+) -> Result<Option<Pem>> {
+    let Some(own) = secrets::for_clients(cluster) else {
+        ensure!(chosen.is_none(), "{} has no TLS for clients: remove --secret", cluster.name());
+        return Ok(None);
+    };
+    let name = chosen.unwrap_or(&own);
+    let secret = secret(kubernetes, name).await?;
+    let value = |key| {
+        let value = secrets::value(&secret, key).map(<[u8]>::to_vec);
+        value.with_context(|| format!("Secret {name} has no key {key}"))
+    };
+    Ok(Some(Pem { ca: value(AUTHORITIES)?, identity: Some((value(CERTIFICATE)?, value(KEY)?)) }))
+}
+
+async fn token(kubernetes: &Kubernetes, cluster: &Cluster) -> Result<Option<String>> {
+    let Some(name) = secrets::with_token(cluster) else { return Ok(None) };
+    let secret = secret(kubernetes, &name).await?;
+    let token = secrets::value(&secret, "token").and_then(|token| str::from_utf8(token).ok());
+    Ok(Some(token.with_context(|| format!("Secret {name} has no token"))?.trim().to_owned()))
+}
+
+async fn status((channel, origin): Link) -> Result<StatusResponse, tonic::Status> {
+    let answer = MaintenanceClient::with_origin(channel, origin).status(StatusRequest {}).await;
+    answer.map(tonic::Response::into_inner)
+}
+
+/// Fails if a call of a member takes too long.
+pub(crate) async fn in_time<T>(call: impl Future<Output = Result<T>>) -> Result<T> {
+    let late = |_| anyhow!("no answer within {} s", ANSWER_LIMIT.as_secs());
+    tokio::time::timeout(ANSWER_LIMIT, call).await.map_err(late)?
+}
+
+impl Members {
+    /// Prepares connections to all members, or to one. With a `secret`, the caller is the user of
+    /// its certificate; otherwise it has the operator's rights.
+    pub(crate) async fn open(
+        kubernetes: &Kubernetes,
+        cluster: &Cluster,
+        secret: Option<&str>,
+        member: Option<&str>,
+    ) -> Result<Members> {
+        cluster.ensure_awake()?;
+        let only = member.map(|member| cluster.pod_name(member)).transpose()?;
+        let mut forwards = Vec::new();
+        for pod in pods(kubernetes, cluster).await?.iter().filter(|pod| runs(pod)) {
+            if only.as_ref().is_none_or(|only| *only == pod.name_any()) {
+                forwards.push(Forward::open(kubernetes, cluster, &pod.name_any()).await?);
+            }
+        }
+        let which = only.map_or("no member runs".to_owned(), |pod| format!("{pod} does not run"));
+        ensure!(!forwards.is_empty(), "{which}: see {}", cluster.command("check"));
+        let tls = certificate(kubernetes, cluster, secret).await?;
+        let token = if secret.is_some() { None } else { token(kubernetes, cluster).await? };
+        Ok(Members { forwards, credentials: Preset { endpoints: Vec::new(), tls, token } })
+    }
+
+    /// Connects to a member, and asks for its status. `None` if the caller may not ask.
+    async fn ask(&self, forward: &Forward) -> Result<(Link, Option<StatusResponse>)> {
+        let refusals = [Code::PermissionDenied, Code::Unauthenticated, Code::InvalidArgument];
+        let answer = in_time(async {
+            let link = self.credentials.connect(&forward.endpoint).await?;
+            match status(link.clone()).await {
+                Ok(status) => Ok((link, Some(status))),
+                Err(status) if refusals.contains(&status.code()) => Ok((link, None)),
+                Err(status) => Err(anyhow!("{}", status.message())),
+            }
+        });
+        let cause = |error| forward.take_error().unwrap_or(error);
+        answer.await.map_err(cause).with_context(|| forward.pod.clone())
+    }
+
+    /// Returns the first member that answers and follows a leader, or else any that answers. The
+    /// forwarded port of a member accepts connections even if the member is gone.
+    pub(crate) async fn reach(&self) -> Result<(String, Link)> {
+        let ask = async |forward: &Forward| (forward.pod.clone(), self.ask(forward).await);
+        let mut answers: FuturesUnordered<_> = self.forwards.iter().map(ask).collect();
+        let (mut fallback, mut errors) = (None, Vec::new());
+        while let Some((pod, answer)) = answers.next().await {
+            match answer {
+                Ok((link, Some(status))) if status.leader == 0 || status.is_learner => {
+                    fallback = Some((pod, link));
+                }
+                Ok((link, _)) => return Ok((pod, link)),
+                Err(error) => errors.push(format!("\n  {error:#}")),
+            }
+        }
+        errors.sort();
+        match fallback {
+            Some(found) => Ok(found),
+            None => bail!("no member answers:{}", errors.concat()),
+        }
+    }
+
+    /// Returns the settings for the crate `ctl`, with a member that answers as the first endpoint.
+    pub(crate) async fn preset(&self) -> Result<Preset> {
+        let (first, _) = self.reach().await?;
+        let mut forwards: Vec<&Forward> = self.forwards.iter().collect();
+        forwards.sort_by_key(|forward| forward.pod != first);
+        let endpoints = forwards.iter().map(|forward| forward.endpoint.clone()).collect();
+        Ok(Preset { endpoints, ..self.credentials.clone() })
+    }
+}

@@ -1,0 +1,289 @@
+//! What `status` and `backups` show. Their text is rendered from these values alone, so `-o json`
+//! has everything that the text has.
+
+mod render;
+
+use jiff::Timestamp;
+use planner::crd::{ConditionType, Reason};
+use serde::Serialize;
+use serde_json::json;
+
+use crate::cluster::{Backup, Cluster, Condition, Follow, Leader, Member, Operation};
+use crate::cluster::{Proposal, Range};
+
+pub(crate) use render::{Detail, backups, list, tree};
+
+/// The state of a cluster.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Summary {
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+    /// Whether there are no problems.
+    pub(crate) well: bool,
+    /// Reason of the condition `Ready`.
+    state: String,
+    ready_members: u32,
+    replicas: u32,
+    version: Option<String>,
+    #[serde(rename = "clusterID")]
+    cluster_id: Option<String>,
+    created_at: Option<Timestamp>,
+    /// Absent while no leader serves.
+    leader: Option<Leader>,
+    members: Vec<Member>,
+    backup: Option<BackupSummary>,
+    follow: Option<Follow>,
+    operation: Option<Operation>,
+    proposal: Option<Proposal>,
+    pub(crate) problems: Vec<Problem>,
+    /// Facts that the user should know, although the cluster is well.
+    pub(crate) warnings: Vec<Problem>,
+    conditions: Vec<Condition>,
+}
+
+/// Something that is not as it should be.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(crate) struct Problem {
+    pub(crate) reason: String,
+    pub(crate) message: String,
+    /// The command to run next.
+    pub(crate) next: Option<String>,
+}
+
+/// The state of a cluster's backups.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct BackupSummary {
+    url: String,
+    /// Reason of the condition `BackupReady`.
+    state: String,
+    ranges: Vec<Range>,
+    rehearsed_at: Option<Timestamp>,
+}
+
+/// What can be restored of a cluster.
+#[derive(Debug, Serialize)]
+pub(crate) struct Restorable {
+    #[serde(flatten)]
+    backup: BackupSummary,
+    /// Message of the condition `BackupReady`.
+    message: Option<String>,
+    pub(crate) snapshots: Vec<Snapshot>,
+}
+
+/// A `RaftBackup`.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Snapshot {
+    pub(crate) name: String,
+    state: String,
+    message: String,
+    revision: Option<String>,
+    size_bytes: Option<u64>,
+    time: Option<Timestamp>,
+    expires_at: Option<Timestamp>,
+}
+
+impl Summary {
+    pub(crate) fn of(cluster: &Cluster) -> Summary {
+        let status = &cluster.status;
+        let with_volume = |member: &Member| Member {
+            volume: status.volumes.actual.get(&member.name).cloned(),
+            ..member.clone()
+        };
+        let problems = problems(cluster);
+        Summary {
+            namespace: cluster.metadata.namespace.clone(),
+            name: cluster.name().to_owned(),
+            well: problems.is_empty(),
+            state: reason(cluster.condition(ConditionType::Ready)),
+            ready_members: status.ready_members,
+            replicas: cluster.spec.replicas,
+            version: status.versions.current.clone(),
+            cluster_id: status.cluster_id.clone(),
+            created_at: cluster.metadata.creation_timestamp,
+            leader: status.leader.clone().filter(|_| cluster.is(ConditionType::Available)),
+            members: status.members.iter().map(with_volume).collect(),
+            backup: BackupSummary::of(cluster),
+            follow: status.follow.clone(),
+            operation: status.operation.clone(),
+            proposal: status.proposal.clone().or_else(|| cluster.revert_proposal()),
+            problems,
+            warnings: warnings(cluster),
+            conditions: status.conditions.clone(),
+        }
+    }
+}
+
+impl BackupSummary {
+    fn of(cluster: &Cluster) -> Option<BackupSummary> {
+        Some(BackupSummary {
+            url: cluster.text("/backup/url")?.to_owned(),
+            state: reason(cluster.condition(ConditionType::BackupReady)),
+            ranges: cluster.ranges(),
+            rehearsed_at: cluster.status.backup.rehearsed_at,
+        })
+    }
+}
+
+impl Restorable {
+    /// `None` without `spec.backup`. `backups` may include those of other clusters.
+    pub(crate) fn of(cluster: &Cluster, backups: &[Backup]) -> Option<Restorable> {
+        let mut own: Vec<&Backup> =
+            backups.iter().filter(|backup| backup.spec.cluster == cluster.name()).collect();
+        own.sort_by_key(|backup| backup.status.time.or(backup.metadata.creation_timestamp));
+        let snapshot = |backup: &Backup| Snapshot {
+            name: backup.metadata.name.clone(),
+            state: reason(backup.complete()),
+            message: backup.complete().map(|it| it.message.clone()).unwrap_or_default(),
+            revision: backup.status.revision.clone(),
+            size_bytes: backup.status.size_bytes.as_ref().and_then(|size| size.parse().ok()),
+            time: backup.status.time,
+            expires_at: backup.status.expires_at,
+        };
+        Some(Restorable {
+            backup: BackupSummary::of(cluster)?,
+            message: cluster.condition(ConditionType::BackupReady).map(|it| it.message.clone()),
+            snapshots: own.into_iter().map(snapshot).collect(),
+        })
+    }
+}
+
+fn reason(condition: Option<&Condition>) -> String {
+    condition.map_or("Unknown", |condition| &condition.reason).to_owned()
+}
+
+fn problem(reason: &str, message: &str, next: Option<String>) -> Problem {
+    Problem { reason: reason.to_owned(), message: message.to_owned(), next }
+}
+
+/// Returns what keeps a cluster from being well, the most urgent first.
+fn problems(cluster: &Cluster) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    if cluster.metadata.deletion_timestamp.is_some() {
+        problems.push(problem("Deleting", "the RaftCluster is being deleted", None));
+    }
+    if !cluster.is_observed() || cluster.condition(ConditionType::Ready).is_none() {
+        let message = "waiting for the operator to read the specification; if this lasts, the \
+                       operator does not run or does not manage this namespace";
+        problems.push(problem("NotObserved", message, Some(cluster.command("check"))));
+    }
+    for kind in ConditionType::ALL {
+        let Some(condition) = cluster.condition(kind).filter(|it| is_bad(kind, it)) else {
+            continue;
+        };
+        // Several conditions often report one cause.
+        if !problems.iter().any(|known| known.message.contains(&condition.message)) {
+            let next = next(cluster, kind, condition);
+            problems.push(problem(&condition.reason, &condition.message, next));
+        }
+    }
+    if let Some(proposal) = cluster.revert_proposal()
+        && !problems.iter().any(|known| known.message.contains(&proposal.id))
+    {
+        problems.push(problem("WaitingForUser", &proposal.text, Some(cluster.command("revert"))));
+    }
+    problems
+}
+
+fn is_bad(kind: ConditionType, condition: &Condition) -> bool {
+    let is_one_of = |reasons: &[Reason]| reasons.iter().any(|it| condition.has_reason(*it));
+    match kind {
+        ConditionType::Ready => !condition.is_true(),
+        ConditionType::Available => condition.is_false() && !is_one_of(&[Reason::Hibernated]),
+        ConditionType::Degraded | ConditionType::Stalled => condition.is_true(),
+        ConditionType::StorageReady
+        | ConditionType::TLSReady
+        | ConditionType::BackupReady
+        | ConditionType::ClusterIDConsistent => condition.is_false(),
+        ConditionType::AuthEnabled => is_one_of(&[Reason::PasswordMissing, Reason::OperatorDenied]),
+        ConditionType::Following => {
+            condition.is_false() && !is_one_of(&[Reason::Promoted, Reason::NotRequested])
+        }
+        ConditionType::Restored => is_one_of(&[Reason::RestoreFailed, Reason::Unsupported]),
+        ConditionType::Reverted => condition.is_false(),
+        // Other conditions report the same, or these are no problems.
+        ConditionType::Progressing
+        | ConditionType::MembersUpdated
+        | ConditionType::ScaleComplete
+        | ConditionType::Promoted
+        | ConditionType::ApprovalNeeded
+        | ConditionType::FieldsIgnored => false,
+    }
+}
+
+/// Returns the command that helps with a bad condition.
+fn next(cluster: &Cluster, kind: ConditionType, condition: &Condition) -> Option<String> {
+    let is_one_of = |reasons: &[Reason]| reasons.iter().any(|it| condition.has_reason(*it));
+    let is_about_members = matches!(kind, ConditionType::Ready | ConditionType::Available);
+    let updated = cluster.condition(ConditionType::MembersUpdated);
+    let awaited = cluster.status.operation.as_ref().and_then(|it| it.member.as_ref());
+    let silent = cluster.status.members.iter().find(|member| member.last_seen.is_some());
+    Some(if is_about_members && cluster.spec.paused {
+        cluster.command("resume")
+    } else if is_one_of(&[Reason::QuorumLost, Reason::DataLost])
+        || (is_about_members && cluster.status.proposal.is_some())
+    {
+        cluster.command("recover")
+    } else if is_one_of(&[Reason::AlarmRaised]) && condition.message.contains("NOSPACE") {
+        cluster.command("top")
+    } else if kind == ConditionType::Reverted {
+        cluster.command("revert")
+    } else if let Some(pod) = awaited
+        && is_about_members
+        && updated.is_some_and(|it| it.has_reason(Reason::WaitingForUser))
+    {
+        cluster.kubectl(&format!("raft restart {} {pod}", cluster.name()))
+    } else if let Some(member) = silent
+        && is_one_of(&[Reason::Repairing, Reason::MemberDown, Reason::NoLeader])
+    {
+        cluster.kubectl(&format!("describe pod {}", member.name))
+    } else if is_one_of(&[Reason::NotRestorable, Reason::RehearsalBlocked]) {
+        cluster.kubectl(&format!("describe cronjob {}-rehearsal", cluster.name()))
+    } else if is_one_of(&[
+        Reason::Bootstrapping,
+        Reason::Scaling,
+        Reason::Updating,
+        Reason::Resizing,
+        Reason::Recovering,
+        Reason::FirstBackup,
+        Reason::Copying,
+    ]) {
+        cluster.command("status") + " --wait"
+    } else if is_one_of(&[Reason::InvalidSpec, Reason::UnsupportedVersion])
+        || is_one_of(&[Reason::DowngradeForbidden, Reason::RestoreFailed])
+    {
+        cluster.kubectl(&format!("edit raftcluster {}", cluster.name()))
+    } else if matches!(kind, ConditionType::Following | ConditionType::Restored) {
+        return None;
+    } else {
+        cluster.command("check")
+    })
+}
+
+fn warnings(cluster: &Cluster) -> Vec<Problem> {
+    let mut warnings = Vec::new();
+    if cluster.spec.paused {
+        let message = "the operator neither repairs nor changes this cluster";
+        warnings.push(problem("Paused", message, Some(cluster.command("resume"))));
+    }
+    if cluster.spec.replicas == 0 {
+        let message = "the cluster serves nobody; its volumes are kept";
+        warnings.push(problem("Hibernated", message, Some(cluster.command("wake"))));
+    }
+    if !cluster.spec.lost.is_empty() && cluster.is(ConditionType::Available) {
+        let lost = cluster.spec.lost.join(", ");
+        let message = format!("spec.lost names {lost}, which a later recovery would rely on");
+        let remove = cluster.patch_command(&json!({"lost": null}));
+        warnings.push(problem("DeclaredLost", &message, Some(remove)));
+    }
+    let ignored = cluster.condition(ConditionType::FieldsIgnored).filter(|it| it.is_true());
+    let restored = cluster.condition(ConditionType::Restored);
+    let others = restored.filter(|it| it.has_reason(Reason::OtherBackups));
+    let conditions = ignored.into_iter().chain(others);
+    warnings.extend(conditions.map(|it| problem(&it.reason, &it.message, None)));
+    let warning = cluster.status.backup.warning.as_ref();
+    warnings.extend(warning.map(|text| problem("BackupWarning", text, None)));
+    warnings
+}
