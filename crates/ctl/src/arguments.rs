@@ -94,7 +94,7 @@ pub fn parse(
         // `status` is older than the others.
         is_ours(first.get_name()) && first.get_name() != "status"
     });
-    let mut line = Line::default();
+    let mut line = Line { ignores_version: !is_etcdctl, ..Line::default() };
     line.read(command, &rest);
     let mut variables = Vec::new();
     for flag in command.get_arguments().filter(|flag| !flag.is_positional()) {
@@ -127,6 +127,9 @@ pub fn parse(
     }
     let culprit = error.get(ContextKind::InvalidArg).map(ToString::to_string).unwrap_or_default();
     let mut text = error.render().to_string().trim_start_matches("error: ").trim_end().to_owned();
+    if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
+        text = format!("a command is missing\n\n{text}");
+    }
     let is_culprit = |(flag, _): &&(String, String)| culprit.split([' ', '[']).next() == Some(flag);
     if let Some((flag, name)) = variables.iter().find(is_culprit) {
         text = format!("{name} sets {flag}: {text}");
@@ -165,6 +168,8 @@ pub fn map_leaves(command: Command, change: &dyn Fn(Command) -> Command) -> Comm
 /// A command line in clap's notation.
 #[derive(Default)]
 struct Line {
+    /// Whether `--version` is skipped, as Holdfast's own commands have always done.
+    ignores_version: bool,
     /// `-h` or `--help`.
     help: Option<OsString>,
     /// Known flags, as `--name` or `--name=value`.
@@ -194,8 +199,7 @@ impl Line {
                     None => self.others.push(long(flag).into()),
                 },
                 (_, Some(flag)) => self.set(flag, value),
-                // Released versions accepted it in every command.
-                ("version", None) => {}
+                ("version", None) if self.ignores_version => {}
                 // clap reads `-wjson`, and suggests a flag for an unknown one.
                 (_, None) => {
                     let short = name.get(..1).unwrap_or_default();

@@ -7,10 +7,10 @@ use std::io::{self, ErrorKind};
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow};
-use etcd_api::etcdserverpb::StatusRequest;
-use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
-use http::Uri;
+use anyhow::{Context, Result, anyhow, bail};
+use etcd_api::health::HealthCheckRequest;
+use etcd_api::health::health_client::HealthClient;
+use http::{HeaderName, HeaderValue, Uri};
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 use transport::channel::{Channel, Credentials};
@@ -162,6 +162,11 @@ impl Client {
             let error = errors.into_iter().max_by_key(rank).expect("there is an endpoint");
             let patience = if error.is::<Status>() { limit } else { self.flags().dial_timeout };
             if !self.is_patient || !is_transient(&error) || patience <= began.elapsed() {
+                let is_refused = |cause: &io::Error| cause.kind() == ErrorKind::ConnectionRefused;
+                if self.access.is_default() && error.downcast_ref().is_some_and(is_refused) {
+                    let remedy = "give --endpoints, or start members with `holdfast dev`";
+                    bail!("{error:#}; {remedy}");
+                }
                 return Err(error);
             }
             sleep(PAUSE).await;
@@ -214,13 +219,18 @@ impl Client {
             // A process that hangs still accepts connections, and TLS refuses a client only after
             // the handshake. A write would then have an unknown outcome.
             if effect == Effect::Write || self.targets.len() > 1 {
-                probe(channel.clone(), origin.clone(), effect).await?;
+                probe(channel.clone(), origin.clone()).await?;
             }
             anyhow::Ok((channel, origin))
         };
         let opened = timeout(self.flags().dial_timeout, opening).await;
         let late = || format!("connecting to {} timed out", endpoint.text);
-        let (channel, origin) = opened.ok().with_context(late)??;
+        let (mut channel, origin) = opened.ok().with_context(late)??;
+        if effect != Effect::Local {
+            // A login needs a leader too. The token then replaces this header.
+            let name = HeaderName::from_static(retry::HAS_LEADER);
+            channel = channel.with_header(name, HeaderValue::from_static("true"));
+        }
         let login = channel.calling_as(&origin, self.access.credentials()?);
         let late = || format!("logging in at {} timed out", endpoint.text);
         let channel = timeout(self.command_timeout(), login).await.ok().with_context(late)??;
@@ -228,10 +238,9 @@ impl Client {
     }
 }
 
-/// Checks that a member answers, and has a leader if `effect` needs one. Any other refusal will do.
-pub(crate) async fn probe(channel: Channel, origin: Uri, effect: Effect) -> Result<(), Status> {
-    let mut service = MaintenanceClient::with_origin(channel, origin);
-    match service.status(effect.request(StatusRequest {})).await {
+/// Checks that a member answers. A refusal will do.
+pub(crate) async fn probe(channel: Channel, origin: Uri) -> Result<(), Status> {
+    match HealthClient::with_origin(channel, origin).check(HealthCheckRequest::default()).await {
         Err(status) if retry::next(Effect::Read, &status) == Next::Retry => Err(status),
         Ok(_) | Err(_) => Ok(()),
     }

@@ -15,11 +15,13 @@ mod watch;
 
 use anyhow::Result;
 use clap::{Arg, ArgAction, ArgMatches, Args, FromArgMatches, Subcommand};
+use etcd_api::Refusal;
 use settings::Environment;
+use tonic::Status;
 
 use crate::arguments::{OUTPUT, innermost, map_leaves};
 use crate::client::{Client, Preset, block_on};
-use crate::failure::{BAD_FEATURE, exit};
+use crate::failure::{BAD_CONNECTION, BAD_FEATURE, exit, with_code};
 use crate::flags::Calling;
 use crate::output::{Format, Printer};
 
@@ -119,7 +121,7 @@ pub fn execute(
         return Err(exit(BAD_FEATURE, "this command has no table: use -w simple, json or fields"));
     }
     let client = &mut Client::new(Calling::from_arg_matches(flags)?, preset)?;
-    block_on(async {
+    let done = block_on(async {
         match command {
             Command::Get(get) => get.run(client, out).await?,
             Command::Put(put) => put.run(client, out).await?,
@@ -140,6 +142,14 @@ pub fn execute(
             Command::Auth(auth) => auth.run(client, out).await?,
         }
         Ok(0)
+    });
+    // etcdctl logs in while it connects.
+    let is_of_login = |status: &Status| {
+        [Refusal::AuthFailed.text(), Refusal::NoPasswordUser.text()].contains(&status.message())
+    };
+    done.map_err(|error| match error.downcast_ref().is_some_and(is_of_login) {
+        true => with_code(BAD_CONNECTION)(error),
+        false => error,
     })
 }
 

@@ -47,7 +47,7 @@ pub fn report(program: &str, error: anyhow::Error) -> u8 {
         Ok(Exit { code, text }) => (code, text),
         Err(error) => (
             error.downcast_ref().map_or(FAILURE, ConfigError::exit_status),
-            escaped(&describe_all(error)).into_owned(),
+            escaped(&format!("{error:#}")).into_owned(),
         ),
     };
     // If the standard error fails, the exit code is all that is left.
@@ -81,7 +81,8 @@ const REMEDIES: [(Refusal, &str); 7] = [
 const MAJORITY: &str = "check with `holdfast status` that a majority of the members runs";
 
 /// Returns an error in which the answers of members are plain text.
-fn explained(error: anyhow::Error) -> anyhow::Error {
+#[must_use]
+pub fn explained(error: anyhow::Error) -> anyhow::Error {
     let remedy = error.chain().find_map(remedy);
     if remedy.is_none() && !error.chain().any(<dyn Error>::is::<Status>) {
         return error;

@@ -63,7 +63,8 @@ pub fn run(program: &str, words: &[OsString], preset: Preset) -> u8 {
         Some(matches) => execute(&matches, &environment, Some(preset), &mut printer),
         None => Ok(0),
     });
-    done.unwrap_or_else(|error| failure::report(program.trim_end_matches([' ', '-']), error))
+    done.map_err(failure::explained)
+        .unwrap_or_else(|error| failure::report(program.trim_end_matches([' ', '-']), error))
 }
 
 /// Returns the environment of this process.

@@ -127,7 +127,7 @@ impl Channel {
             Credentials::None => None,
             Credentials::Token(token) => Some(token.clone()),
             Credentials::User { name, password } => {
-                log_in(self.with_token(None), origin.clone(), name, password).await?
+                log_in(self.clone(), origin.clone(), name, password).await?
             }
         }
         .map(|token| HeaderValue::try_from(token).context("the token is not valid text"))

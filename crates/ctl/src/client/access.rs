@@ -90,6 +90,11 @@ impl Access {
         Ok(Access { flags, preset, targets, tls, credentials: OnceCell::new() })
     }
 
+    /// Returns whether nobody has said where the members are.
+    pub(super) fn is_default(&self) -> bool {
+        self.flags.endpoints.is_none() && self.preset.is_none()
+    }
+
     /// Returns what proves who calls. Asks for a missing password, once.
     pub(super) fn credentials(&self) -> Result<&Credentials> {
         if let Some(credentials) = self.credentials.get() {

@@ -6,6 +6,9 @@ use etcd_api::Refusal;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Status};
 
+/// Metadata with which a member that has no leader refuses a call.
+pub(crate) const HAS_LEADER: &str = "hasleader";
+
 /// What a call needs and does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
@@ -35,7 +38,7 @@ impl Effect {
     pub(crate) fn request<T>(self, message: T) -> Request<T> {
         let mut request = Request::new(message);
         if self != Effect::Local {
-            request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
+            request.metadata_mut().insert(HAS_LEADER, MetadataValue::from_static("true"));
         }
         request
     }

@@ -52,8 +52,7 @@ impl Usage {
                 table::print(out, &HEADINGS, &rows)?;
                 writeln!(
                     out,
-                    "History and writes are those after revision {}. `holdfast compact {}` drops \
-                     them.",
+                    "History and writes count from revision {}. The latest is {}.",
                     usage.compacted_revision.max(1),
                     usage.revision
                 )?;

@@ -200,7 +200,7 @@ impl Watch {
                     // A quiet watch must not fall behind a compaction.
                     stream.ask_for_progress();
                     let (channel, origin) = stream.connection.clone();
-                    match within(limit, probe(channel, origin, Effect::Read)).await {
+                    match within(limit, probe(channel, origin)).await {
                         Ok(()) => continue,
                         Err(status) => Err(status),
                     }
