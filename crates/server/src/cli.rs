@@ -1,233 +1,160 @@
-//! Subcommands, which run without starting a member.
+//! Subcommands, which run without starting a member: those of `ctl`, and those that need the rest
+//! of the server.
 //!
-//! [`COMMANDS`] drives the dispatch, the help and the reference in the manual.
-//!
-//! Flags are parsed like those of a member, but an unknown flag is always an error.
+//! [`command`] drives the parsing, the help, the completions, the manual page and the reference.
 
 mod backup;
 mod completions;
-mod failure;
+mod dev;
 mod follow;
 mod import;
 mod man;
-mod options;
+mod member_flags;
 mod restore;
 mod snapshot;
-mod status;
-mod table;
 #[cfg(test)]
 mod tests;
 mod verify;
 
-use std::collections::BTreeSet;
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::io::{self, Write};
-use std::process::ExitCode;
 
-use anyhow::{Context, Result, bail};
-use options::Options;
-use settings::{Environment, Group, print_version};
+use anyhow::Result;
+use clap::{FromArgMatches, Subcommand};
+use ctl::arguments::{innermost, locate, map_leaves, parse};
+use ctl::failure::note;
+use ctl::{Format, Printer};
+use serde_json::json;
+use settings::Environment;
 
-/// A command of the program.
-#[derive(Clone, Copy)]
-pub(crate) struct Command {
-    /// One word, or the name of a group and a second word.
-    pub(crate) name: &'static str,
-    /// The arguments and the main flags, as the help shows them.
-    pub(crate) arguments: &'static str,
-    /// What the command does, in one sentence.
-    pub(crate) summary: &'static str,
-    pub(crate) flags: &'static [Group],
-    run: fn(&Options, &mut dyn Write) -> Result<ExitCode>,
+#[derive(Subcommand)]
+enum Command {
+    /// Start three members on this machine, for a first try.
+    ///
+    /// Their data is deleted when the command ends.
+    Dev(dev::Dev),
+    /// Show, verify and restore backups.
+    #[command(subcommand)]
+    Backup(Box<backup::Backup>),
+    /// Save, describe and restore snapshot files.
+    #[command(subcommand)]
+    Snapshot(snapshot::Snapshot),
+    /// Create a member from the data directories of stopped etcd members.
+    Import(import::Import),
+    /// Watch and promote a cluster that follows another one.
+    #[command(subcommand)]
+    Follow(follow::Follow),
+    /// Verify all checksums in the data directory of a stopped member.
+    Verify(verify::Verify),
+    /// Print a script that completes commands and flags in a shell.
+    Completions(completions::Completions),
+    /// Print the manual page.
+    Man,
+    /// Show the version.
+    Version,
 }
 
-/// All commands, in the order of the help.
-pub(crate) static COMMANDS: &[Command] = &[
-    status::COMMAND,
-    backup::pins::CREATE,
-    backup::pins::RELEASE,
-    backup::restore::COMMAND,
-    backup::revert::COMMAND,
-    backup::status::COMMAND,
-    backup::verify::COMMAND,
-    snapshot::SAVE,
-    restore::COMMAND,
-    snapshot::STATUS,
-    import::COMMAND,
-    follow::STATUS,
-    follow::PROMOTE,
-    follow::CANCEL,
-    follow::RESTART,
-    verify::COMMAND,
-    completions::COMMAND,
-    Command {
-        name: "man",
-        arguments: "",
-        summary: "Print the manual page.",
-        flags: &[],
-        run: |options, out| {
-            no_words(options)?;
-            man::print(COMMANDS, out)?;
-            Ok(ExitCode::SUCCESS)
-        },
-    },
-];
+const USAGE: &str = "\
+holdfast [FLAGS]            Start a member
+       holdfast [FLAGS] COMMAND    Run a command";
 
-/// The end of the list of commands in the help.
-const HELP_END: &str = "\
-\x20 holdfast help [COMMAND]
-    Show this help, or the flags of a command.
+const MORE: &str = "\
+A first try: `holdfast dev`, and in another terminal `holdfast put greeting hello`.
+`holdfast COMMAND -h` shows the main flags of a command, and `--help` all of them.";
 
-  holdfast --version
-    Show the version.
-
+const VARIABLES: &str = "\
 Every flag of a member can also be set by an environment variable: --data-dir by HOLDFAST_DATA_DIR
-or ETCD_DATA_DIR.
+or ETCD_DATA_DIR. The flags of a member:
 ";
 
-impl Command {
-    /// Returns the name with the arguments.
-    pub(crate) fn line(&self) -> String {
-        format!("{} {}", self.name, self.arguments).trim_end().to_owned()
-    }
-
-    /// Returns the command line and the summary, as the help shows them.
-    fn usage(&self) -> String {
-        format!("{}\n    {}", self.line(), self.summary)
-    }
-
-    /// Returns the second word of the name, if the first one is `group`.
-    fn name_in(&self, group: &str) -> Option<&'static str> {
-        self.name.strip_prefix(group)?.strip_prefix(' ')
-    }
+/// Returns the program with all its commands.
+pub(crate) fn command() -> clap::Command {
+    let root = Command::augment_subcommands(ctl::command("holdfast"))
+        .about("A replicated key-value store with etcd's API")
+        .override_usage(USAGE)
+        .help_template("{about}\n\n{usage-heading} {usage}\n\nCommands:\n{subcommands}{after-help}")
+        .after_help(MORE);
+    // Each enum numbers its commands from zero.
+    let names = Vec::from_iter(root.get_subcommands().map(|one| one.get_name().to_owned()));
+    root.mut_subcommands(|one| {
+        let name = one.get_name();
+        let order = names.iter().position(|other| other == name).filter(|_| name != "dev");
+        let has_format = ctl::is_ours(name) || ["completions", "man"].contains(&name);
+        let one = one.display_order(order.map_or(0, |order| order + 1));
+        if has_format { one } else { map_leaves(one, &|leaf| leaf.arg(Format::flag())) }
+    })
 }
 
-/// Runs a subcommand. Returns `None` if the arguments start a member instead.
-pub(crate) fn run(arguments: &[OsString], environment: &Environment) -> Option<Result<ExitCode>> {
-    let is_command = !arguments.first()?.as_encoded_bytes().starts_with(b"-");
-    is_command
-        .then(|| dispatch(arguments, environment, &mut io::stdout()).map_err(failure::explained))
-}
-
-fn dispatch(
-    arguments: &[OsString],
+/// Runs a subcommand, and returns its exit code. Returns `None` if the words start a member.
+pub(crate) fn run(
+    words: &[OsString],
     environment: &Environment,
-    out: &mut dyn Write,
-) -> Result<ExitCode> {
-    let words: Vec<_> = arguments.iter().map(|word| word.to_string_lossy()).collect();
-    let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
-    for command in COMMANDS {
-        let name: Vec<&str> = command.name.split(' ').collect();
-        if words.starts_with(&name) {
-            let rest = &arguments[name.len()..];
-            return match Options::read(&command.usage(), command.flags, rest, environment, out)? {
-                Some(options) => (command.run)(&options, out),
-                None => Ok(ExitCode::SUCCESS),
-            };
-        }
+    out: &mut Printer<'_>,
+) -> Option<Result<u8>> {
+    let first = words.first()?;
+    let root = member_flags::with_all(command());
+    if first == completions::REQUEST {
+        return Some(completions::answer(&root, &words[1..], out));
     }
-    let is_help = |word: &str| matches!(word, "--help" | "-help" | "-h");
-    match words.as_slice() {
-        [] | ["help"] | ["help", "help" | "version"] => print_help(out)?,
-        ["help" | "version", word] if is_help(word) => print_help(out)?,
-        ["version"] => print_version(out)?,
-        [completions::REQUEST, words @ ..] => {
-            for word in completions::candidates(COMMANDS, words) {
-                writeln!(out, "{word}")?;
-            }
-        }
-        ["version", word, ..] => bail!("unexpected argument `{word}`: `version` takes none"),
-        ["help", ..] => {
-            return dispatch(&[&arguments[1..], &["--help".into()]].concat(), environment, out);
-        }
-        [_, "help", ..] => {
-            let words = [&arguments[..1], &arguments[2..], &["--help".into()]];
-            return dispatch(&words.concat(), environment, out);
-        }
-        [group, rest @ ..] => {
-            let names: Vec<&str> = COMMANDS.iter().filter_map(|one| one.name_in(group)).collect();
-            match rest.first() {
-                _ if names.is_empty() => {
-                    bail!(
-                        "unknown command `{group}`; commands are {}",
-                        listed(&first_words(), "and")
-                    )
-                }
-                Some(word) if is_help(word) => print_group(group, out)?,
-                Some(word) if !word.starts_with('-') => {
-                    bail!(
-                        "unknown command `{group} {word}`; commands are {}",
-                        listed(&names, "and")
-                    )
-                }
-                Some(_) | None => bail!("`{group}` needs a subcommand: {}", listed(&names, "or")),
-            }
-        }
+    // The flags of a member count here, so that `--name get` is no command.
+    let located = locate(&root, words);
+    if located.path.is_empty() && located.wants_help && located.unknown.is_none() {
+        return Some(print_help(words, out).map(|()| 0).map_err(Into::into));
     }
-    Ok(ExitCode::SUCCESS)
+    let is_member = located.path.is_empty() && first.as_encoded_bytes().starts_with(b"-");
+    (!is_member).then(|| dispatch(words, environment, out))
 }
 
-/// Prints all commands, and the flags of a member.
-pub(crate) fn print_help(out: &mut dyn Write) -> io::Result<()> {
-    writeln!(out, "Usage:\n\n  holdfast [flags]\n    Start a member.\n")?;
-    for command in COMMANDS {
-        writeln!(out, "  holdfast {}\n", command.usage())?;
+fn dispatch(words: &[OsString], environment: &Environment, out: &mut Printer<'_>) -> Result<u8> {
+    let Some(matches) = parse(command(), words, environment, ctl::is_ours, out)? else {
+        return Ok(0);
+    };
+    if matches.subcommand_name().is_some_and(ctl::is_ours) {
+        return ctl::execute(&matches, environment, None, out);
     }
-    writeln!(out, "{HELP_END}")?;
+    out.chosen = Format::chosen(innermost(&matches));
+    // No error, because a variable may have set it for other commands.
+    if out.chosen == Some(Format::Fields) {
+        note("warning: this command has no format `fields`, so it prints `simple`");
+    }
+    match Command::from_arg_matches(&matches)? {
+        Command::Dev(dev) => return dev.run(out),
+        Command::Backup(backup) => return backup.run(out),
+        Command::Snapshot(snapshot) => return snapshot.run(out),
+        Command::Import(import) => import.run(out)?,
+        Command::Follow(follow) => return follow.run(out),
+        Command::Verify(verify) => return verify.run(out),
+        Command::Completions(completions) => completions.run(command(), out)?,
+        Command::Man => man::print(command(), out)?,
+        Command::Version if out.format() == Format::Json => {
+            let (holdfast, etcd) = (env!("CARGO_PKG_VERSION"), settings::ETCD_VERSION);
+            writeln!(out, "{}", json!({ "holdfast": holdfast, "etcd": etcd }))?;
+        }
+        Command::Version => settings::print_version(out)?,
+    }
+    Ok(0)
+}
+
+/// Prints all commands, and the flags of a member unless the words ask with `-h`.
+pub(crate) fn print_help(words: &[OsString], out: &mut dyn Write) -> io::Result<()> {
+    write!(out, "{}", command().render_help())?;
+    if words.iter().any(|word| word == "-h") {
+        return writeln!(out, "`holdfast --help` shows the flags of a member.");
+    }
+    writeln!(out, "\n{VARIABLES}")?;
     settings::print_help(out)
 }
 
-/// Prints the commands of a group.
-fn print_group(group: &str, out: &mut dyn Write) -> io::Result<()> {
-    writeln!(out, "Usage:\n")?;
-    for command in COMMANDS.iter().filter(|command| command.name_in(group).is_some()) {
-        writeln!(out, "  holdfast {}\n", command.usage())?;
-    }
-    writeln!(out, "`holdfast {group} COMMAND --help` shows the flags of a command.")
-}
-
-/// Returns the words with which a command can begin, sorted.
-fn first_words() -> Vec<&'static str> {
-    let firsts = COMMANDS.iter().filter_map(|command| command.name.split(' ').next());
-    firsts.chain(["help", "version"]).collect::<BTreeSet<_>>().into_iter().collect()
-}
-
-/// Joins names as in a sentence: `a, b and c`.
-fn listed(names: &[&str], conjunction: &str) -> String {
-    match names {
-        [others @ .., last] if !others.is_empty() => {
-            format!("{} {conjunction} {last}", others.join(", "))
+/// Returns the commands that have no subcommands, each with all words of its name.
+pub(crate) fn leaves(root: &clap::Command) -> Vec<(String, &clap::Command)> {
+    let below = |inner| {
+        let name = clap::Command::get_name(inner);
+        match leaves(inner) {
+            leaves if leaves.is_empty() => vec![(name.to_owned(), inner)],
+            leaves => {
+                leaves.into_iter().map(|(own, leaf)| (format!("{name} {own}"), leaf)).collect()
+            }
         }
-        _ => names.concat(),
-    }
-}
-
-/// Runs a future to completion on this thread.
-fn block_on<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .context("cannot start the asynchronous runtime")?;
-    runtime.block_on(work)
-}
-
-/// Refuses arguments that are not flags.
-fn no_words(options: &Options) -> Result<()> {
-    match options.words() {
-        [] => Ok(()),
-        [word, ..] => {
-            bail!("unexpected argument `{}`: this command takes only flags", word.display())
-        }
-    }
-}
-
-/// Returns the only argument of a subcommand. `what` describes it in error messages.
-fn only_word<'a>(options: &'a Options, what: &str) -> Result<&'a OsStr> {
-    match options.words() {
-        [word] => Ok(word),
-        [] => bail!("missing argument: {what}"),
-        [_, other, ..] => {
-            bail!("unexpected argument `{}`: expected only {what}", other.display())
-        }
-    }
+    };
+    root.get_subcommands().flat_map(below).collect()
 }

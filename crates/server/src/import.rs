@@ -15,6 +15,7 @@ use anyhow::{Context, Result, bail, ensure};
 use sha2::{Digest, Sha256};
 use store::{EtcdDatabase, Imported};
 
+use crate::progress::Progress;
 use etcd_file::Database;
 use etcd_log::EtcdLog;
 
@@ -87,7 +88,9 @@ impl EtcdMember {
                 self.dir.display()
             )
         };
-        let own = Database(&self.database);
+        let bytes = self.database.metadata().with_context(damaged)?.len();
+        let progress = Progress::new("Reading the database", bytes);
+        let own = Database(&self.database, Some(&progress));
         let mut database = EtcdDatabase::open(&own).with_context(damaged)?;
         // The leader may have sent a newer database, which etcd had not taken yet.
         let received = if database.index() < self.log.snapshot() {
@@ -98,7 +101,7 @@ impl EtcdMember {
         } else {
             None
         };
-        let received = received.as_ref().map(Database);
+        let received = received.as_ref().map(|file| Database(file, Some(&progress)));
         if let Some(received) = &received {
             database = EtcdDatabase::open(received).with_context(damaged)?;
         }
@@ -106,7 +109,6 @@ impl EtcdMember {
         let Imported { mut state_machine, detached, .. } =
             database.import().with_context(damaged)?;
         let replayed = self.log.replay(index, &mut state_machine).with_context(damaged)?;
-        let bytes = self.database.metadata().with_context(damaged)?.len();
         // Members that are created from the same data must agree on the ID of the new cluster.
         let mut hash = Sha256::new();
         hash.update(state_machine.digest().to_le_bytes());

@@ -16,7 +16,8 @@
 //! | `recovery` | Makes a new cluster of a member whose cluster has lost its quorum. |
 //! | `layout` | The directories of a member. |
 //! | `import` | Reads snapshot files, and etcd's database and log. |
-//! | `cli` | Flags and output of each command. |
+//! | `cli` | Flags and output of each command that is not in the crate `ctl`. |
+//! | `progress`, `cleanup`, `metered_disk` | What long commands show, and leave after Ctrl-C. |
 //! | `health`, `metrics_page`, `log`, `systemd` | What the process reports about itself. |
 //!
 //! Errors here end the process with a message and nothing decides by their cause, so they are
@@ -24,13 +25,16 @@
 
 mod admission;
 mod bootstrap;
+mod cleanup;
 mod cli;
 mod health;
 mod import;
 mod layout;
 mod log;
+mod metered_disk;
 mod metrics_page;
 mod parts;
+mod progress;
 mod recovery;
 #[cfg(test)]
 mod reference;
@@ -39,42 +43,33 @@ mod start;
 mod systemd;
 
 use std::ffi::OsString;
-use std::io::{self, Write};
+use std::io;
 use std::process::ExitCode;
 
 use anyhow::Result;
-use settings::{ConfigError, Environment, Loaded, Notice, escaped};
+use ctl::Printer;
+use settings::{Loaded, Notice};
 
 /// Runs the command that the arguments of the process name, or a member.
 #[must_use]
 pub fn main() -> ExitCode {
-    match execute() {
-        Ok(code) => code,
-        Err(error) => {
-            // If standard error fails, the exit status is all that is left.
-            drop(writeln!(io::stderr(), "holdfast: {}", escaped(&format!("{error:#}"))));
-            error.downcast_ref().map_or(ExitCode::FAILURE, |error: &ConfigError| {
-                ExitCode::from(error.exit_status())
-            })
-        }
-    }
+    execute().unwrap_or_else(|error| ctl::failure::report("holdfast", error).into())
 }
 
 fn execute() -> Result<ExitCode> {
     let arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
-    let environment: Environment = std::env::vars_os()
-        .filter_map(|(name, value)| Some((name.into_string().ok()?, value)))
-        .collect();
-    if let Some(done) = cli::run(&arguments, &environment) {
-        return done;
+    let (environment, mut stdout) = (ctl::environment(), io::stdout());
+    let out = &mut Printer::of_stdout(&mut stdout);
+    if let Some(done) = cli::run(&arguments, &environment, out) {
+        return done.map(ExitCode::from).map_err(ctl::failure::explained);
     }
     let (config, notices) = match settings::load(&arguments, &environment)? {
         Loaded::Help => {
-            cli::print_help(&mut io::stdout().lock())?;
+            cli::print_help(&arguments, out)?;
             return Ok(ExitCode::SUCCESS);
         }
         Loaded::Version => {
-            settings::print_version(&mut io::stdout().lock())?;
+            settings::print_version(out)?;
             return Ok(ExitCode::SUCCESS);
         }
         Loaded::Member(config, notices) => (*config, notices),

@@ -11,13 +11,13 @@ use backup_core::file::{Details, File, Kind as FileKind, Position};
 use backup_core::history::Range;
 use backup_core::store::KeyId;
 use backup_core::writer::Status;
+use clap::Arg;
 use follow::Lag;
 use metrics::Page;
 use settings::flag::{Effect, Flag, Kind};
 use settings::{FeatureGates, GROUPS, Group};
 
-use crate::cli::COMMANDS;
-use crate::metrics_page;
+use crate::{cli, metrics_page};
 
 const FLAGS_INTRODUCTION: &str = "\
 # Flags of a member
@@ -33,10 +33,24 @@ etcd that have no effect are accepted, and the log says why.
 const COMMANDS_INTRODUCTION: &str = "\
 # Commands
 
-Without a command, `holdfast` starts a member: see [flags](flags.md). `holdfast help COMMAND` shows
-the flags of a command, and `holdfast version` the version.
+Without a command, `holdfast` starts a member: see [flags](flags.md). `holdfast COMMAND -h` shows the
+main flags of a command, and `--help` all of them.
 
-A flag of a command can also be set as for etcdctl: `--endpoints` by `ETCDCTL_ENDPOINTS`.
+- Flags may precede the command. A switch is turned off by `--switch=false`.
+- The flags under [Connection](#connection) and [Output](#output) can be set as for etcdctl:
+  `--endpoints` by `ETCDCTL_ENDPOINTS`. So can all flags of `backup`, `snapshot`, `import` and `follow`.
+- With several endpoints, a command uses the first member that can serve it. A write is sent again only
+  if it certainly had no effect; otherwise the command fails and says that the outcome is unknown.
+- `-w json` prints JSON, one document on each line. Errors, warnings and progress go to the standard
+  error; progress only if that is a terminal.
+- A pipe gets keys and values unchanged. A terminal gets escapes for control characters.
+
+Commands that etcdctl has too take its arguments, and have its output and exit codes: 1 for a failure, 2
+for a refused login or a failed question about a lease, 3 for bad input, 4 for an unsupported value, 5 for
+a canceled watch, and 128 for wrong arguments. The others exit with 2 for a bad flag, and else with 1.
+Not supported are `-w protobuf`, `--discovery-srv`, `--debug`, `--max-request-bytes` and
+`--max-recv-bytes`, and the commands `lock`, `elect`, `make-mirror`, `check` and `downgrade`; etcdctl
+itself works with Holdfast.
 ";
 
 const METRICS_INTRODUCTION: &str = "\
@@ -110,37 +124,62 @@ fn reference_of_flags_is_current() {
     compare("flags.md", &text);
 }
 
+/// Returns a table of the arguments and flags of a command.
+fn command_table<'a>(flags: impl IntoIterator<Item = &'a Arg>) -> String {
+    let row = |flag: &Arg| {
+        let letters = flag.get_short_and_visible_aliases().unwrap_or_default();
+        let letters = String::from_iter(letters.iter().map(|letter| format!("`-{letter}`, ")));
+        let default =
+            flag.get_default_values().first().filter(|_| flag.get_action().takes_values());
+        let default = default.map(|value| format!("`{}`", value.display())).unwrap_or_default();
+        let mut meaning = flag.get_help().map(ToString::to_string).unwrap_or_default();
+        meaning = meaning.trim_end_matches('.').to_owned();
+        let choices = Vec::from_iter(
+            flag.get_possible_values().iter().map(|one| format!("`{}`", one.get_name())),
+        );
+        if flag.get_action().takes_values() && !choices.is_empty() {
+            meaning += &format!(": {}", choices.join(", "));
+        }
+        format!("| {letters}`{flag}` | {default} | {}. |\n", cell(&meaning))
+    };
+    let rows: String = flags.into_iter().map(row).collect();
+    format!("| argument | default | meaning |\n| --- | --- | --- |\n{rows}")
+}
+
 #[test]
 fn reference_of_commands_is_current() {
-    let all = || COMMANDS.iter().flat_map(|command| command.flags);
-    // Groups of flags that several commands have are described once, at the end.
-    let is_shared = |group: &Group| {
-        let namesakes: Vec<&Group> = all().filter(|other| other.title == group.title).collect();
-        namesakes.len() > 1 && namesakes.iter().all(|other| table([*other]) == table([group]))
-    };
+    let mut root = cli::command();
+    root.build();
     let mut text = COMMANDS_INTRODUCTION.to_owned();
-    let mut shared = BTreeMap::new();
-    for command in COMMANDS {
-        let (name, line, summary) = (command.name, command.line(), command.summary);
-        text += &format!("\n## {name}\n\n`holdfast {line}`\n\n{summary}\n");
-        let (common, own): (Vec<&Group>, Vec<&Group>) =
-            command.flags.iter().partition(|group| is_shared(group));
-        if !own.is_empty() {
-            text += &format!("\n{}", table(own));
-        }
-        let mut links = Vec::new();
-        for group in common {
-            let anchor = group.title.to_lowercase().replace(' ', "-");
-            links.push(format!("[{}](#{anchor})", group.title));
-            shared.insert(group.title, group);
+    // Flags under a heading belong to several commands, and are described once, at the end.
+    let mut shared: BTreeMap<&str, Vec<&Arg>> = BTreeMap::new();
+    for (name, command) in cli::leaves(&root) {
+        let about = command.get_long_about().or(command.get_about()).unwrap().to_string();
+        let places = String::from_iter(command.get_positionals().map(|one| format!(" {one}")));
+        let about = about.trim_end_matches('.');
+        text += &format!("\n## {name}\n\n`holdfast {name}{places}`\n\n{about}.");
+        text.extend(command.get_visible_aliases().map(|alias| format!(" Also named `{alias}`.")));
+        let flags =
+            command.get_arguments().filter(|one| one.get_id() != "help" && !one.is_hide_set());
+        let (own, common): (Vec<&Arg>, _) = flags.partition(|one| one.get_help_heading().is_none());
+        let mut links = BTreeSet::new();
+        for flag in common {
+            let heading = flag.get_help_heading().unwrap();
+            links.insert(format!("[{heading}](#{})", heading.to_lowercase().replace(' ', "-")));
+            let known = shared.entry(heading).or_default();
+            if !known.iter().any(|other| other.get_id() == flag.get_id()) {
+                known.push(flag);
+            }
         }
         if !links.is_empty() {
-            text += &format!("\nShared flags: {}.\n", links.join(", "));
+            text += &format!(" Shared flags: {}.", Vec::from_iter(links).join(", "));
         }
+        text +=
+            &if own.is_empty() { "\n".to_owned() } else { format!("\n\n{}", command_table(own)) };
     }
     text += "\n## Shared flags\n";
-    for (title, group) in shared {
-        text += &format!("\n### {title}\n\n{}", table([group]));
+    for (heading, flags) in shared {
+        text += &format!("\n### {heading}\n\n{}", command_table(flags));
     }
     compare("commands.md", &text);
 }

@@ -3,58 +3,101 @@
 //!
 //! This file has what these commands share: how a history and a moment are chosen.
 
-pub(super) mod pins;
-pub(super) mod restore;
-pub(super) mod revert;
-pub(super) mod status;
-pub(super) mod verify;
+mod pins;
+mod restore;
+mod revert;
+mod status;
+mod verify;
 
 use std::io::{self, IsTerminal};
 
 use anyhow::{Context, Result, bail, ensure};
 use backup::moment::Typed;
-use backup::reader::{Audience, ReadError, Reader};
+use backup::reader::{Audience, ReadError, Reader, Reading};
 use backup_core::choice::{ChoiceError, Selector, choose};
 use backup_core::history::Wanted;
 use backup_core::restore::{Request, Restored};
+use clap::{Args, Subcommand};
+use ctl::Printer;
+use ctl::arguments::number;
+use ctl::failure::note;
 use mvcc::Revision;
-use settings::flag::{Flag, Kind, flag, switch};
-use settings::{Group, REPOSITORY_FLAGS, RepositoryConfig, escaped};
+use settings::RepositoryConfig;
 use store::{History, HistoryId};
 
-use super::only_word;
-use super::options::Options;
+use super::member_flags::Repository;
+use crate::progress::Progress;
 
-const REPOSITORY: Group = Group { title: "Repository", flags: REPOSITORY_FLAGS };
+#[derive(Subcommand)]
+pub(super) enum Backup {
+    /// Store a snapshot beside the other backups, and keep it.
+    Create(pins::Create),
+    /// Keep a snapshot no longer than the retention says.
+    Release(pins::Release),
+    /// Restore a member of a new cluster as of any moment. Default: the latest.
+    Restore(restore::Restore),
+    /// Put the keys of a living cluster back to a moment, by ordinary writes.
+    Revert(revert::Revert),
+    /// Show which moments and kept snapshots the backups in a repository can restore.
+    Status(Repository),
+    /// Restore the latest moment in memory, and compare every digest on the way.
+    Verify(verify::Verify),
+}
 
-/// Flags that select a history.
-const HISTORY: Group = Group {
-    title: "History",
-    flags: &[
-        flag(
-            "history",
-            Kind::Text,
-            "",
-            "ID of the history, as `holdfast backup status` shows it. Needed if there are several.",
-        ),
-        flag("cluster-id", Kind::Text, "", "ID of the cluster whose history is meant."),
-    ],
-};
+impl Backup {
+    pub(super) fn run(self, out: &mut Printer<'_>) -> Result<u8> {
+        match self {
+            Backup::Create(create) => pins::create(create, out)?,
+            Backup::Release(release) => pins::release(release, out)?,
+            Backup::Restore(flags) => restore::run(&flags, out)?,
+            Backup::Revert(flags) => revert::run(&flags, out)?,
+            Backup::Status(repository) => status::run(&repository.config()?, out)?,
+            Backup::Verify(flags) => return verify::run(&flags, out),
+        }
+        Ok(0)
+    }
+}
 
-/// Flags that select a moment.
-const MOMENT: Group = Group { title: "Moment", flags: MOMENT_FLAGS };
+// Flags that select a history.
+#[derive(Args)]
+#[command(next_help_heading = "History")]
+struct HistoryFlags {
+    /// ID of the history, as `holdfast backup status` shows it. Needed if there are several.
+    #[arg(long, value_name = "ID", hide_short_help = true)]
+    history: Option<String>,
+    /// ID of the cluster whose history is meant.
+    #[arg(long, value_name = "ID", hide_short_help = true)]
+    cluster_id: Option<String>,
+}
 
-const MOMENT_FLAGS: &[Flag] = &[
-    flag(
-        "time",
-        Kind::Text,
-        "",
-        "Moment to restore, as 2026-12-18T03:00:00Z, `2026-12-18 03:00 +01:00` or `10m ago`.",
-    ),
-    flag("revision", Kind::Number(0, i64::MAX as u64), "0", "Revision to restore instead."),
-    flag("snapshot", Kind::Text, "", "Name of a kept snapshot to restore instead."),
-    switch("accept-loss", "If that moment cannot be restored, take the last good one before it."),
-];
+// Flags that select a moment.
+#[derive(Args)]
+#[command(next_help_heading = "Moment")]
+struct MomentFlags {
+    /// Moment to restore, as 2026-12-18T03:00:00Z, `2026-12-18 03:00 +01:00` or `10m ago`.
+    #[arg(long)]
+    time: Option<String>,
+    /// Revision to restore instead.
+    #[arg(long, value_parser = number)]
+    revision: Option<u64>,
+    /// Name of a kept snapshot to restore instead.
+    #[arg(long, value_name = "NAME")]
+    snapshot: Option<String>,
+    /// If that moment cannot be restored, take the last good one before it.
+    #[arg(long)]
+    accept_loss: bool,
+}
+
+// What to read of a repository.
+#[derive(Args)]
+struct Source {
+    #[command(flatten)]
+    repository: Repository,
+    #[command(flatten)]
+    history: HistoryFlags,
+    #[command(flatten)]
+    moment: MomentFlags,
+}
 
 /// A moment as the flags name it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,17 +109,17 @@ enum Moment {
 }
 
 impl Moment {
-    fn of(options: &Options) -> Result<Moment> {
-        let settings = options.settings();
+    fn of(flags: &MomentFlags) -> Result<Moment> {
         // A script whose variable is empty has asked for some moment, not for the latest.
-        for name in ["time", "snapshot"].into_iter().filter(|name| settings.is_set(name)) {
+        for (name, value) in [("time", &flags.time), ("snapshot", &flags.snapshot)] {
             ensure!(
-                !settings.text(name).is_empty(),
+                value.as_deref() != Some(""),
                 "--{name} is empty: give a value, or leave it out"
             );
         }
-        let (time, name) = (settings.text("time"), settings.text("snapshot"));
-        Ok(match (time.as_str(), settings.number("revision"), name.as_str()) {
+        let time = flags.time.clone().unwrap_or_default();
+        let name = flags.snapshot.clone().unwrap_or_default();
+        Ok(match (time.as_str(), flags.revision.unwrap_or(0), name.as_str()) {
             ("", 0, "") => Moment::Latest,
             ("", revision, "") => Moment::Revision(Revision(revision)),
             (time, 0, "") => {
@@ -90,30 +133,37 @@ impl Moment {
     }
 }
 
-fn repository(options: &Options) -> Result<RepositoryConfig> {
-    let url = only_word(options, "the URL of the backups")?;
-    let url = url.to_str().context("the URL of the backups is not valid text")?;
-    Ok(RepositoryConfig::of(options.settings(), url.to_owned())?)
-}
-
-fn selector(options: &Options) -> Result<Selector> {
-    let id = |name: &str| {
-        let text = options.settings().text(name);
-        let id = (!text.is_empty()).then(|| u64::from_str_radix(&text, 16)).transpose();
+fn selector(flags: &HistoryFlags) -> Result<Selector> {
+    let id = |name: &str, text: &Option<String>| {
+        let text = text.as_deref().unwrap_or_default();
+        let id = (!text.is_empty()).then(|| u64::from_str_radix(text, 16)).transpose();
         id.with_context(|| {
             format!("--{name} is no hexadecimal number: `holdfast backup status` lists the IDs")
         })
     };
-    Ok(Selector { history: id("history")?.map(HistoryId), cluster_id: id("cluster-id")? })
+    let history = id("history", &flags.history)?.map(HistoryId);
+    Ok(Selector { history, cluster_id: id("cluster-id", &flags.cluster_id)? })
+}
+
+/// Lists a repository, whose reading then shows its progress until the reader is dropped.
+async fn open(config: &RepositoryConfig, selector: Selector) -> Result<Reader> {
+    let mut reader = Reader::open(config, selector.depth(), Audience::Command).await?;
+    let progress = Progress::new("Reading backups", 0);
+    reader.observe(move |reading| match reading {
+        Reading::Planned(bytes) => progress.expect_more(bytes),
+        Reading::Received(bytes) if progress.is_begun() => progress.advance(bytes),
+        Reading::Received(_) => {}
+    });
+    Ok(reader)
 }
 
 /// Lists the repository, and restores a moment in memory. Warnings go to the standard error.
 async fn restored(
-    options: &Options,
+    source: &Source,
     (selector, moment): (Selector, Moment),
     past: History,
 ) -> Result<Restored> {
-    let reader = Reader::open(&repository(options)?, selector.depth(), Audience::Command).await?;
+    let reader = open(&source.repository.config()?, selector).await?;
     let wanted = match moment {
         Moment::Latest => Wanted::Latest,
         Moment::Time(typed) => Wanted::Time(typed.at(reader.now)),
@@ -121,8 +171,9 @@ async fn restored(
         Moment::Kept(name) => reader.kept(selector, &name).await?,
     };
     let selector = settle(&reader, selector, &wanted)?;
-    let accepts_loss = options.settings().switch("accept-loss");
+    let accepts_loss = source.moment.accept_loss;
     let restored = reader.restore(&Request { selector, wanted, accepts_loss, past }).await?;
+    drop(reader);
     restored.warnings.iter().for_each(|warning| warn(warning));
     Ok(restored)
 }
@@ -156,7 +207,7 @@ fn ask(question: &str) -> Result<Option<String>> {
 }
 
 fn warn(warning: &str) {
-    eprintln!("warning: {}", escaped(warning));
+    note(&format!("warning: {warning}"));
 }
 
 /// Returns whether an error says that there certainly are no backups.

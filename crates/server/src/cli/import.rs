@@ -1,53 +1,66 @@
 //! `holdfast import`: creates the data directory of a member from that of a stopped etcd member.
 
-use std::io::Write;
-use std::path::Path;
-use std::process::ExitCode;
+use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
+use clap::Args;
+use ctl::Printer;
+use ctl::arguments::number;
+use serde_json::json;
+use settings::escaped_path;
+use store::History;
 
-use super::Command;
-use super::options::Options;
-use super::restore::{IMPORT_GROUPS, print};
+use super::restore::{NewCluster, print};
 use crate::import::{EtcdMember, Read, count_members, newest};
-use crate::start::restoration::Restoration;
 
-pub(super) const COMMAND: Command = Command {
-    name: "import",
-    arguments: "DIR [DIR…] --data-dir DIR --name NAME --initial-cluster MEMBERS",
-    summary: "Create a member from the data directories of stopped etcd members.",
-    flags: IMPORT_GROUPS,
-    run,
-};
+// The defaults differ from those of a restore, because clients continue where they were.
+#[derive(Args)]
+pub(super) struct Import {
+    /// Data directories of stopped etcd members.
+    #[arg(required = true, value_name = "DIR")]
+    dirs: Vec<PathBuf>,
+    /// Directory of etcd's log, if it is not inside its data directory.
+    #[arg(long, value_name = "DIR")]
+    from_wal_dir: Option<PathBuf>,
+    /// Number to add to the revision, if the old cluster went on after it was copied.
+    #[arg(long, value_name = "N", value_parser = number, default_value = "0")]
+    bump_revision: u64,
+    /// Mark all history as compacted.
+    #[arg(long)]
+    mark_compacted: bool,
+    #[command(flatten)]
+    cluster: NewCluster,
+}
 
-/// Imports the data of etcd.
-fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
-    ensure!(!options.words().is_empty(), "name the data directory of a stopped etcd member");
-    let log_dir = options.path("from-wal-dir");
-    ensure!(
-        log_dir.is_none() || options.words().len() == 1,
-        "--from-wal-dir belongs to one member: name only one directory"
-    );
-    let restoration = Restoration::of(options)?;
-    let given =
-        options.words().iter().map(|dir| EtcdMember::open(Path::new(dir), log_dir.as_deref()));
-    let given = given.collect::<Result<Vec<_>>>()?;
-    let members = count_members(&given)?;
-    let newest = newest(&given).expect("there is at least one directory");
-    let Read { snapshot, replayed, voters } = newest.read()?;
-    if members <= voters / 2 {
-        writeln!(
-            out,
-            "The directories of only {members} of {voters} members were given: the newest writes \
-             may be missing. Use those of {} members to be sure.",
-            voters / 2 + 1
-        )?;
+impl Import {
+    pub(super) fn run(self, out: &mut Printer<'_>) -> Result<()> {
+        let log_dir = self.from_wal_dir.as_deref();
+        ensure!(
+            log_dir.is_none() || self.dirs.len() == 1,
+            "--from-wal-dir belongs to one member: name only one directory"
+        );
+        let history = if self.mark_compacted { History::Forgotten } else { History::Kept };
+        let restoration = self.cluster.restoration(self.bump_revision, history)?;
+        let given = self.dirs.iter().map(|dir| EtcdMember::open(dir, log_dir));
+        let given = given.collect::<Result<Vec<_>>>()?;
+        let members = count_members(&given)?;
+        let newest = newest(&given).expect("there is at least one directory");
+        let Read { snapshot, replayed, voters } = newest.read()?;
+        let (source, is_minority) = (newest.dir.join("member"), members <= voters / 2);
+        let mut text =
+            format!("{}: {replayed} entries were only in the log\n", escaped_path(&source));
+        if is_minority {
+            text = format!(
+                "The directories of only {members} of {voters} members were given: the newest \
+                 writes may be missing. Use those of {} members to be sure.\n{text}",
+                voters / 2 + 1
+            );
+        }
+        let json = json!({
+            "source": source.to_string_lossy(),
+            "replayedEntries": replayed,
+            "writesMayBeMissing": is_minority,
+        });
+        print(&restoration, &restoration.carry_out(snapshot)?, (text, json), out)
     }
-    writeln!(
-        out,
-        "{}: {replayed} entries were only in the log",
-        newest.dir.join("member").display()
-    )?;
-    print(&restoration, &restoration.carry_out(snapshot)?, out)?;
-    Ok(ExitCode::SUCCESS)
 }

@@ -1,27 +1,27 @@
-//! `holdfast man`: the manual page, from the same tables as the help.
+//! `holdfast man`: one manual page for the member and all commands.
 
 use std::io::{self, Write};
 
-use settings::flag::Effect;
-use settings::{GROUPS, Group};
+use clap::{Arg, Command};
+use clap_mangen::Man;
+use ctl::arguments::{CONNECTION, OUTPUT};
 
-use super::Command;
-use super::completions::written;
+use super::{leaves, member_flags};
 
-const BEGINNING: &str = r".SH NAME
-holdfast \- replicated key\-value store with etcd's API
-.SH SYNOPSIS
+const SYNOPSIS: &str = r".SH SYNOPSIS
 .B holdfast
 .RI [ flags ]
 .br
 .B holdfast
+.RI [ flags ]
 .I command
 .RI [ arguments ]
 .SH DESCRIPTION
 Without a command,
 .B holdfast
-starts a member of a cluster.
-Clients use the v3 API of etcd.
+starts a member of a cluster, and takes the flags that follow the commands below.
+Commands that call members take the flags under CONNECTION.
+.SH COMMANDS
 ";
 
 const END: &str = r".SH ENVIRONMENT
@@ -45,58 +45,41 @@ Settings of the systemd unit
 Its data.
 ";
 
+type Section = fn(&Man, &mut dyn Write) -> io::Result<()>;
+
 /// Prints the page in the format of roff.
-pub(super) fn print(commands: &[Command], out: &mut dyn Write) -> io::Result<()> {
-    writeln!(out, ".TH HOLDFAST 1 \"\" \"Holdfast {}\"", env!("CARGO_PKG_VERSION"))?;
-    writeln!(out, "{BEGINNING}.SH FLAGS OF A MEMBER")?;
-    for group in GROUPS {
-        writeln!(out, ".SS {}", roff(group.title))?;
-        print_flags(group, out)?;
+pub(super) fn print(root: Command, out: &mut dyn Write) -> io::Result<()> {
+    let version = concat!("Holdfast ", env!("CARGO_PKG_VERSION"));
+    let page = Man::new(member_flags::with_all(root.clone()).disable_help_flag(true));
+    let page = page.title("HOLDFAST").source(version);
+    page.render_title(out)?;
+    page.render_name_section(out)?;
+    out.write_all(SYNOPSIS.as_bytes())?;
+    let is_shared = |flag: &&Arg| matches!(flag.get_help_heading(), Some(CONNECTION | OUTPUT));
+    let only = |flags: Vec<&Arg>| {
+        let flags = flags.into_iter().map(|flag| flag.clone().hide_short_help(false));
+        Command::new("holdfast").disable_help_flag(true).args(flags)
+    };
+    for (name, leaf) in leaves(&root) {
+        let own = leaf.get_arguments().filter(|flag| !is_shared(flag));
+        let part = only(own.collect())
+            .long_about(leaf.get_long_about().or(leaf.get_about()).cloned().unwrap_or_default());
+        writeln!(out, ".SS \"holdfast {name}\"")?;
+        print_body(&Man::new(part), out)?;
     }
-    writeln!(out, ".SH COMMANDS")?;
-    for command in commands {
-        writeln!(out, ".TP\n\\fB{}\\fR\n{}\n.RS", roff(&command.line()), roff(command.summary))?;
-        command.flags.iter().try_for_each(|group| print_flags(group, out))?;
-        writeln!(out, ".RE")?;
-    }
+    let get = root.find_subcommand("get").expect("it is a command");
+    Man::new(only(get.get_arguments().filter(is_shared).collect())).render_options_section(out)?;
+    page.render_options_section(out)?;
     out.write_all(END.as_bytes())
 }
 
-fn print_flags(group: &Group, out: &mut dyn Write) -> io::Result<()> {
-    for flag in group.flags.iter().filter(|flag| !flag.help.is_empty()) {
-        let default = match flag.default {
-            "" | "false" => String::new(),
-            default => format!(" (default: {})", roff(default)),
-        };
-        let effect = match flag.effect {
-            Effect::Used | Effect::Past | Effect::Alias(_) => String::new(),
-            Effect::Nothing(reason) => format!(" No effect: {reason}."),
-            Effect::Refused(advice) => format!(" Not supported: {advice}."),
-        };
-        let (name, text) = (roff(&written(flag)), roff(&format!("{}{effect}", flag.help)));
-        writeln!(out, ".TP\n\\fB{name}\\fR{default}\n{text}")?;
+/// Prints the description and the flags of a command, without the headings of a page of its own.
+fn print_body(page: &Man, out: &mut dyn Write) -> io::Result<()> {
+    let mut text = Vec::new();
+    for section in [Man::render_description_section as Section, Man::render_options_section] {
+        section(page, &mut text)?;
     }
-    Ok(())
-}
-
-/// Makes one line of text safe for roff, which reads a leading dot or quote as a request.
-fn roff(text: &str) -> String {
-    let words: Vec<&str> = text.split_whitespace().collect();
-    format!("\\&{}", words.join(" ").replace('\\', "\\e").replace('-', "\\-"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::cli::COMMANDS;
-
-    #[test]
-    fn page_has_flags_and_commands_as_text() {
-        let mut page = Vec::new();
-        print(COMMANDS, &mut page).unwrap();
-        let page = String::from_utf8(page).unwrap();
-        assert!(page.starts_with(".TH HOLDFAST 1 "), "{page}");
-        assert!(page.contains("\\fB\\&\\-\\-data\\-dir\\fR") && page.contains("snapshot save"));
-        assert_eq!(roff(".a\n\\b-c"), "\\&.a \\eb\\-c");
-    }
+    let text = String::from_utf8_lossy(&text);
+    let mut lines = text.lines().filter(|line| !line.starts_with(".SH"));
+    lines.try_for_each(|line| writeln!(out, "{line}"))
 }

@@ -1,163 +1,138 @@
 //! `holdfast snapshot restore`: creates the data directory of a member of a new cluster.
 
-use std::io::Write;
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 use anyhow::{Context, Result};
-use settings::flag::{Flag, Kind, flag, path, switch};
-use settings::{Group, InitialCluster, escaped_path};
+use clap::{ArgAction, Args};
+use ctl::Printer;
+use ctl::arguments::{number, switch};
+use serde_json::{Value, json};
+use settings::{InitialCluster, Url, escaped_path};
 use store::History;
 
-use super::options::Options;
-use super::{Command, only_word};
 use crate::bootstrap::Founders;
 use crate::import::{HashCheck, read_snapshot};
 use crate::start::restoration::{Restoration, Restored};
 
-pub(super) const COMMAND: Command = Command {
-    name: "snapshot restore",
-    arguments: "FILE --data-dir DIR --name NAME --initial-cluster MEMBERS",
-    summary: "Restore a member of a new cluster from a snapshot.",
-    flags: GROUPS,
-    run,
-};
-
-const GROUPS: &[Group] = &[
-    Group { title: "Restore", flags: RESTORE_FLAGS },
-    Group { title: "New cluster", flags: NEW_CLUSTER_FLAGS },
-];
-
-/// The flags of `holdfast import`. They have other defaults, because clients go on where they were.
-pub(super) const IMPORT_GROUPS: &[Group] = &[
-    Group { title: "Import", flags: IMPORT_FLAGS },
-    Group { title: "New cluster", flags: NEW_CLUSTER_FLAGS },
-];
-
-const IMPORT_FLAGS: &[Flag] = &[
-    path("from-wal-dir", "Directory of etcd's log, if it is not inside its data directory."),
-    flag(
-        "bump-revision",
-        Kind::Number(0, i64::MAX as u64),
-        "0",
-        "Number to add to the revision, if the old cluster went on after it was copied.",
-    ),
-    switch("mark-compacted", "Mark all history as compacted."),
-];
-
-/// The flag that ends the history of the old cluster.
-pub(super) const MARK_COMPACTED: Flag = flag(
-    "mark-compacted",
-    Kind::Switch,
-    "true",
-    "Mark all history as compacted, so that watchers of the old cluster get an error and read the \
-     current state.",
-);
-
-const RESTORE_FLAGS: &[Flag] = &[
-    flag(
-        "bump-revision",
-        Kind::Number(0, i64::MAX as u64),
-        "1000000000",
-        "Number to add to the revision. It must exceed the number of writes since the snapshot was \
-         taken; otherwise clients of the old cluster mistake new changes for old ones.",
-    ),
-    MARK_COMPACTED,
-    switch("skip-hash-check", "Take a snapshot whose hash at the end is wrong or missing."),
-];
-
-pub(super) const NEW_CLUSTER_FLAGS: &[Flag] = &[
-    flag("name", Kind::Text, "default", "Name of the member, for people."),
-    flag("data-dir", Kind::Path, "", "Data directory to create."),
-    path("wal-dir", "Directory for the log. Default: inside --data-dir."),
-    flag(
-        "initial-cluster",
-        Kind::Text,
-        "",
-        "All members of the new cluster, as name=peer-url,name=peer-url. Default: only this \
-         member.",
-    ),
-    flag(
-        "initial-cluster-token",
-        Kind::Text,
-        "etcd-cluster",
-        "Token that is hashed into the IDs of members.",
-    ),
-    flag(
-        "initial-advertise-peer-urls",
-        Kind::Urls,
-        "http://localhost:2380",
-        "URLs at which other members reach this one.",
-    ),
-];
-
-/// Restores a member.
-fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
-    let restoration = Restoration::of(options)?;
-    let path = PathBuf::from(only_word(options, "a snapshot file")?);
-    let check = match options.settings().switch("skip-hash-check") {
-        true => HashCheck::Skipped,
-        false => HashCheck::Done,
-    };
-    restoration.check()?;
-    let restored = restoration.carry_out(read_snapshot(&path, check)?)?;
-    print(&restoration, &restored, out)?;
-    Ok(ExitCode::SUCCESS)
+#[derive(Args)]
+pub(super) struct Restore {
+    /// The snapshot.
+    file: PathBuf,
+    /// Number to add to the revision. It must exceed the number of writes since the snapshot was
+    /// taken; otherwise clients of the old cluster mistake new changes for old ones.
+    #[arg(long, value_name = "N", value_parser = number, default_value = "1000000000")]
+    #[arg(hide_short_help = true)]
+    bump_revision: u64,
+    #[command(flatten)]
+    past: Past,
+    /// Take a snapshot whose hash at the end is wrong or missing.
+    #[arg(long)]
+    skip_hash_check: bool,
+    #[command(flatten)]
+    cluster: NewCluster,
 }
 
-/// Describes a restored member.
+// The flag that ends the history of the old cluster.
+#[derive(Args)]
+pub(super) struct Past {
+    /// Mark all history as compacted, so that watchers of the old cluster get an error and read the
+    /// current state.
+    #[arg(long, value_name = "BOOL", value_parser = switch, action = ArgAction::Set)]
+    #[arg(num_args = 0..=1, require_equals = true, hide_short_help = true)]
+    #[arg(default_value = "true", default_missing_value = "true")]
+    mark_compacted: bool,
+}
+
+impl Past {
+    pub(super) fn history(&self) -> History {
+        if self.mark_compacted { History::Forgotten } else { History::Kept }
+    }
+}
+
+#[derive(Args)]
+#[command(next_help_heading = "New cluster")]
+pub(super) struct NewCluster {
+    /// Name of the member, for people.
+    #[arg(long, default_value = "default")]
+    name: String,
+    /// Data directory to create. Default: NAME.etcd.
+    #[arg(long, value_name = "DIR")]
+    data_dir: Option<PathBuf>,
+    /// Directory for the log. Default: inside --data-dir.
+    #[arg(long, value_name = "DIR", hide_short_help = true)]
+    wal_dir: Option<PathBuf>,
+    /// All members of the new cluster, as name=peer-url,name=peer-url. Default: only this member.
+    #[arg(long, value_name = "MEMBERS")]
+    initial_cluster: Option<String>,
+    /// Token that is hashed into the IDs of members.
+    #[arg(long, value_name = "TOKEN", default_value = "etcd-cluster", hide_short_help = true)]
+    initial_cluster_token: String,
+    /// URLs at which other members reach this one.
+    #[arg(long, value_name = "URLS", value_parser = urls, default_value = "http://localhost:2380")]
+    initial_advertise_peer_urls: Box<[Url]>,
+}
+
+fn urls(text: &str) -> Result<Box<[Url]>, String> {
+    let urls = if text.is_empty() { Ok(Vec::new()) } else { Url::parse_list(text) };
+    urls.map(Into::into).map_err(|error| format!("expected {}", error.expected()))
+}
+
+impl NewCluster {
+    /// Returns the member to create.
+    pub(super) fn restoration(&self, passed_over: u64, history: History) -> Result<Restoration> {
+        let (name, advertised) = (self.name.clone(), self.initial_advertise_peer_urls.to_vec());
+        let initial = match self.initial_cluster.as_deref() {
+            None | Some("") => InitialCluster::alone(&name, &advertised),
+            Some(text) => InitialCluster::parse(text).context("--initial-cluster")?,
+        };
+        let token = self.initial_cluster_token.clone();
+        Ok(Restoration {
+            data_dir: self.data_dir.clone().unwrap_or_else(|| format!("{name}.etcd").into()),
+            wal_dir: self.wal_dir.clone(),
+            founders: Founders { name, initial, advertised, token },
+            passed_over,
+            history,
+        })
+    }
+}
+
+impl Restore {
+    pub(super) fn run(self, out: &mut Printer<'_>) -> Result<()> {
+        let restoration = self.cluster.restoration(self.bump_revision, self.past.history())?;
+        let check = if self.skip_hash_check { HashCheck::Skipped } else { HashCheck::Done };
+        restoration.check()?;
+        let restored = restoration.carry_out(read_snapshot(&self.file, check)?)?;
+        print(&restoration, &restored, (String::new(), json!({})), out)
+    }
+}
+
+/// Describes a restored member, after the lines or with the fields that describe its source.
 pub(super) fn print(
     restoration: &Restoration,
     restored: &Restored,
-    out: &mut dyn Write,
+    (mut text, mut json): (String, Value),
+    out: &mut Printer<'_>,
 ) -> Result<()> {
-    if restored.detached > 0 {
-        writeln!(
-            out,
-            "{} keys named a lease that does not exist, and no longer have one",
-            restored.detached
-        )?;
+    let Restored { cluster_id, member_id, revision, keys, detached } = *restored;
+    if detached > 0 {
+        text +=
+            &format!("{detached} keys named a lease that does not exist, and no longer have one\n");
     }
-    writeln!(
-        out,
-        "{} holds member {:x} of the new cluster {:x}: revision {}, {} keys",
+    text += &format!(
+        "{} holds member {member_id:x} of the new cluster {cluster_id:x}: revision {revision}, \
+         {keys} keys",
         escaped_path(&restoration.data_dir),
-        restored.member_id,
-        restored.cluster_id,
-        restored.revision,
-        restored.keys
-    )?;
-    Ok(())
-}
-
-impl Restoration {
-    /// Reads the flags.
-    pub(super) fn of(options: &Options) -> Result<Restoration> {
-        let settings = options.settings();
-        let name = settings.text("name");
-        let advertised = settings.urls("initial-advertise-peer-urls");
-        let text = settings.text("initial-cluster");
-        let initial = if text.is_empty() {
-            InitialCluster::alone(&name, &advertised)
-        } else {
-            InitialCluster::parse(&text).context("--initial-cluster")?
-        };
-        Ok(Restoration {
-            data_dir: options
-                .path("data-dir")
-                .unwrap_or_else(|| PathBuf::from(format!("{name}.etcd"))),
-            wal_dir: options.path("wal-dir"),
-            founders: Founders {
-                name,
-                initial,
-                advertised,
-                token: settings.text("initial-cluster-token"),
-            },
-            passed_over: settings.number("bump-revision"),
-            history: match settings.switch("mark-compacted") {
-                true => History::Forgotten,
-                false => History::Kept,
-            },
-        })
+    );
+    for (name, value) in [
+        ("restored", json!(true)),
+        ("dataDir", json!(restoration.data_dir.to_string_lossy())),
+        ("member", json!(format!("{member_id:x}"))),
+        ("cluster", json!(format!("{cluster_id:x}"))),
+        ("revision", json!(revision)),
+        ("keys", json!(keys)),
+        ("detachedKeys", json!(detached)),
+    ] {
+        json[name] = value;
     }
+    Ok(out.either(text, json)?)
 }

@@ -1,116 +1,155 @@
-//! `holdfast snapshot save` and `status`.
+//! `holdfast snapshot`: saves and describes snapshot files.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
+use clap::Subcommand;
+use ctl::failure::note;
+use ctl::{Calling, Client, Format, Printer, block_on, table};
 use etcd_api::etcdserverpb::SnapshotRequest;
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use serde_json::json;
 use settings::escaped_path;
+use sha2::{Digest, Sha256};
 use tokio::time::timeout;
 
-use super::options::{CALLING, Options, Output, PRINTING};
-use super::{Command, block_on, only_word, table};
-use crate::import::{HashCheck, Snapshot, read_snapshot};
+use super::restore::Restore;
+use crate::cleanup::Cleanup;
+use crate::import::{self, HashCheck, read_snapshot};
+use crate::progress::Progress;
 
-pub(super) const SAVE: Command = Command {
-    name: "snapshot save",
-    arguments: "FILE --endpoints URL",
-    summary: "Save a snapshot of a cluster, taken from one of its members.",
-    flags: CALLING,
-    run: save,
-};
+/// Exit code of a program that SIGPIPE has ended, as a shell reports it.
+const PIPE_CLOSED: u8 = 141;
 
-pub(super) const STATUS: Command = Command {
-    name: "snapshot status",
-    arguments: "FILE [-w table|json|simple]",
-    summary: "Verify and describe a snapshot.",
-    flags: PRINTING,
-    run: status,
-};
-
-/// Saves a snapshot. The file gets its name only when it is complete and on disk.
-fn save(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
-    let path = PathBuf::from(only_word(options, "the file to write")?);
-    ensure!(!path.is_dir(), "{} is a directory: name a file to write", path.display());
-    let mut part = path.clone().into_os_string();
-    part.push(".part");
-    let part = PathBuf::from(part);
-    let saved = block_on(receive(options, &part)).and_then(|version| {
-        // Verify the file by reading it back.
-        let snapshot = read_snapshot(&part, HashCheck::Done)?;
-        fs::rename(&part, &path)
-            .with_context(|| format!("{} cannot be written", path.display()))?;
-        Ok((version, snapshot))
-    });
-    let (version, snapshot) = match saved {
-        Ok(saved) => saved,
-        Err(error) => {
-            // The file may not exist.
-            drop(fs::remove_file(&part));
-            return Err(error);
-        }
-    };
-    writeln!(out, "Snapshot saved at {}", escaped_path(&path))?;
-    writeln!(
-        out,
-        "Server version {version}, revision {}, {} keys, {}",
-        snapshot.state_machine.view().revision(),
-        snapshot.state_machine.view().sizes().keys,
-        table::size(snapshot.bytes)
-    )?;
-    Ok(ExitCode::SUCCESS)
+#[derive(Subcommand)]
+pub(super) enum Snapshot {
+    /// Save a snapshot of a cluster, taken from one of its members.
+    Save {
+        /// The file to write, or `-` for the standard output.
+        file: PathBuf,
+        #[command(flatten)]
+        calling: Calling,
+    },
+    /// Restore a member of a new cluster from a snapshot.
+    Restore(Restore),
+    /// Verify and describe a snapshot.
+    Status {
+        /// The snapshot.
+        file: PathBuf,
+    },
 }
 
-/// Writes the snapshot that a member sends to a file. Returns the member's version.
-async fn receive(options: &Options, path: &Path) -> Result<String> {
-    let endpoints = options.endpoints()?;
-    let [endpoint] = endpoints.as_slice() else {
-        bail!(
-            "--endpoints holds {} URLs: name only one member to take the snapshot from",
-            endpoints.len()
-        );
-    };
-    let (_, wait) = options.timeouts();
-    let (channel, origin) = options.connect(endpoint).await?;
-    let mut client = MaintenanceClient::with_origin(channel.limited(wait), origin);
-    let unwritable = || format!("{} cannot be written", path.display());
-    let mut file = OpenOptions::new()
-        .create(true)
-        .truncate(true)
-        .write(true)
-        .mode(0o600)
-        .open(path)
-        .with_context(unwritable)?;
-    let mut parts = client.snapshot(SnapshotRequest {}).await?.into_inner();
-    let mut version = String::new();
+impl Snapshot {
+    pub(super) fn run(self, out: &mut Printer<'_>) -> Result<u8> {
+        match self {
+            Snapshot::Save { file, calling } => {
+                let name = file.display();
+                ensure!(!file.is_dir(), "{name} is a directory: name a file to write");
+                let client = Client::new(calling, None)?;
+                let count = client.each().len();
+                ensure!(
+                    count == 1,
+                    "--endpoints holds {count} URLs: name only one member to take the snapshot from"
+                );
+                if file.as_os_str() == "-" {
+                    return save_to_output(&client, out);
+                }
+                save(&client, &file, out)?;
+            }
+            Snapshot::Restore(restore) => restore.run(out)?,
+            Snapshot::Status { file } => status(&file, out)?,
+        }
+        Ok(0)
+    }
+}
+
+/// Saves a snapshot. The file gets its name only when it is complete and on disk.
+fn save(client: &Client, path: &Path, out: &mut Printer<'_>) -> Result<()> {
+    let part = path.with_added_extension("part");
+    let unwritable = |path: &Path| format!("{} cannot be written", path.display());
+    client.prepare()?;
+    let (mut file, cleanup) = Cleanup::guard(|| {
+        let mut options = OpenOptions::new();
+        let file = options.create(true).truncate(true).write(true).mode(0o600).open(&part);
+        let removed = part.clone();
+        Ok((file.with_context(|| unwritable(&part))?, move || drop(fs::remove_file(removed))))
+    })?;
+    let write = |blob: &[u8]| file.write_all(blob).with_context(|| unwritable(&part));
+    let version = block_on(receive(client, write))?;
+    file.sync_all().with_context(|| unwritable(&part))?;
+    // Verify the file by reading it back.
+    let import::Snapshot { state_machine, bytes, .. } = read_snapshot(&part, HashCheck::Done)?;
+    fs::rename(&part, path).with_context(|| unwritable(path))?;
+    cleanup.keep();
+    let (revision, keys) = (state_machine.view().revision().0, state_machine.view().sizes().keys);
+    let text = format!(
+        "Snapshot saved at {}\nServer version {version}, revision {revision}, {keys} keys, {}",
+        escaped_path(path),
+        table::size(bytes)
+    );
+    let json = json!({
+        "file": path.to_string_lossy(), "version": version, "revision": revision,
+        "totalKey": keys, "totalSize": bytes,
+    });
+    Ok(out.either(text, json)?)
+}
+
+/// Writes a snapshot to the standard output, and checks the hash at its end on the way.
+fn save_to_output(client: &Client, out: &mut Printer<'_>) -> Result<u8> {
+    ensure!(!out.is_terminal(), "a snapshot is no text: redirect the output, or name a file");
+    let (mut hash, mut end, mut bytes) = (Sha256::new(), Vec::new(), 0);
+    let received = block_on(receive(client, |blob| {
+        end.extend_from_slice(blob);
+        hash.update(end.drain(..end.len().saturating_sub(Sha256::output_size())));
+        bytes += blob.len() as u64;
+        out.write_all(blob).and_then(|()| out.flush()).context("the output cannot be written")?;
+        ensure!(!out.is_closed(), "nobody reads the output");
+        Ok(())
+    }));
+    if out.is_closed() {
+        return Ok(PIPE_CLOSED);
+    }
+    let version = received?;
+    ensure!(hash.finalize()[..] == end, "the snapshot is damaged: discard it, and try again");
+    note(&match out.format() == Format::Json {
+        true => json!({ "file": "-", "version": version, "totalSize": bytes }).to_string(),
+        false => format!("Snapshot written: server version {version}, {}", table::size(bytes)),
+    });
+    Ok(0)
+}
+
+/// Hands the snapshot that a member sends to `write`. Returns the member's version.
+async fn receive(client: &Client, mut write: impl FnMut(&[u8]) -> Result<()>) -> Result<String> {
+    let ((channel, origin), wait) = (client.connect().await?, client.command_timeout());
+    let mut service = MaintenanceClient::with_origin(channel.limited(wait), origin);
+    let mut parts = service.snapshot(SnapshotRequest {}).await?.into_inner();
+    let (mut version, progress) = (String::new(), Progress::new("Saving", 0));
     loop {
         let part = timeout(wait, parts.message()).await;
         let Some(part) = part.context("receiving the snapshot timed out")?? else { break };
-        file.write_all(&part.blob).with_context(unwritable)?;
+        write(&part.blob)?;
+        progress.expect_more(part.remaining_bytes.saturating_add(part.blob.len() as u64));
+        progress.advance(part.blob.len() as u64);
         version = part.version;
     }
-    file.sync_all().with_context(unwritable)?;
     Ok(version)
 }
 
 // === Describing ===
 
 /// Describes a snapshot.
-fn status(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
-    let path = Path::new(only_word(options, "a snapshot file")?);
-    let Snapshot { state_machine, bytes, .. } = read_snapshot(path, HashCheck::IfPresent)?;
+fn status(path: &Path, out: &mut Printer<'_>) -> Result<()> {
+    let import::Snapshot { state_machine, bytes, .. } = read_snapshot(path, HashCheck::IfPresent)?;
     let revision = state_machine.view().revision().0;
     let keys = state_machine.view().sizes().keys;
     let digest = format!("{:016x}", state_machine.digest());
     let version = state_machine.cluster_version().and_then(|version| version.split('+').next());
     let version = version.unwrap_or_default().to_owned();
-    match options.output(Output::Simple) {
-        Output::Json => {
+    match out.format() {
+        Format::Json => {
             let described = json!({
                 "hash": digest,
                 "revision": revision,
@@ -120,15 +159,15 @@ fn status(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
             });
             writeln!(out, "{described}")?;
         }
-        Output::Table => {
+        Format::Table => {
             let row =
                 vec![digest, revision.to_string(), keys.to_string(), table::size(bytes), version];
             let headings = ["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "VERSION"];
             table::print(out, &headings, &[row])?;
         }
-        Output::Simple => {
+        Format::Simple | Format::Fields => {
             writeln!(out, "{digest}, {revision}, {keys}, {}, {version}", table::size(bytes))?;
         }
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }

@@ -9,13 +9,10 @@ use disk::RealDisk;
 use member::random;
 use raft::MemberId;
 use replica::Replica;
-use settings::{Group, flag};
 use sha2::{Digest, Sha256};
 use store::{Command, Put, StateMachine};
 use tempfile::TempDir;
-use transport::channel::Credentials;
 
-use super::options::{CALLING, Output, PRINTING};
 use super::*;
 
 /// Members of the new cluster.
@@ -30,24 +27,13 @@ fn run_words(words: &[&str]) -> Result<String, String> {
     let arguments = strings(words);
     let environment = BTreeMap::new();
     let mut out = Vec::new();
-    let result = dispatch(&arguments, &environment, &mut out);
+    let result = run(&arguments, &environment, &mut Printer::new(&mut out)).unwrap();
     let text = String::from_utf8(out).unwrap();
     match result {
-        Ok(code) if code == ExitCode::SUCCESS => Ok(text),
+        Ok(0) => Ok(text),
         Ok(_) => Err(text),
         Err(error) => Err(format!("{error:#}")),
     }
-}
-
-fn options(
-    groups: &'static [Group],
-    words: &[&str],
-    environment: &[(&str, &str)],
-) -> Result<Options, String> {
-    let environment =
-        environment.iter().map(|(name, value)| ((*name).to_owned(), value.into())).collect();
-    let read = Options::read("x", groups, &strings(words), &environment, &mut Vec::new());
-    Ok(read.map_err(|error| error.to_string())?.unwrap())
 }
 
 /// Writes a snapshot with two keys after three puts, in the format that a member sends.
@@ -106,61 +92,33 @@ fn open(data_dir: &Path) -> Replica {
 }
 
 #[test]
-fn flags_alone_are_not_a_subcommand() {
-    for words in [&[][..], &["--name", "a"], &["-h"]] {
-        assert!(run(&strings(words), &BTreeMap::new()).is_none(), "{words:?}");
+fn commands_are_consistent() {
+    member_flags::with_all(command()).debug_assert();
+}
+
+#[test]
+fn values_of_a_member_are_no_subcommands() {
+    for line in ["--name get", "-h", "--log-level status --ui", "--ui false", "--name a -- get"] {
+        let words = strings(&Vec::from_iter(line.split(' ')));
+        assert!(
+            run(&words, &BTreeMap::new(), &mut Printer::new(&mut Vec::new())).is_none(),
+            "{line}"
+        );
     }
+    assert!(run_words(&["-w", "json", "version"]).unwrap().starts_with("{\"etcd\":"));
+}
+
+#[test]
+fn mistakes_name_what_is_meant() {
     for (words, text) in [
-        (
-            &["serve"][..],
-            "unknown command `serve`; commands are backup, completions, follow, help, import, man, \
-             snapshot, status, verify and version",
-        ),
-        (
-            &["follow", "now"],
-            "unknown command `follow now`; commands are status, promote, cancel and restart",
-        ),
-        (&["snapshot"], "`snapshot` needs a subcommand: save, restore or status"),
-        (
-            &["snapshot", "copy"],
-            "unknown command `snapshot copy`; commands are save, restore and status",
-        ),
+        (&["serve"][..], "unrecognized subcommand 'serve'"),
+        (&["help", "snapshot", "sav"], "'save'"),
+        (&["snapshot"], "Restore a member of a new cluster"),
+        (&["status", "--endpoint", "x"], "'--endpoints'"),
     ] {
-        let error = run(&strings(words), &BTreeMap::new()).unwrap().unwrap_err();
-        assert_eq!(error.to_string(), text);
+        let error = run_words(words).unwrap_err();
+        assert!(error.contains(text), "{words:?}: {error}");
     }
-}
-
-#[test]
-fn a_tool_does_nothing_if_it_does_not_know_a_flag() {
-    let error = options(CALLING, &["--endpoint", "x"], &[]).unwrap_err();
-    assert_eq!(error, "unknown flag --endpoint; did you mean --endpoints?");
-}
-
-#[test]
-fn endpoints_without_scheme_use_tls_if_there_are_tls_flags() {
-    let urls = |words: &[&str], environment: &[(&str, &str)]| -> Vec<String> {
-        let endpoints = options(CALLING, words, environment).unwrap().endpoints().unwrap();
-        endpoints.into_iter().map(|endpoint| endpoint.url.to_string()).collect()
-    };
-    assert_eq!(urls(&[], &[]), ["http://127.0.0.1:2379"]);
-    assert_eq!(
-        urls(&["--cacert", "ca", "--endpoints=a:1,http://b:2/"], &[]),
-        ["https://a:1", "http://b:2"]
-    );
-    assert_eq!(urls(&[], &[("ETCDCTL_ENDPOINTS", "c:3")]), ["http://c:3"]);
-    let empty = options(CALLING, &["--endpoints="], &[]).unwrap().endpoints();
-    assert!(empty.unwrap_err().to_string().contains("is empty"));
-}
-
-#[test]
-fn the_form_of_output_has_two_names() {
-    for words in [["-w", "json"], ["--write-out", "json"]] {
-        let options = options(PRINTING, &words, &[]).unwrap();
-        assert_eq!(options.output(Output::Table), Output::Json);
-    }
-    assert_eq!(options(PRINTING, &[], &[]).unwrap().output(Output::Table), Output::Table);
-    assert!(flag::switch("x", "").read("maybe".as_ref()).is_err());
 }
 
 #[test]
@@ -314,48 +272,32 @@ fn verify_finds_damaged_files() {
 }
 
 #[test]
-fn users_log_in_with_the_flags_of_etcdctl() {
-    let credentials = |words: &[&str]| {
-        let options = options(CALLING, words, &[]).unwrap();
-        options.credentials().map_err(|error| format!("{error:#}"))
-    };
-    for (words, expected) in [
-        (&["--user=root:a:b"][..], ("root", "a:b")),
-        (&["--user=root", "--password=a:b"], ("root", "a:b")),
-    ] {
-        let Ok(Credentials::User { name, password }) = credentials(words) else {
-            panic!("{words:?} name no user")
-        };
-        assert_eq!((&*name, &*password), expected, "{words:?}");
+fn every_command_has_help_at_every_level() {
+    let help = |words: &[&[&str]]| run_words(&words.concat()).unwrap();
+    for (name, leaf) in leaves(&command()) {
+        let words = &Vec::from_iter(name.split(' '))[..];
+        let (long, short) = (help(&[words, &["--help"]]), help(&[words, &["-h"]]));
+        assert!(short.contains(&format!("Usage: holdfast {name}")), "{short}");
+        assert!(short.lines().count() <= 32, "{short}");
+        assert_eq!(help(&[&["help"], words]), long);
+        if let [group, word] = words {
+            assert_eq!(help(&[&[group, "help", word]]), long);
+            assert!(help(&[&[group, "help"]]).contains(&format!("\n  {word} ")), "{name}");
+        }
+        let has_json = leaf.get_arguments().any(|flag| flag.get_long() == Some("write-out"));
+        assert!(has_json || ["completions", "man"].contains(&&*name), "{name}");
     }
-    assert!(matches!(credentials(&[]), Ok(Credentials::None)));
-    assert_eq!(credentials(&["--user=root"]).err().unwrap(), "--user root needs --password");
-    let missing = credentials(&["--operator-token-file=/no/file"]).err().unwrap();
-    assert!(missing.contains("/no/file cannot be read"), "{missing}");
-}
-
-fn help_of(words: &[&str]) -> String {
-    let mut out = Vec::new();
-    let code = dispatch(&strings(words), &BTreeMap::new(), &mut out);
-    assert_eq!(code.unwrap_or_else(|error| panic!("{words:?}: {error}")), ExitCode::SUCCESS);
-    String::from_utf8(out).unwrap()
 }
 
 #[test]
-fn every_command_is_in_the_help_of_every_level() {
-    for command in COMMANDS {
-        let name: Vec<&str> = command.name.split(' ').collect();
-        let line = format!("  holdfast {}\n", command.line());
-        for level in [&name[..1], &name] {
-            let help = help_of(&[level, &["--help"]].concat());
-            assert!(help.contains(&line), "{level:?}: {help}");
-            assert_eq!(help_of(&[level, &["-h"]].concat()), help);
-            assert_eq!(help_of(&[&["help"], level].concat()), help);
-        }
-        if let [group, word] = name[..] {
-            assert_eq!(help_of(&[group, "help"]), help_of(&["help", group]));
-            assert_eq!(help_of(&[group, "help", word]), help_of(&["help", group, word]));
-        }
-        assert!(help_of(&["help"]).contains(&line), "{}", command.name);
+fn completions_and_manual_page_have_commands_and_flags_of_a_member() {
+    for shell in ["bash", "fish", "zsh"] {
+        let script = run_words(&["completions", shell]).unwrap();
+        assert!(script.contains("grant-permission") && script.contains("quota-backend-bytes"));
     }
+    let page = run_words(&["man"]).unwrap();
+    for part in [".TH HOLDFAST 1", "holdfast snapshot save", r"\-\-quota\-backend", r"\-\-cacert"] {
+        assert!(page.contains(part), "{part}");
+    }
+    assert_eq!(run_words(&["__complete", "snapshot", "s"]).unwrap(), "save\nstatus\n");
 }

@@ -1,30 +1,34 @@
 //! `holdfast verify DIR`: verifies all checksums of a stopped member.
 
-use std::io::Write;
-use std::path::Path;
-use std::process::ExitCode;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
+use clap::Args;
+use ctl::Printer;
 use disk::RealDisk;
 use member::peer;
 use replica::Replica;
+use serde_json::json;
 use settings::escaped_path;
 
-use super::options::Options;
-use super::{Command, only_word};
 use crate::layout::foreign;
+use crate::metered_disk::MeteredDisk;
+use crate::progress::Progress;
 
-pub(super) const COMMAND: Command = Command {
-    name: "verify",
-    arguments: "DIR",
-    summary: "Verify all checksums in a member's data directory. The member must be stopped.",
-    flags: &[],
-    run,
-};
+#[derive(Args)]
+pub(super) struct Verify {
+    /// The data directory, or the directory `member` in it.
+    dir: PathBuf,
+}
 
-/// Verifies a data directory, or the `member` directory in one.
-fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
-    let dir = Path::new(only_word(options, "a data directory")?);
+impl Verify {
+    pub(super) fn run(self, out: &mut Printer<'_>) -> Result<u8> {
+        verify(&self.dir, out)
+    }
+}
+
+fn verify(dir: &Path, out: &mut Printer<'_>) -> Result<u8> {
     let member = dir.join("member");
     let dir = if member.is_dir() { member.as_path() } else { dir };
     if dir.is_dir() && !Replica::exists(&RealDisk::new(), dir)? {
@@ -33,18 +37,30 @@ fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
             return Err(foreign.into());
         }
     }
-    let report = replica::verify(&RealDisk::new(), dir)
+    let progress = Progress::new("Verifying", size(dir) + size(&dir.join("wal")));
+    let report = replica::verify(&MeteredDisk::new(progress, None), dir)
         .with_context(|| format!("cannot verify {}", dir.display()))?;
-    write!(out, "{report}")?;
+    let mut findings = report.to_string();
     let incarnations = peer::Incarnations::verify(&RealDisk::new(), dir);
     if let Err(error) = &incarnations {
-        writeln!(out, "{error}")?;
+        findings += &format!("{error}\n");
     }
-    if report.is_sound() && incarnations.is_ok() {
-        writeln!(out, "no damage found in {}", escaped_path(dir))?;
-        Ok(ExitCode::SUCCESS)
-    } else {
-        writeln!(out, "{} is damaged", escaped_path(dir))?;
-        Ok(ExitCode::FAILURE)
-    }
+    let (is_sound, name) = (report.is_sound() && incarnations.is_ok(), escaped_path(dir));
+    let verdict = match is_sound {
+        true => format!("no damage found in {name}"),
+        false => format!("{name} is damaged"),
+    };
+    let json = json!({
+        "directory": dir.to_string_lossy(),
+        "sound": is_sound,
+        "findings": Vec::from_iter(findings.lines()),
+    });
+    out.either(format!("{findings}{verdict}"), json)?;
+    Ok(u8::from(!is_sound))
+}
+
+/// Returns the size of the files in a directory, as far as they can be read.
+fn size(dir: &Path) -> u64 {
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
+    entries.filter_map(|entry| Some(entry.metadata().ok()?.len())).sum()
 }

@@ -10,6 +10,7 @@ use sha2::{Digest, Sha256};
 use store::{CHUNK_HEADER_BYTES, DatabaseError, EtcdDatabase, Imported, ReadAt, chunk_bytes};
 
 use super::snapshot_file::{BLOCK_BYTES, HASH_BYTES, HashCheck, Snapshot, hex};
+use crate::progress::Progress;
 
 /// The magic number after the header of the first page.
 const MAGIC: [u8; 4] = 0xed0c_daed_u32.to_le_bytes();
@@ -17,11 +18,12 @@ const MAGIC: [u8; 4] = 0xed0c_daed_u32.to_le_bytes();
 /// Number of bytes that are hashed at once.
 const PART_BYTES: usize = 1 << 20;
 
-/// A database file.
-pub(super) struct Database<'f>(pub(super) &'f File);
+/// A database file, and what counts the bytes that are read of it.
+pub(super) struct Database<'f>(pub(super) &'f File, pub(super) Option<&'f Progress>);
 
 impl ReadAt for Database<'_> {
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.1.iter().for_each(|progress| progress.advance(buffer.len() as u64));
         self.0.read_exact_at(buffer, offset)
     }
 }
@@ -33,7 +35,8 @@ pub(super) fn is_one(file: &File) -> bool {
     if file.read_exact_at(&mut begin, 0).is_err() || chunk_bytes(&begin).is_some() {
         return false;
     }
-    let is_unknown = || matches!(EtcdDatabase::open(&Database(file)), Err(DatabaseError::NoMeta));
+    let is_unknown =
+        || matches!(EtcdDatabase::open(&Database(file, None)), Err(DatabaseError::NoMeta));
     begin[16..20] == MAGIC || !is_unknown()
 }
 
@@ -42,8 +45,10 @@ pub(super) fn read(path: &Path, file: &File, bytes: u64, check: HashCheck) -> Re
     let has_hash = bytes % BLOCK_BYTES == HASH_BYTES;
     let content_bytes = if has_hash { bytes - HASH_BYTES } else { bytes };
     let unreadable = || format!("the snapshot {} cannot be read", path.display());
+    // The file is read twice: for its keys, and for its hash.
+    let progress = Progress::new("Reading and checking", bytes.saturating_mul(2));
     // The pages are checked first, because their errors say which page is damaged.
-    let database = Database(file);
+    let database = Database(file, Some(&progress));
     let imported = EtcdDatabase::open(&database).and_then(|database| {
         match check {
             HashCheck::Done | HashCheck::IfPresent => database.check_meta()?,
@@ -67,7 +72,7 @@ pub(super) fn read(path: &Path, file: &File, bytes: u64, check: HashCheck) -> Re
          --skip-hash-check if this is a copy of a member's database",
         path.display()
     );
-    let hash = hash(file, content_bytes).with_context(unreadable)?;
+    let hash = hash(&database, content_bytes).with_context(unreadable)?;
     if has_hash {
         let mut expected = [0; 32];
         file.read_exact_at(&mut expected, content_bytes).with_context(unreadable)?;
@@ -82,13 +87,13 @@ pub(super) fn read(path: &Path, file: &File, bytes: u64, check: HashCheck) -> Re
     Ok(Snapshot { state_machine, hash, bytes, detached })
 }
 
-fn hash(file: &File, bytes: u64) -> io::Result<[u8; 32]> {
+fn hash(file: &Database<'_>, bytes: u64) -> io::Result<[u8; 32]> {
     let mut hash = Sha256::new();
     let mut buffer = vec![0; PART_BYTES];
     let mut at = 0;
     while at < bytes {
         let len = usize::try_from(bytes - at).unwrap_or(PART_BYTES).min(PART_BYTES);
-        file.read_exact_at(&mut buffer[..len], at)?;
+        file.read_at(at, &mut buffer[..len])?;
         hash.update(&buffer[..len]);
         at += len as u64;
     }

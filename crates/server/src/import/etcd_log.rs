@@ -24,6 +24,8 @@ use prost::Message;
 use services::{convert, grant};
 use store::{Auth, AuthChange, Caller, Command, StateMachine};
 
+use crate::progress::Progress;
+
 const METADATA: i32 = 1;
 const ENTRY: i32 = 2;
 const STATE: i32 = 3;
@@ -174,9 +176,12 @@ impl EtcdLog {
         );
         let mut log = EtcdLog::default();
         let mut crc = None;
+        let sizes = files.iter().filter_map(|path| Some(path.metadata().ok()?.len()));
+        let progress = Progress::new("Reading the log", sizes.sum());
         for (at, path) in files.iter().enumerate() {
             let bytes = fs::read(path);
             let bytes = bytes.with_context(|| format!("{} cannot be read", path.display()))?;
+            progress.advance(bytes.len() as u64);
             let end = log.add(&Bytes::from(bytes), &mut crc);
             let is_last = at + 1 == files.len();
             match end {

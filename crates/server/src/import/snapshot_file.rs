@@ -15,6 +15,7 @@ use sha2::{Digest, Sha256};
 use store::{CHUNK_HEADER_BYTES, StateMachine};
 
 use super::etcd_file;
+use crate::progress::Progress;
 
 /// Block size in bytes. The length of a snapshot without its hash is a multiple of it.
 pub(crate) const BLOCK_BYTES: u64 = 512;
@@ -69,6 +70,7 @@ pub(crate) fn read_snapshot(path: &Path, check: HashCheck) -> Result<Snapshot> {
         reader: BufReader::with_capacity(1 << 20, file),
         hash: Sha256::new(),
         left: bytes - HASH_BYTES,
+        progress: Progress::new("Reading", bytes),
     };
     let state_machine = content.state_machine(path)?;
     let computed: [u8; 32] = content.hash.finalize().into();
@@ -109,6 +111,7 @@ struct Hashing<R> {
     hash: Sha256,
     /// Bytes that are left to read.
     left: u64,
+    progress: Progress,
 }
 
 impl<R: Read> Hashing<R> {
@@ -116,6 +119,7 @@ impl<R: Read> Hashing<R> {
         self.reader.read_exact(buffer)?;
         self.hash.update(&*buffer);
         self.left -= buffer.len() as u64;
+        self.progress.advance(buffer.len() as u64);
         Ok(())
     }
 

@@ -20,8 +20,11 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::bootstrap::{Founders, founding_of, resolve, restored_cluster_id};
+use crate::cleanup::Cleanup;
 use crate::import::Snapshot;
 use crate::layout::{self, foreign::first_entry};
+use crate::metered_disk::MeteredDisk;
+use crate::progress::Progress;
 
 /// Time limit for finding out whether another member listens.
 const CONNECT_MAX: Duration = Duration::from_secs(2);
@@ -87,7 +90,8 @@ impl Restoration {
         Ok(None)
     }
 
-    /// Restores the member. If the process dies, the directory has no member and must be removed.
+    /// Restores the member. An error or Ctrl-C leaves nothing behind. If the process is killed, the
+    /// directory has no member and must be removed.
     pub(crate) fn carry_out(&self, mut snapshot: Snapshot) -> Result<Restored> {
         let founding = founding_of(&self.founders, &mut resolve)?;
         check_empty(&self.data_dir)?;
@@ -100,8 +104,10 @@ impl Restoration {
         snapshot.state_machine.forget_source();
         snapshot.state_machine.reset_for_new_cluster(self.passed_over, self.history);
         let cluster_id = restored_cluster_id(founding.cluster_id, &snapshot.hash);
-        let dir = layout::prepare(&self.data_dir, self.wal_dir.as_deref())?;
+        let (dir, cleanup) = Cleanup::guard(|| self.prepare())?;
         let view = snapshot.state_machine.view();
+        let bytes = view.sizes().live_bytes + view.sizes().past_bytes;
+        let disk = MeteredDisk::new(Progress::new("Writing", bytes as u64), Some(cleanup.gate()));
         let restored = Restored {
             cluster_id,
             member_id: founding.member_id,
@@ -117,10 +123,33 @@ impl Restoration {
             snapshot: snapshot.state_machine.snapshot(),
         };
         let options = options(&dir, founding.member_id);
-        let created = Replica::create(Arc::new(RealDisk::new()), options, bootstrap);
-        // The directory was empty, and a full disk must not keep the next attempt from it.
-        created.and_then(Replica::close).inspect_err(|_| drop(fs::remove_dir_all(&dir)))?;
+        Replica::create(Arc::new(disk), options, bootstrap).and_then(Replica::close)?;
+        cleanup.keep();
         Ok(restored)
+    }
+
+    /// Creates the directories. Returns that of the member, and how to remove all that is new.
+    fn prepare(&self) -> Result<(PathBuf, impl FnOnce() + Send + use<>)> {
+        let entries = |dir: Option<&Path>| -> Vec<PathBuf> {
+            let entries = dir.and_then(|dir| fs::read_dir(dir).ok()).into_iter().flatten();
+            entries.flatten().map(|entry| entry.path()).collect()
+        };
+        let roots = [Some(&self.data_dir), self.wal_dir.as_ref()].into_iter().flatten();
+        let missing = roots.flat_map(|dir| dir.ancestors().take_while(|dir| !dir.exists()));
+        let missing: Vec<PathBuf> = missing.map(Path::to_owned).collect();
+        let dir = layout::prepare(&self.data_dir, self.wal_dir.as_deref())?;
+        let (member, log) = (dir.clone(), self.wal_dir.clone());
+        let earlier = entries(log.as_deref());
+        // Nothing can be done about errors here. Directories that others have filled stay.
+        let undo = move || {
+            for file in entries(log.as_deref()).iter().filter(|file| !earlier.contains(file)) {
+                drop(fs::remove_file(file));
+            }
+            drop(fs::remove_dir_all(member));
+            // Twice, because the log may be inside the data directory.
+            missing.iter().chain(&missing).for_each(|dir| drop(fs::remove_dir(dir)));
+        };
+        Ok((dir, undo))
     }
 }
 

@@ -1,53 +1,38 @@
 //! `holdfast backup create` and `release`: snapshots that are kept for long.
 
-use std::io::Write;
-use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, ensure};
 use backup_core::clock::{Millis, SECOND, since_1970};
+use clap::Args;
+use ctl::{Calling, Channel, Client, Printer, block_on, table};
 use etcd_api::holdfast::backups_client::BackupsClient;
 use etcd_api::holdfast::{CreateBackupRequest, ReleaseBackupRequest};
-use settings::Group;
-use settings::flag::{Kind, flag, switch};
+use serde_json::json;
 use tokio::time::timeout;
 use tonic::{Code, Status};
-use transport::channel::{Channel, Endpoint};
 
-use super::super::options::{CALLING, Options};
-use super::super::{block_on, only_word, table};
-use crate::cli::Command;
+#[derive(Args)]
+pub(crate) struct Create {
+    /// Name of the snapshot.
+    name: String,
+    /// How long it is kept, such as 12h or 365d.
+    #[arg(long, value_name = "DURATION", default_value = "30d")]
+    keep: String,
+    /// Store nothing, but change how long the snapshot of this name is kept.
+    #[arg(long)]
+    existing: bool,
+    #[command(flatten)]
+    calling: Calling,
+}
 
-pub(crate) const CREATE: Command = Command {
-    name: "backup create",
-    arguments: "NAME --keep 365d --endpoints URLS",
-    summary: "Store a snapshot beside the other backups, and keep it.",
-    flags: CREATING,
-    run: create,
-};
-
-pub(crate) const RELEASE: Command = Command {
-    name: "backup release",
-    arguments: "NAME --endpoints URLS",
-    summary: "Keep a snapshot no longer than the retention says.",
-    flags: CALLING,
-    run: release,
-};
-
-const CREATING: &[Group] = &[
-    Group {
-        title: "Snapshot",
-        flags: &[
-            flag("keep", Kind::Text, "30d", "How long it is kept, such as 12h or 365d."),
-            switch(
-                "existing",
-                "Store nothing, but change how long the snapshot of this name is kept.",
-            ),
-        ],
-    },
-    CALLING[0],
-    CALLING[1],
-];
+#[derive(Args)]
+pub(crate) struct Release {
+    /// Name of the snapshot.
+    name: String,
+    #[command(flatten)]
+    calling: Calling,
+}
 
 /// Time limit for storing a snapshot. The members have limits of their own.
 const CREATE_MAX: Duration = Duration::from_secs(3600);
@@ -59,15 +44,14 @@ const RELEASE_MAX: Duration = Duration::from_secs(60);
 const CLOCKS_DIFFER: Millis = 10 * SECOND;
 
 /// Stores a snapshot and keeps it.
-fn create(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
-    let text = options.settings().text("keep");
+pub(super) fn create(flags: Create, out: &mut Printer<'_>) -> Result<()> {
+    let Create { name, keep: text, existing: must_exist, calling } = flags;
     let keep = humantime::parse_duration(&text)
         .with_context(|| format!("--keep {text} is no duration: write it like 12h or 365d"))?;
-    let must_exist = options.settings().switch("existing");
-    let (name, keep_seconds, must_be_new) = (name(options)?, keep.as_secs(), !must_exist);
+    let (keep_seconds, must_be_new) = (keep.as_secs(), !must_exist);
     let request = CreateBackupRequest { name, keep_seconds, must_be_new, must_exist };
     let began = since_1970(SystemTime::now());
-    let stored = block_on(call_leader(options, CREATE_MAX, async |mut client| {
+    let stored = block_on(call_leader(calling, CREATE_MAX, async |mut client| {
         Ok(client.create(request.clone()).await?.into_inner())
     }))?;
     // A leader of 0.1.0 answers with the snapshot of that name, if there is one.
@@ -80,38 +64,39 @@ fn create(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
     let (verb, taken) = (if must_exist { "Keeping" } else { "Stored" }, stored.taken_milliseconds);
     let (revision, size) = (stored.revision, table::size(stored.size_bytes));
     let taken = backup_core::clock::text(taken);
-    writeln!(out, "{verb} revision {revision} as of {taken} ({size}), kept for {text}")?;
-    Ok(ExitCode::SUCCESS)
+    let json = json!({
+        "name": request.name, "revision": revision, "taken": taken.to_string(),
+        "size": stored.size_bytes, "keep": text,
+    });
+    let text = format!("{verb} revision {revision} as of {taken} ({size}), kept for {text}");
+    Ok(out.either(text, json)?)
 }
 
 /// Keeps a snapshot no longer.
-fn release(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
-    let request = ReleaseBackupRequest { name: name(options)? };
-    let released = block_on(call_leader(options, RELEASE_MAX, async |mut client| {
+pub(super) fn release(Release { name, calling }: Release, out: &mut Printer<'_>) -> Result<()> {
+    let request = ReleaseBackupRequest { name };
+    let released = block_on(call_leader(calling, RELEASE_MAX, async |mut client| {
         Ok(client.release(request.clone()).await?.into_inner())
     }))?;
-    match released.was_missing {
-        true => writeln!(out, "No snapshot is kept as {}", request.name)?,
-        false => writeln!(out, "Released {}", request.name)?,
-    }
-    Ok(ExitCode::SUCCESS)
-}
-
-fn name(options: &Options) -> Result<String> {
-    let name = only_word(options, "the name of the backup")?;
-    Ok(name.to_str().context("the name of the backup is not valid text")?.to_owned())
+    let text = match released.was_missing {
+        true => format!("No snapshot is kept as {}", request.name),
+        false => format!("Released {}", request.name),
+    };
+    Ok(out.either(text, json!({ "name": request.name, "released": !released.was_missing }))?)
 }
 
 /// Calls one member after the other, until one leads.
 async fn call_leader<T>(
-    options: &Options,
+    calling: Calling,
     limit: Duration,
     call: impl AsyncFn(BackupsClient<Channel>) -> Result<T, Status>,
 ) -> Result<T> {
     let mut failure = None;
-    for endpoint in &options.endpoints()? {
-        let client = match client(options, endpoint).await {
-            Ok(client) => client,
+    let members = Client::new(calling, None)?;
+    members.prepare()?;
+    for member in members.each() {
+        let client = match member.connect().await {
+            Ok((channel, origin)) => BackupsClient::with_origin(channel, origin),
             Err(error) => {
                 failure = Some(error);
                 continue;
@@ -130,9 +115,4 @@ async fn call_leader<T>(
         }
     }
     Err(failure.context("--endpoints is empty")?)
-}
-
-async fn client(options: &Options, endpoint: &Endpoint) -> Result<BackupsClient<Channel>> {
-    let (channel, origin) = options.connect(endpoint).await?;
-    Ok(BackupsClient::with_origin(channel, origin))
 }

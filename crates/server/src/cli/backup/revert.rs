@@ -7,9 +7,7 @@
 mod changes;
 
 use std::fs::File;
-use std::io::Write;
 use std::path::PathBuf;
-use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -18,84 +16,75 @@ use backup_core::choice::{self, Selector};
 use backup_core::clock::{FUTURE_MIN, Millis, text};
 use backup_core::history::Point;
 use backup_core::listing::Depth;
+use clap::Args;
+use ctl::{Calling, Channel, Client, Printer, block_on};
 use etcd_api::etcdserverpb::kv_client::KvClient;
 use etcd_api::holdfast::StateRequest;
 use etcd_api::holdfast::admission_client::AdmissionClient;
 use http::Uri;
 use mvcc::Revision;
 use serde_json::json;
-use settings::flag::{Kind, flag, path, switch};
-use settings::{Group, RepositoryConfig, escaped_path};
+use settings::{RepositoryConfig, escaped_path};
 use store::{History, HistoryId};
 use tokio::time::sleep;
 use tonic::Code;
-use transport::channel::Channel;
 
 use self::changes::{Changes, Summary};
-use super::super::block_on;
-use super::super::options::{CALLING, Options, Output};
-use super::{HISTORY, MOMENT, Moment, REPOSITORY, ask, repository, restored, selector};
-use crate::cli::Command;
+use super::{Moment, Source, ask, restored, selector};
 
-pub(crate) const COMMAND: Command = Command {
-    name: "backup revert",
-    arguments: "URL --endpoints URLS --time TIME [--prefix KEY] [--dry-run]",
-    summary: "Put the keys of a living cluster back to a moment, by ordinary writes.",
-    flags: FLAGS,
-    run,
-};
-
-const FLAGS: &[Group] = &[
-    REPOSITORY,
-    HISTORY,
-    MOMENT,
-    Group {
-        title: "Revert",
-        flags: &[
-            flag("prefix", Kind::Text, "", "Only keys that begin with this. Default: all."),
-            switch("dry-run", "Only count what would change."),
-            switch("yes", "Do not ask. Without a terminal, the command never asks."),
-            flag(
-                "expect",
-                Kind::Text,
-                "",
-                "Plan that --dry-run has printed. If the changes differ now, none is written.",
-            ),
-            path("output-file", "File for the output. Default: stdout."),
-        ],
-    },
-    CALLING[0],
-    CALLING[1],
-];
+#[derive(Args)]
+pub(crate) struct Revert {
+    /// Only keys that begin with this. Default: all.
+    #[arg(long)]
+    prefix: Option<String>,
+    /// Only count what would change.
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask. Without a terminal, the command never asks.
+    #[arg(long)]
+    yes: bool,
+    /// Plan that --dry-run has printed. If the changes differ now, none is written.
+    #[arg(long, value_name = "PLAN")]
+    expect: Option<String>,
+    /// File for the output. Default: `-`, the standard output.
+    #[arg(long, value_name = "FILE", hide_short_help = true)]
+    output_file: Option<PathBuf>,
+    #[command(flatten)]
+    source: Source,
+    #[command(flatten)]
+    calling: Calling,
+}
 
 /// How long a revert waits for the leader to upload the changes around its moment.
 const UPLOAD_MAX: Duration = Duration::from_secs(20);
 
 /// Reverts a cluster.
-fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
-    let (settings, moment) = (options.settings(), Moment::of(options)?);
+pub(super) fn run(flags: &Revert, out: &mut Printer<'_>) -> Result<()> {
+    let (source, moment) = (&flags.source, Moment::of(&flags.source.moment)?);
     ensure!(
         moment != Moment::Latest,
         "give --time, --revision or --snapshot: the moment to return to"
     );
-    let (prefix, expected) = (settings.text("prefix").into_bytes(), settings.text("expect"));
+    let prefix = flags.prefix.clone().unwrap_or_default().into_bytes();
+    let expected = flags.expect.as_deref().unwrap_or_default();
+    let members = Client::new(flags.calling.clone(), None)?;
     // Before anything is written: the result must not get lost.
     let unwritable = |path: &PathBuf| format!("{} cannot be written", escaped_path(path));
     let create = |path| File::create(&path).with_context(|| unwritable(&path));
-    let mut file = options.path("output-file").map(create).transpose()?;
+    let mut file = flags.output_file.clone().filter(|path| path != "-").map(create).transpose()?;
     let report = block_on(async {
-        let selector = own_history(options, &moment).await?;
-        let restored = restored(options, (selector, moment), History::Forgotten).await?;
-        let (mut client, earlier) = (keys(options).await?, restored.state_machine.view());
+        let selector = own_history(source, &members, &moment).await?;
+        let restored = restored(source, (selector, moment), History::Forgotten).await?;
+        let (mut client, earlier) = (keys(&members).await?, restored.state_machine.view());
         let found = Changes::find(&mut client, &earlier, &prefix).await?;
         let plan = format!("{:016x}", found.fingerprint());
         let is_stale = !expected.is_empty() && expected != plan;
         let (point, summary) = (restored.point, found.summary());
         let report = Report { point, summary, plan, is_stale, is_written: false };
-        if is_stale || settings.switch("dry-run") {
+        if is_stale || flags.dry_run {
             return Ok(report);
         }
-        if !settings.switch("yes") && expected.is_empty() && summary.put + summary.deleted > 0 {
+        if !flags.yes && expected.is_empty() && summary.put + summary.deleted > 0 {
             let answer = ask(&format!("{}\nRevert? [y/N]", report.sentence()))?;
             let is_refused =
                 answer.is_some_and(|word| !["y", "yes"].contains(&&*word.to_lowercase()));
@@ -103,11 +92,14 @@ fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
         }
         Ok(Report { summary: found.write(&mut client).await?, is_written: true, ..report })
     })?;
-    let out = match &mut file {
-        Some(file) => file,
-        None => out,
-    };
-    report.print(options.output(Output::Simple), out)?;
+    match &mut file {
+        Some(file) => {
+            let mut to_file = Printer::new(file);
+            to_file.chosen = out.chosen;
+            report.print(&mut to_file)?;
+        }
+        None => report.print(out)?,
+    }
     ensure!(
         !report.is_stale,
         "nothing was changed: keys were written since the plan {expected}; the plan is {} now",
@@ -118,7 +110,7 @@ fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
         "{} keys were written meanwhile and are not reverted: run the command again",
         report.summary.changed
     );
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 /// What was or would be changed.
@@ -143,28 +135,25 @@ impl Report {
         )
     }
 
-    fn print(&self, format: Output, out: &mut dyn Write) -> Result<()> {
+    fn print(&self, out: &mut Printer<'_>) -> Result<()> {
         let Summary { put, deleted, leased, changed } = self.summary;
-        if format == Output::Json {
-            let object = json!({
-                "time": text(self.point.time).to_string(), "revision": self.point.revision.0,
-                "dryRun": !self.is_written, "put": put, "deleted": deleted, "leased": leased,
-                "changedMeanwhile": changed, "plan": self.plan, "stale": self.is_stale,
-            });
-            return Ok(writeln!(out, "{object}")?);
-        }
-        writeln!(out, "{}", self.sentence())?;
+        let json = json!({
+            "time": text(self.point.time).to_string(), "revision": self.point.revision.0,
+            "dryRun": !self.is_written, "put": put, "deleted": deleted, "leased": leased,
+            "changedMeanwhile": changed, "plan": self.plan, "stale": self.is_stale,
+        });
+        let mut lines = self.sentence();
         if !self.is_written {
-            writeln!(out, "To write exactly these changes, give --expect {}", self.plan)?;
+            lines += &format!("\nTo write exactly these changes, give --expect {}", self.plan);
         }
-        Ok(())
+        Ok(out.either(lines, json)?)
     }
 }
 
 /// Selects the history of the cluster that is reverted, unless the flags name another one.
-async fn own_history(options: &Options, moment: &Moment) -> Result<Selector> {
-    let (given, config) = (selector(options)?, repository(options)?);
-    let (channel, origin) = connect(options).await?;
+async fn own_history(source: &Source, members: &Client, moment: &Moment) -> Result<Selector> {
+    let (given, config) = (selector(&source.history)?, source.repository.config()?);
+    let (channel, origin) = connect(members).await?;
     let state = AdmissionClient::with_origin(channel, origin).state(StateRequest {}).await;
     let state = match state {
         Ok(state) => state.into_inner(),
@@ -194,7 +183,7 @@ async fn own_history(options: &Options, moment: &Moment) -> Result<Selector> {
         others.collect::<Vec<_>>().join(", ")
     );
     if let Moment::Time(time) = moment
-        && !options.settings().switch("accept-loss")
+        && !source.moment.accept_loss
     {
         let revision = Revision(u64::try_from(state.revision)?);
         until_stored(&config, id, time.at(reader.now), revision).await?;
@@ -232,18 +221,12 @@ async fn until_stored(
     }
 }
 
-async fn connect(options: &Options) -> Result<(Channel, Uri)> {
-    let mut failure = None;
-    for endpoint in &options.endpoints()? {
-        match options.connect(endpoint).await {
-            Ok((channel, origin)) => return Ok((channel.limited(options.timeouts().1), origin)),
-            Err(error) => failure = Some(error),
-        }
-    }
-    Err(failure.context("--endpoints is empty")?)
+async fn connect(members: &Client) -> Result<(Channel, Uri)> {
+    let (channel, origin) = members.connect().await?;
+    Ok((channel.limited(members.command_timeout()), origin))
 }
 
-async fn keys(options: &Options) -> Result<KvClient<Channel>> {
-    let (channel, origin) = connect(options).await?;
+async fn keys(members: &Client) -> Result<KvClient<Channel>> {
+    let (channel, origin) = connect(members).await?;
     Ok(KvClient::with_origin(channel, origin).max_decoding_message_size(usize::MAX))
 }

@@ -1,7 +1,6 @@
 //! `holdfast backup status`: shows what can be restored.
 
 use std::io::Write;
-use std::process::ExitCode;
 
 use anyhow::Result;
 use backup::reader::{Audience, ReadError, Reader};
@@ -10,21 +9,11 @@ use backup_core::clock::text;
 use backup_core::history::{History, Range};
 use backup_core::listing::Depth;
 use backup_core::pins::{Named, Pin};
+use ctl::{Format, Printer, block_on, table};
 use serde_json::{Value, json};
-use settings::escaped;
+use settings::RepositoryConfig;
 
-use super::super::options::{OUTPUT, Options, Output};
-use super::super::{block_on, table};
-use super::{REPOSITORY, repository, warn};
-use crate::cli::Command;
-
-pub(crate) const COMMAND: Command = Command {
-    name: "backup status",
-    arguments: "URL [-w table|json|simple]",
-    summary: "Show which moments and kept snapshots the backups in a repository can restore.",
-    flags: &[REPOSITORY, OUTPUT],
-    run,
-};
+use super::warn;
 
 /// Headings of the table, which has one row for each range.
 const HEADINGS: [&str; 9] = [
@@ -42,10 +31,9 @@ const HEADINGS: [&str; 9] = [
 const KEPT_HEADINGS: [&str; 6] =
     ["KEPT SNAPSHOT", "HISTORY", "TAKEN", "REVISION", "SIZE", "KEPT UNTIL"];
 
-fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
-    let config = repository(options)?;
+pub(super) fn run(config: &RepositoryConfig, out: &mut Printer<'_>) -> Result<()> {
     let (reader, pins) = block_on(async {
-        let mut reader = Reader::open(&config, Depth::All, Audience::Command).await?;
+        let mut reader = Reader::open(config, Depth::All, Audience::Command).await?;
         if reader.listing.histories.is_empty() {
             match reader.empty().await {
                 empty @ ReadError::Empty(_) => warn(&empty.to_string()),
@@ -63,31 +51,27 @@ fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
         .flat_map(|history| kept(history, &pins).map(|one| kept_cells(history, one)))
         .collect();
     let rows: Vec<Vec<String>> = histories.iter().flat_map(rows).collect();
-    match options.output(Output::Table) {
-        Output::Json => {
+    match out.chosen.unwrap_or(Format::Table) {
+        Format::Json => {
             let objects: Vec<_> =
                 histories.iter().map(|history| to_json(&reader, history, &pins)).collect();
             writeln!(out, "{}", json!(objects))?;
-            return Ok(ExitCode::SUCCESS);
+            return Ok(());
         }
-        Output::Table => {
+        Format::Table => {
             table::print(out, &HEADINGS, &rows)?;
             if !kept.is_empty() {
                 table::print(out, &KEPT_HEADINGS, &kept)?;
             }
         }
-        Output::Simple => {
-            for row in rows {
-                writeln!(out, "{}", escaped(&row.join(", ")))?;
-            }
-        }
+        Format::Simple | Format::Fields => table::print_lines(out, &rows)?,
     }
     for history in histories {
         for problem in problems(&reader, history, &pins) {
             warn(&format!("history {}: {problem}", history.id));
         }
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 /// Returns the kept snapshots of a history whose files are there.

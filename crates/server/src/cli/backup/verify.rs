@@ -1,65 +1,49 @@
 //! `holdfast backup verify`: checks that a cluster could be restored.
 
 use std::io::Write;
-use std::process::ExitCode;
 use std::time::Instant;
 
 use anyhow::Result;
-use backup::reader::{Audience, Reader};
 use backup_core::clock::text;
 use backup_core::history::Wanted;
 use backup_core::verify::{Extent, Verified};
+use clap::Args;
+use ctl::{Format, Printer, block_on, table};
 use serde_json::json;
-use settings::Group;
-use settings::flag::switch;
 
-use super::super::options::{OUTPUT, Options, Output};
-use super::super::{block_on, table};
-use super::{HISTORY, REPOSITORY, repository, selector, settle, warn};
-use crate::cli::Command;
+use super::{HistoryFlags, Repository, open, selector, settle, warn};
 
-pub(crate) const COMMAND: Command = Command {
-    name: "backup verify",
-    arguments: "URL [-o json]",
-    summary: "Restore the latest moment in memory, and compare every digest on the way.",
-    flags: FLAGS,
-    run,
-};
-
-const FLAGS: &[Group] = &[
-    REPOSITORY,
-    HISTORY,
-    Group {
-        title: "Verify",
-        flags: &[switch(
-            "all",
-            "Read the whole history and its predecessors, not only two snapshots.",
-        )],
-    },
-    OUTPUT,
-];
+#[derive(Args)]
+pub(crate) struct Verify {
+    /// Read the whole history and its predecessors, not only two snapshots.
+    #[arg(long)]
+    all: bool,
+    #[command(flatten)]
+    repository: Repository,
+    #[command(flatten)]
+    history: HistoryFlags,
+}
 
 /// Verifies the backups of a cluster. With JSON as output, the error is part of it.
-fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
+pub(super) fn run(flags: &Verify, out: &mut Printer<'_>) -> Result<u8> {
     let began = Instant::now();
     let verified = block_on(async {
-        let selector = selector(options)?;
-        let reader =
-            Reader::open(&repository(options)?, selector.depth(), Audience::Command).await?;
-        let extent = if options.settings().switch("all") { Extent::All } else { Extent::Recent };
+        let selector = selector(&flags.history)?;
+        let reader = open(&flags.repository.config()?, selector).await?;
+        let extent = if flags.all { Extent::All } else { Extent::Recent };
         Ok(reader.verify(settle(&reader, selector, &Wanted::Latest)?, extent).await?)
     });
     let seconds = began.elapsed().as_secs_f64();
-    match (options.output(Output::Simple), verified) {
-        (Output::Json, Ok(verified)) => {
+    match (out.format(), verified) {
+        (Format::Json, Ok(verified)) => {
             writeln!(out, "{}", to_json(&verified, seconds))?;
-            Ok(ExitCode::SUCCESS)
+            Ok(0)
         }
-        (Output::Json, Err(error)) => {
+        (Format::Json, Err(error)) => {
             writeln!(out, "{}", json!({ "error": format!("{error:#}"), "seconds": seconds }))?;
-            Ok(ExitCode::FAILURE)
+            Ok(1)
         }
-        (Output::Simple | Output::Table, Ok(verified)) => {
+        (Format::Simple | Format::Table | Format::Fields, Ok(verified)) => {
             for pair in verified.ranges.windows(2) {
                 warn(&format!(
                     "there is a gap from {} to {}",
@@ -68,9 +52,9 @@ fn run(options: &Options, out: &mut dyn Write) -> Result<ExitCode> {
                 ));
             }
             writeln!(out, "{}", to_text(&verified, seconds))?;
-            Ok(ExitCode::SUCCESS)
+            Ok(0)
         }
-        (Output::Simple | Output::Table, Err(error)) => Err(error),
+        (Format::Simple | Format::Table | Format::Fields, Err(error)) => Err(error),
     }
 }
 

@@ -53,7 +53,7 @@ impl<'v> Changes<'v> {
         earlier: &'v View,
         prefix: &[u8],
     ) -> Result<Changes<'v>> {
-        let end = prefix_end(prefix);
+        let end = mvcc::prefix_end(prefix);
         let mut from = if prefix.is_empty() { vec![0] } else { prefix.to_owned() };
         let (mut changes, mut summary, mut revision) = (Vec::new(), Summary::default(), 0);
         loop {
@@ -104,15 +104,6 @@ impl<'v> Changes<'v> {
         let done = summary.put + summary.deleted;
         written.with_context(|| format!("the revert stopped after {done} keys; run it again"))?;
         Ok(summary)
-    }
-}
-
-/// Returns the end of the range of keys with a prefix. `\0` means that there is none.
-fn prefix_end(prefix: &[u8]) -> Vec<u8> {
-    let len = prefix.iter().rposition(|byte| *byte != u8::MAX).map_or(0, |at| at + 1);
-    match prefix[..len].split_last() {
-        Some((last, rest)) => [rest, &[last + 1]].concat(),
-        None => vec![0],
     }
 }
 
@@ -245,18 +236,5 @@ impl Summary {
             Some(_) => self.put += 1,
             None => self.deleted += 1,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn end_of_a_prefix_is_the_next_text_that_does_not_begin_with_it() {
-        assert_eq!(prefix_end(b"/a/"), b"/a0");
-        assert_eq!(prefix_end(b"a\xff"), b"b");
-        assert_eq!(prefix_end(b"\xff\xff"), b"\0");
-        assert_eq!(prefix_end(b""), b"\0");
     }
 }
