@@ -19,27 +19,6 @@ const GAP: char = '…';
 /// Time limit for the tutorial, which takes some seconds on an idle machine.
 const TUTORIAL_MAX: Duration = Duration::from_secs(240);
 
-/// Commands of `holdfast` that have flags. The empty one starts a member.
-const COMMANDS: &[&str] = &[
-    "",
-    "backup create",
-    "backup release",
-    "backup restore",
-    "backup revert",
-    "backup status",
-    "backup verify",
-    "follow cancel",
-    "follow promote",
-    "follow restart",
-    "follow status",
-    "import",
-    "snapshot restore",
-    "snapshot save",
-    "snapshot status",
-    "status",
-    "verify",
-];
-
 /// Flags of xtask, Helm, kube-apiserver and k3s that pages name without their program.
 const FOREIGN_FLAGS: &[&str] = &[
     "--without-profile",
@@ -126,7 +105,9 @@ impl Page {
     /// Returns whether a flag without a program is meant to be one of `holdfast`.
     fn is_about_the_server(&self) -> bool {
         self.path.parent() == Some(Path::new("docs"))
-            && !["benchmarks.md", "CONTRIBUTING.md"].iter().any(|name| self.path.ends_with(name))
+            && !["benchmarks.md", "CONTRIBUTING.md", "kubectl-raft.md"]
+                .iter()
+                .any(|name| self.path.ends_with(name))
     }
 }
 
@@ -161,16 +142,15 @@ fn fits(pattern: &str, line: &str) -> bool {
 /// Each `sh` block must succeed, and print what the `text` block after it shows, or else nothing.
 #[test]
 fn tutorial_runs_as_written() -> Result<()> {
-    let needed = Network::check().and_then(|()| {
-        Ok((programs::on_path("unshare")?, programs::on_path("ip")?, programs::etcdctl()?))
-    });
-    let Some((unshare, ip, etcdctl)) = programs::or_skip("tutorial_runs_as_written", needed) else {
+    let needed = Network::check()
+        .and_then(|()| Ok((programs::on_path("unshare")?, programs::on_path("ip")?)));
+    let Some((unshare, ip)) = programs::or_skip("tutorial_runs_as_written", needed) else {
         return Ok(());
     };
     let directory = tempfile::tempdir()?;
     let root = directory.path();
     fs::create_dir(root.join("bin"))?;
-    for (name, program) in [("holdfast", programs::holdfast()?), ("etcdctl", etcdctl), ("ip", ip)] {
+    for (name, program) in [("holdfast", programs::holdfast()?), ("ip", ip)] {
         symlink(fs::canonicalize(program)?, root.join("bin").join(name))?;
     }
     let page = Page::read("docs/start.md")?;
@@ -259,7 +239,7 @@ fn named_flags_exist() -> Result<()> {
         let blocks: String = page.shell_blocks().map(|b| b.text.replace("\\\n", " ")).collect();
         for line in blocks.lines().chain(page.code_spans()) {
             let accepted: Vec<&BTreeSet<String>> = match call_of_holdfast(line) {
-                Some(call) => vec![&known[command_of(call)]],
+                Some(call) => vec![&known[command_of(call, &known)]],
                 None if line.starts_with("--") && page.is_about_the_server() => {
                     known.values().collect()
                 }
@@ -279,17 +259,20 @@ fn named_flags_exist() -> Result<()> {
     Ok(())
 }
 
-/// Returns the flags that the help of each command lists.
-fn flags_by_command() -> Result<BTreeMap<&'static str, BTreeSet<String>>> {
+/// Returns the flags that the help of each command lists. The empty command starts a member.
+fn flags_by_command() -> Result<BTreeMap<String, BTreeSet<String>>> {
     let holdfast = programs::holdfast()?;
-    let mut known = BTreeMap::new();
-    for command in COMMANDS {
+    let (mut known, mut commands) = (BTreeMap::new(), vec![String::new()]);
+    while let Some(command) = commands.pop() {
         let output =
             Command::new(&holdfast).args(command.split_whitespace()).arg("--help").output()?;
         ensure!(output.status.success(), "`holdfast {command} --help` fails");
         let help = String::from_utf8(output.stdout)?;
-        let listed = help.lines().filter(|line| line.starts_with("  --")).flat_map(flags);
-        known.insert(*command, listed.chain(["--help", "--version"]).map(str::to_owned).collect());
+        let below = help.lines().skip_while(|line| *line != "Commands:").skip(1);
+        let below = below.map_while(|line| line.split_whitespace().next());
+        commands.extend(below.map(|name| format!("{command} {name}").trim().to_owned()));
+        let listed = help.lines().filter(|line| line.trim_start().starts_with('-')).flat_map(flags);
+        known.insert(command, listed.chain(["--help", "--version"]).map(str::to_owned).collect());
     }
     Ok(known)
 }
@@ -301,10 +284,12 @@ fn call_of_holdfast(line: &str) -> Option<&str> {
     arguments.split(['|', '#']).next().filter(|_| is_call)
 }
 
-/// Returns the entry of [`COMMANDS`] with which the arguments begin.
-fn command_of(arguments: &str) -> &'static str {
-    let fitting = COMMANDS.iter().filter(|command| arguments.starts_with(**command));
-    fitting.max_by_key(|command| command.len()).expect("the empty command always fits")
+/// Returns the command that the arguments name, possibly after flags.
+fn command_of<'k>(arguments: &str, known: &'k BTreeMap<String, BTreeSet<String>>) -> &'k str {
+    let words = format!(" {arguments} ");
+    let place = |command: &'k String| Some((words.find(&format!(" {command} "))?, command));
+    let found = known.keys().filter(|command| !command.is_empty()).filter_map(place);
+    found.min_by_key(|(at, command)| (*at, usize::MAX - command.len())).map_or("", |(_, name)| name)
 }
 
 /// Returns the long flags in a text, without their values.

@@ -1,0 +1,124 @@
+//! Commands with several endpoints, while members are lost.
+
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+use tests::wait;
+
+use super::{LIMIT, end_of, holdfast, launch, must, start_cluster};
+
+const ROOT: &str = "--user=root:pw";
+
+/// Writes a key once, even if an election leaves the outcome of an attempt unknown.
+fn put_once(endpoints: &str, key: &str, directory: &std::path::Path) -> Result<()> {
+    let input = directory.join("txn");
+    std::fs::write(&input, format!("version(\"{key}\") = \"0\"\n\nput {key} v\n\n\n"))?;
+    wait::until("a write", LIMIT, || {
+        let mut txn = holdfast(endpoints, &format!("txn {ROOT}")).ok()?;
+        txn.stdin(std::fs::File::open(&input).ok()?).output().ok()?.status.success().then_some(())
+    })
+}
+
+#[test]
+fn watch_and_lease_survive_a_new_token_and_members_that_die_or_hang() -> Result<()> {
+    let mut cluster = start_cluster(3)?;
+    let (all, last) = (cluster.client_urls().join(","), cluster.client_url(2));
+    let directory = cluster.directory().to_owned();
+    must(&all, "user add root:pw")?;
+    must(&all, "auth enable")?;
+    let granted = must(&all, &format!("lease grant 15 {ROOT}"))?;
+    let id = granted.split(' ').nth(1).context("no ID")?;
+    let mut lease = launch(&all, &format!("lease keep-alive {id} {ROOT}"), &directory)?;
+    let checks = "--keepalive-time=200ms --keepalive-timeout=1s --dial-timeout=2s";
+    let mut watch = launch(&all, &format!("watch k --prefix --rev=1 {checks} {ROOT}"), &directory)?;
+    put_once(&last, "k1", &directory)?;
+    watch.wait_for("k1\n", LIMIT)?;
+    lease.wait_for("keepalived", LIMIT)?;
+
+    // A new password ends all tokens of its user, even if it is the old one.
+    std::fs::write(directory.join("password"), "pw\n")?;
+    let mut passwd = holdfast(&last, &format!("user passwd root --interactive=false {ROOT}"))?;
+    ensure!(
+        passwd.stdin(std::fs::File::open(directory.join("password"))?).output()?.status.success()
+    );
+    put_once(&last, "k2", &directory)?;
+    watch.wait_for("k2\n", LIMIT)?;
+
+    cluster.kill(0);
+    put_once(&all, "k3", &directory)?;
+    watch.wait_for("k3\n", LIMIT)?;
+    let renewals = |said: String| said.matches("keepalived").count();
+    let before = renewals(lease.said());
+    wait::until("a renewal", LIMIT, || (renewals(lease.said()) > before).then_some(()))?;
+
+    cluster.start_member(0)?;
+    cluster.process_mut(1)?.pause()?;
+    put_once(&last, "k4", &directory)?;
+    watch.wait_for("k4\n", LIMIT)?;
+    let said = watch.said();
+    let keys = Vec::from_iter(said.lines().filter(|line| line.starts_with('k')));
+    ensure!(keys == ["k1", "k2", "k3", "k4"], "{said}");
+    Ok(())
+}
+
+#[test]
+fn status_and_move_leader_find_the_members_from_one_address() -> Result<()> {
+    let mut cluster = start_cluster(3)?;
+    let first = cluster.client_url(0);
+    let status =
+        || anyhow::Ok(serde_json::from_str::<Vec<Value>>(&must(&first, "status -w json")?)?);
+    let id = |row: &Value| row["Status"]["header"]["member_id"].as_u64();
+    let rows = wait::until("all members to be known", LIMIT, || {
+        status().ok().filter(|rows| rows.iter().filter_map(id).count() == 3)
+    })?;
+    let names = Vec::from_iter(rows.iter().filter_map(|row| row["Name"].as_str()));
+    ensure!(names == ["m0", "m1", "m2"], "{rows:?}");
+    for target in [1, 2] {
+        must(&first, &format!("move-leader {:x}", id(&rows[target]).context("no ID")?))?;
+        let leads = |rows: Vec<Value>| rows[0]["Status"]["leader"].as_u64() == id(&rows[target]);
+        wait::until("the new leader", LIMIT, || leads(status().ok()?).then_some(()))?;
+    }
+    cluster.kill(1);
+    let rows = status()?;
+    ensure!(rows[1]["Name"] == "m1" && rows[1]["Error"].is_string(), "{rows:?}");
+    ensure!(must(&first, "status --cluster=false -w simple")?.lines().count() == 1);
+    let with_dead = holdfast(&cluster.client_urls().join(","), "status -w simple")?.output()?;
+    let text = String::from_utf8(with_dead.stdout)?;
+    ensure!(with_dead.status.code() == Some(1) && text.lines().count() == 3, "{text}");
+    Ok(())
+}
+
+#[test]
+fn write_whose_answer_is_lost_is_not_repeated() -> Result<()> {
+    let cluster = start_cluster(1)?;
+    let (member, proxy) = (cluster.client_url(0), TcpListener::bind("127.0.0.1:0")?);
+    must(&member, "put before 1")?;
+    let endpoints = format!("{},{member}", proxy.local_addr()?);
+    let mut put = launch(&endpoints, "put unanswered 1", cluster.directory())?;
+    let (client, server) = (proxy.accept()?.0, TcpStream::connect(&member["http://".len()..])?);
+    let is_sent = Arc::new(AtomicBool::new(false));
+    for (from, to, is_answer) in [(&client, &server, false), (&server, &client, true)] {
+        let (mut from, mut to, is_sent) = (from.try_clone()?, to.try_clone()?, is_sent.clone());
+        thread::spawn(move || {
+            let mut buffer = [0; 4096];
+            while let Ok(len @ 1..) = from.read(&mut buffer) {
+                let has_key = buffer[..len].windows(10).any(|part| part == b"unanswered");
+                if !(is_sent.fetch_or(has_key, Ordering::SeqCst) && is_answer) {
+                    drop(to.write_all(&buffer[..len]));
+                }
+            }
+        });
+    }
+    let read = || must(&member, "get unanswered -w fields");
+    wait::until("the write", LIMIT, || read().ok().filter(|text| text.contains("\"Count\" : 1")))?;
+    client.shutdown(Shutdown::Both)?;
+    ensure!(end_of(&mut put)?.code() == Some(1), "{}", put.said());
+    ensure!(put.said().contains("is unknown, so check it"), "{}", put.said());
+    ensure!(read()?.contains("\"Version\" : 1\n"));
+    Ok(())
+}
