@@ -33,24 +33,26 @@ etcd that have no effect are accepted, and the log says why.
 const COMMANDS_INTRODUCTION: &str = "\
 # Commands
 
-Without a command, `holdfast` starts a member: see [flags](flags.md). `holdfast COMMAND -h` shows the
-main flags of a command, and `--help` all of them.
+Without a command, `holdfast` starts a member: see [flags](flags.md). `holdfast COMMAND -h` shows
+the main flags of a command, and `--help` all of them.
 
 - Flags may precede the command. A switch is turned off by `--switch=false`.
 - The flags under [Connection](#connection) and [Output](#output) can be set as for etcdctl:
-  `--endpoints` by `ETCDCTL_ENDPOINTS`. So can all flags of `backup`, `snapshot`, `import` and `follow`.
-- With several endpoints, a command uses the first member that can serve it. A write is sent again only
-  if it certainly had no effect; otherwise the command fails and says that the outcome is unknown.
+  `--endpoints` by `ETCDCTL_ENDPOINTS`. So can all flags of `backup`, `snapshot`, `import` and
+  `follow`.
+- With several endpoints, a command uses the first member that can serve it. A write is sent again
+  only if it certainly had no effect; otherwise the command fails and says that the outcome is
+  unknown.
 - `-w json` prints JSON, one document on each line. Errors, warnings and progress go to the standard
   error; progress only if that is a terminal.
 - A pipe gets keys and values unchanged. A terminal gets escapes for control characters.
 
-Commands that etcdctl has too take its arguments, and have its output and exit codes: 1 for a failure, 2
-for a refused login or a failed question about a lease, 3 for bad input, 4 for an unsupported value, 5 for
-a canceled watch, and 128 for wrong arguments. The others exit with 2 for a bad flag, and else with 1.
-Not supported are `-w protobuf`, `--discovery-srv`, `--debug`, `--max-request-bytes` and
-`--max-recv-bytes`, and the commands `lock`, `elect`, `make-mirror`, `check` and `downgrade`; etcdctl
-itself works with Holdfast.
+Commands that etcdctl has too take its arguments, and have its output and exit codes: 1 for a
+failure, 2 for a refused login or a failed question about a lease, 3 for bad input, 4 for an
+unsupported value, 5 for a canceled watch, and 128 for wrong arguments. The others exit with 2 for a
+bad flag, and else with 1. Not supported are `-w protobuf`, `--discovery-srv`, `--debug`,
+`--max-request-bytes` and `--max-recv-bytes`, and the commands `lock`, `elect`, `make-mirror`,
+`check` and `downgrade`; etcdctl itself works with Holdfast.
 ";
 
 const METRICS_INTRODUCTION: &str = "\
@@ -178,7 +180,8 @@ fn reference_of_commands_is_current() {
             &if own.is_empty() { "\n".to_owned() } else { format!("\n\n{}", command_table(own)) };
     }
     text += "\n## Shared flags\n";
-    for (heading, flags) in shared {
+    for (heading, mut flags) in shared {
+        flags.sort_by_key(|flag| flag.get_display_order());
         text += &format!("\n### {heading}\n\n{}", command_table(flags));
     }
     compare("commands.md", &text);

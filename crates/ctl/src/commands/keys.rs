@@ -71,7 +71,7 @@ pub(super) struct Get {
     /// Print only the values.
     #[arg(long)]
     print_value_only: bool,
-    /// Linearizable (l), or serializable (s): possibly stale, but without a leader.
+    /// Linearizable, or serializable, which needs no leader and may be stale.
     #[arg(long, default_value = "l", hide_short_help = true)]
     consistency: Consistency,
     /// Direction of the sorting.

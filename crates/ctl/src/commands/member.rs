@@ -24,7 +24,7 @@ const HEADINGS: [&str; 6] = ["ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS
 pub(super) enum Member {
     /// List the members.
     List {
-        /// Linearizable (l), or serializable (s): possibly stale, but without a leader.
+        /// Linearizable, or serializable, which needs no leader and may be stale.
         #[arg(long, default_value = "l")]
         consistency: Consistency,
     },
