@@ -114,7 +114,11 @@ impl InspectionService {
         let (published, _) = self.admit(&request).await?;
         let records = self.inspector.records(&published).await;
         let voters: Vec<u64> = published.membership.voters().map(|voter| voter.0).collect();
-        Ok(api::TimelineResponse { outages: outages::find(&records, &voters), records })
+        // Full records take milliseconds, and this thread may also run the driver.
+        let work = move || {
+            Ok(api::TimelineResponse { outages: outages::find(&records, &voters), records })
+        };
+        transport::elsewhere::run(work).await
     }
 
     async fn list_delays(

@@ -24,7 +24,7 @@ const SLACK: u64 = 1_000_000;
 /// Members give up a silent connection only after five seconds.
 const CLOSED_WITHIN: u64 = 3_000_000;
 
-/// Minimum duration of an outage without an election, and of a pause or sync that counts as a cause.
+/// Minimum duration of an outage without an election, and of a pause or sync that is a cause.
 const STALL_MIN: u64 = 500_000;
 
 /// The records of the members that have answered, and all voters.

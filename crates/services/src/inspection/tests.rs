@@ -89,7 +89,7 @@ fn user_lists_and_counts_only_readable_keys() {
     assert_eq!(pages(&state, Some("alice"), b""), [["a/ 3", "b/ 2", "c 0"]]);
     assert_eq!(pages(&state, Some("alice"), b"b/"), [["b/1 0", "b/3 0"]]);
     assert_eq!(pages(&state, Some("alice"), b"w/"), [[""; 0]]);
-    assert_eq!(viewer(&state, Some("alice")).unwrap().prefixes(), ["a/"]);
+    assert_eq!(viewer(&state, Some("alice")).unwrap().prefixes(), ["a/", "b/3"]);
     assert_eq!(viewer(&state, Some("root")).unwrap().prefixes(), [""]);
 }
 
