@@ -37,7 +37,7 @@ async fn put(client: &Client, key: &[u8], value: &[u8]) -> Result<()> {
 /// Checks that the page explains the end of a leader, in words and in the timeline.
 fn check_explanation(browser: &mut Browser, killed: usize) -> Result<()> {
     browser.enter("#tabs a", "Elections")?;
-    let cause = format!("The connections of m{killed} were closed");
+    let cause = format!("m{killed} probably ended: its connections were closed");
     browser.until_text(".outage", "No writes for up to")?;
     browser.enter(".outage", &cause)?;
     browser.until_text(".outage[aria-pressed=true]", &cause)?;
@@ -165,7 +165,8 @@ fn user_logs_in_and_sees_only_readable_keys_even_without_the_gateway() {
 
         browser.fill("#user", "alice")?;
         let statuses = "Promise.all(['overview', 'timeline', 'delays', 'keys', 'history', 'usage']\
-            .map(async (name) => (await import('./js/api.js')).call(name).catch((e) => e.needsLogin)))";
+            .map((name) => import('./js/api.js').then((api) => api.call(name)))\
+            .map((answer) => answer.catch((refusal) => refusal.needsLogin)))";
         ensure!(browser.value(statuses)? == json!([true; 6].to_vec()), "a call needs no login");
         browser.fill("#password", "wrong")?;
         browser.enter("#login button", "Log in")?;

@@ -1,8 +1,8 @@
 //! What this member has seen of elections and faults, in bounded memory. The live page shows it.
 //!
 //! ```text
-//!   … 16 before │ leader lost │ 24 after …   (pre-votes all night)   … 40 before │ commit │ 8 after
-//!   └──────────────── onset ─────────────┘                           └──────── outcome ─────────┘
+//!   16 before │ leader lost │ 24 after   … pre-votes all night …   40 before │ commit │ 8 after
+//!   └───────────── onset ────────────┘                             └──────── outcome ─────────┘
 //! ```
 //!
 //! The latest events are kept whatever they are. The onset and the outcome of each of the last

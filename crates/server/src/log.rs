@@ -31,6 +31,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 const OUR_CRATES: &[&str] = &[
     "backup",
     "backup_core",
+    "ctl",
     "disk",
     "etcd_api",
     "follow",
@@ -47,6 +48,7 @@ const OUR_CRATES: &[&str] = &[
     "store",
     "tls",
     "transport",
+    "ui",
     "wal",
 ];
 

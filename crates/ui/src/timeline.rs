@@ -6,10 +6,11 @@
 //! address contains the current view (`#theme=dark&from=1000&to=9000&kinds=all&event=17&list=off`,
 //! times in microseconds), so that a link can be shared.
 //!
-//! The parts of the page are in `timeline/`: the skeleton `page.html`, styles, and scripts that need no
-//! build. [`render`] combines them with a trace as JSON. The live page shows the same parts in a
-//! frame. Tests in a real browser read the element `report`, in which the page describes itself:
-//! how many messages it has and has drawn, what is under the pointer, and whether a script failed.
+//! The parts of the page are in `timeline/`: the skeleton `page.html`, styles, and scripts that
+//! need no build. [`render`] combines them with a trace as JSON. The live page shows the same parts
+//! in a frame. Tests in a real browser read the element `report`, in which the page describes
+//! itself: how many messages it has and has drawn, what is under the pointer, and whether a script
+//! failed.
 
 const SKELETON: &str = include_str!("timeline/page.html");
 

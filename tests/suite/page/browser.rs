@@ -1,4 +1,4 @@
-//! Drives Chromium through the DevTools protocol, on pipes: JSON messages that end with a zero byte.
+//! Drives Chromium through the DevTools protocol, on pipes. A zero byte ends each message.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::PathBuf;

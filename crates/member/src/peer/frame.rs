@@ -9,7 +9,7 @@
 //!   messages 1…8, 200 ping 8         ───►     the first pings tell what the caller supports
 //!                                    ◄───      201 pong 8; 205 pong 8 and the time 8
 //!   206 tokens in use                ───►
-//!                                    ◄───      207 answer to a ping that is a question 8, its bytes
+//!                                    ◄───      207 number 8 of a question, and its answer
 //!                                    ◄───      messages 1…8, 204 a snapshot is ready to be fetched
 //! ```
 //!

@@ -42,9 +42,9 @@ export function cause(outage, name) {
   const several = outage.suspects?.length > 1;
   switch (outage.cause) {
     case "LEADER_ENDED":
-      return ["Leader ended", `The connections of ${who} were closed: its process probably ended.`];
+      return ["Leader ended", `${who} probably ended: its connections were closed.`];
     case "HANDED_OVER":
-      return ["Transfer", `${who} handed over: on request, to stop, or because its disk was full.`];
+      return ["Transfer", `${who} handed over.`];
     case "PAUSED":
       return ["Pause", `${who} ${several ? "were" : "was"} paused or got no processor time.`];
     case "SLOW_DISK":
@@ -60,9 +60,12 @@ export function cause(outage, name) {
   }
 }
 
+/** Formats the duration of an outage in whole milliseconds. */
+export const lasted = ({ micros }) => Words.duration(Math.ceil(number(micros) / 1000) * 1000);
+
 /** Says how long nobody could write. */
 export function length(outage) {
-  const duration = Words.duration(number(outage.micros));
+  const duration = lasted(outage);
   if (outage.state === "ONGOING") return `No writes for ${duration} so far`;
   if (outage.state === "UNCONFIRMED") return `No leader in reach for ${duration} so far`;
   if (outage.cause === "STARTED") return `First leader after ${duration}`;

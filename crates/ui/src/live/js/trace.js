@@ -1,7 +1,7 @@
 /** Converts the members' records to a trace, as the simulator writes it for the timeline. */
 
 import { namer, number } from "./format.js";
-import { cause, length } from "./outages.js";
+import { cause, lasted, length } from "./outages.js";
 
 /** Longest time between a message's sending and its arrival in two records, in microseconds. */
 const FLIGHT_MAX = 5e6;
@@ -36,7 +36,7 @@ export function toTrace(overview, { records, outages, at: now }) {
   for (const outage of outages.filter(({ cause }) => cause !== "STARTED")) {
     const [title] = cause(outage, name);
     const duration = number(outage.micros);
-    const short = [Words.duration(duration)];
+    const short = [lasted(outage)];
     const text = `${length(outage)}: ${title.toLowerCase()}`;
     build.add(time(outage.age_micros), { kind: "outage", duration, text, short });
   }
