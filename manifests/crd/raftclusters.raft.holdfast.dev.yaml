@@ -1818,6 +1818,20 @@ spec:
                       format: "date-time"
                       type: "string"
                   type: "object"
+                claim:
+                  description: "Another operator that covers the cluster. It takes over if this stays for 45 seconds."
+                  properties:
+                    operator:
+                      description: "Namespace and name of its Lease."
+                      type: "string"
+                    time:
+                      description: "When it asked."
+                      format: "date-time"
+                      type: "string"
+                  required:
+                    - "operator"
+                    - "time"
+                  type: "object"
                 clusterID:
                   description: "Cluster ID in hexadecimal. Once set, it changes only if a lost cluster is recovered."
                   type: "string"
@@ -2025,6 +2039,9 @@ spec:
                     - "startedAt"
                     - "type"
                   type: "object"
+                operator:
+                  description: "The operator that manages the cluster, as namespace and name of its Lease. Other operators leave the cluster alone."
+                  type: "string"
                 operatorToken:
                   description: "UID of the Secret with the token by which members recognize the operator, if they have one."
                   type: "string"

@@ -7,6 +7,7 @@
 //! ```
 
 mod on_demand;
+mod ownership;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -40,6 +41,7 @@ use crate::metrics::{Metrics, Refusal};
 use crate::names::{MANAGER, Site};
 use crate::observe::{Answers, View, observe};
 use crate::recorder::Recorder;
+use ownership::Ownership;
 
 /// Pause after a step. Watch events about its result usually arrive within this time.
 const AFTER_STEP: Duration = Duration::from_millis(50);
@@ -65,6 +67,8 @@ pub struct Settings {
     pub workers: u16,
     /// Name of this operator in events.
     pub identity: String,
+    /// Name of all replicas of this operator: namespace and name of their Lease.
+    pub installation: String,
 }
 
 struct Context {
@@ -74,6 +78,7 @@ struct Context {
     recorder: Recorder,
     backoffs: Backoffs,
     calm: CalmClusters,
+    ownership: Ownership,
     clusters: Store<RaftCluster>,
     metrics: Arc<Metrics>,
     domain: String,
@@ -148,6 +153,7 @@ pub async fn run(client: Client, settings: Settings, metrics: Arc<Metrics>) {
         recorder: Recorder::new(client.clone(), settings.identity),
         backoffs: Backoffs::default(),
         calm: CalmClusters::default(),
+        ownership: Ownership::new(settings.installation),
         clusters: clusters.clone(),
         metrics,
         domain: settings.domain,
@@ -243,6 +249,7 @@ impl Context {
         self.metrics.forget(namespace, name);
         self.backoffs.forget(namespace, name);
         self.calm.forget(namespace, name);
+        self.ownership.forget(namespace, name);
     }
 
     async fn observe(
@@ -259,7 +266,8 @@ impl Context {
     async fn plan(&self, cluster: &RaftCluster, site: &Site) -> Result<(View, Plan)> {
         let mut earlier = self.calm.take(site);
         loop {
-            let view = self.observe(cluster, site, earlier.take()).await?;
+            let mut view = self.observe(cluster, site, earlier.take()).await?;
+            view.observed.platform.operator = Some(self.ownership.name.clone());
             let plan = plan(&cluster.spec, &view.observed);
             if plan.is_calm || !view.answers.as_ref().is_some_and(Answers::are_reused) {
                 return Ok((view, plan));
@@ -375,7 +383,8 @@ async fn reconcile_cluster(cluster: &RaftCluster, context: &Context) -> Result<A
     if backoffs.is_replaced(namespace, name, version.as_deref()) {
         return Ok(Action::requeue(AFTER_WRITE));
     }
-    if let Some(delay) = context.first_delay(cluster, &site) {
+    let waiting = ownership::wait(context, cluster, &site).await?;
+    if let Some(delay) = waiting.or_else(|| context.first_delay(cluster, &site)) {
         return Ok(Action::requeue(delay));
     }
     let (view, plan) = context.plan(cluster, &site).await.map_err(Failure::Observe)?;

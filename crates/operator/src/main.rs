@@ -83,6 +83,7 @@ async fn run(flags: Flags) -> Result<ExitCode> {
         },
         workers: flags.workers,
         identity: identity.clone(),
+        installation: format!("{}/{}", flags.pod_namespace, flags.lease_name),
     };
     info!(version = env!("CARGO_PKG_VERSION"), ?settings, "starting");
     // A replica that waits for the lease is ready, too.

@@ -76,11 +76,13 @@
 pub mod crd;
 mod decide;
 pub mod observed;
+mod ownership;
 mod plan;
 mod status;
 pub mod step;
 
 pub use decide::certificate::step_for as certificate_step;
 pub use decide::on_demand::{BackupAnswer, BackupRequest, backup_request, backup_status};
+pub use ownership::{CLAIM_PATIENCE, Contest, Turn};
 pub use plan::{Pause, Plan, is_calm, plan};
 pub use status::unknown;

@@ -126,6 +126,8 @@ impl Observed {
 /// What depends on the operator's own settings and rights.
 #[derive(Clone, Debug, Default)]
 pub struct ObservedPlatform {
+    /// Name of this operator for `status.operator`.
+    pub operator: Option<String>,
     /// The image in the wanted pod template.
     pub image: Option<ImageStatus>,
     /// Whether Secrets, volume claims or the PodDisruptionBudget lack `spec.inheritedMetadata`.

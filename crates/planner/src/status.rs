@@ -53,6 +53,8 @@ pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus 
         cluster_id: before.cluster_id.clone().or(known),
         token: Some(observed.cluster.token()),
         operator_token: operator_token(view),
+        operator: observed.platform.operator.clone(),
+        claim: None,
         leader: leader(view).or_else(|| before.leader.clone()),
         quorum: quorum_status(view).or_else(|| quorum_without_leader(before.quorum.as_ref())),
         versions: version_status(view),

@@ -4,6 +4,7 @@
 mod definition;
 mod model;
 mod on_demand;
+mod ownership;
 mod purity;
 mod reference;
 mod scripts;

@@ -122,12 +122,10 @@ impl<'a> Operator<'a> {
             (failed, next)
         };
         self.wait("the new leader", |world| world.clusters[at].shown_leader == Some(next))?;
-        let shown = began.elapsed();
+        let (election, shown) = (election.as_secs_f64(), began.elapsed().as_secs_f64());
         self.world.lock().clusters[at].failed = None;
         self.world.lock().report_pod(at, failed, world::Process::Running);
         self.wait("the member to return", |world| world.clusters[at].shown_healthy)?;
-        Ok(
-            json!({"election_seconds": election.as_secs_f64(), "shown_seconds": shown.as_secs_f64()}),
-        )
+        Ok(json!({"election_seconds": election, "shown_seconds": shown}))
     }
 }

@@ -1,5 +1,6 @@
 //! The members of all clusters, behind one socket: the address that was called tells which one is
-//! meant. They use the certificates that the operator has issued, and demand its client certificate.
+//! meant. They use the certificates that the operator has issued, and demand its client
+//! certificate.
 
 use std::convert::Infallible;
 use std::net::IpAddr;

@@ -127,7 +127,8 @@ impl World {
         let (namespace, number) = (namespace(cluster), pod_number(cluster, ordinal));
         let node = format!("node-{}-{ordinal}", number / MEMBERS / PODS_PER_NODE);
         let labels = json!({"kubernetes.io/hostname": node, "kubernetes.io/os": "linux",
-            "kubernetes.io/arch": "amd64", "topology.kubernetes.io/zone": format!("zone-{ordinal}")});
+            "kubernetes.io/arch": "amd64",
+            "topology.kubernetes.io/zone": format!("zone-{ordinal}")});
         self.objects.merge("nodes", &format!("/{node}"), &json!({"metadata": {"labels": labels}}));
 
         let volume = format!("pvc-{number:036}");

@@ -79,8 +79,8 @@ fn circumstances(pods: &Pods, access: &Access) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(facts)
 }
 
-/// Returns what can be used again. The leader gave its summary before all other answers, so a change
-/// in between makes the next summary differ.
+/// Returns what can be used again. The leader gave its summary before all other answers, so a
+/// change in between makes the next summary differ.
 fn answers(survey: &Survey, circumstances: u64) -> Option<Answers> {
     let report = survey.leader_report.as_ref().filter(|_| survey.distrusting.is_empty())?;
     let leader = report.members.get(&report.leader)?.ordinal?;

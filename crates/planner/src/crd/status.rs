@@ -42,6 +42,13 @@ pub struct RaftClusterStatus {
     /// UID of the Secret with the token by which members recognize the operator, if they have one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operator_token: Option<String>,
+    /// The operator that manages the cluster, as namespace and name of its Lease. Other operators
+    /// leave the cluster alone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub operator: Option<String>,
+    /// Another operator that covers the cluster. It takes over if this stays for 45 seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub claim: Option<Claim>,
     /// The leader; the last known one if no leader answers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leader: Option<LeaderStatus>,
@@ -132,6 +139,15 @@ where
 {
     let values = Vec::<Value>::deserialize(deserializer)?;
     Ok(values.into_iter().filter_map(|value| serde_json::from_value(value).ok()).collect())
+}
+
+/// An operator's question whether the managing operator still exists.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub struct Claim {
+    /// Namespace and name of its Lease.
+    pub operator: String,
+    /// When it asked.
+    pub time: Time,
 }
 
 /// The leader.

@@ -1,24 +1,21 @@
 //! Computes the conditions of the status, with reasons and messages.
 
+mod tls;
+
 use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use k8s_openapi::jiff::SignedDuration;
 
 use super::{alarm, auth, backup, follow, ignored, recover, restore, revert, volumes};
 use crate::crd::{
     AntiAffinity, Condition, ConditionStatus, ConditionType, MemberPhase, MemberRole,
-    OperationType, RaftClusterStatus, Reason, RevertPhase, TlsSource, UpdateStrategy,
+    OperationType, RaftClusterStatus, Reason, RevertPhase, UpdateStrategy,
 };
 use crate::decide::refuse::Refusal;
 use crate::decide::{self, Decision};
 use crate::observed::{
-    Audience, Domain, ExternalCertificate, Identity, LogReport, Membership, ObservedPod, Ordinal,
-    View, first_to_expire, quorum,
+    Domain, Identity, LogReport, Membership, ObservedPod, Ordinal, View, quorum,
 };
-
-/// Remaining lifetime at which a certificate counts as expiring.
-const EXPIRY: SignedDuration = SignedDuration::from_hours(24);
 
 /// Maximum number of pods whose problems are named in one message.
 const PROBLEMS_MAX: usize = 3;
@@ -45,7 +42,7 @@ pub(super) fn conditions(
             ConditionType::MembersUpdated => updated(view, decision),
             ConditionType::ScaleComplete => scaled(view),
             ConditionType::StorageReady => from_parts(volumes::condition(view)),
-            ConditionType::TLSReady => tls(view),
+            ConditionType::TLSReady => tls::condition(view),
             ConditionType::AuthEnabled => {
                 let doing = status.operation.as_ref().map_or("", |operation| &operation.message);
                 from_parts(auth::condition(view, doing))
@@ -249,10 +246,14 @@ fn without_leader(view: &View<'_>, voters: usize) -> State {
         return no(Reason::QuorumLost, &text);
     }
     if needed <= lost.len() && view.observed.recover.reports.values().all(LogReport::can_vote) {
-        let text = format!(
-            "the members are ready, but none answers the operator: their nodes have just failed, \
-             or a NetworkPolicy blocks it (spec.networkPolicy allows it){problems}"
-        );
+        let cause = if running().any(|(_, pod)| pod.tls_error.is_some()) {
+            "check the certificates"
+        } else {
+            "their nodes have just failed, or a NetworkPolicy blocks it (spec.networkPolicy allows \
+             it)"
+        };
+        let text =
+            format!("the members are ready, but none answers the operator: {cause}{problems}");
         return State(ConditionStatus::Unknown, Reason::Unreachable, text);
     }
     no(Reason::NoLeader, &format!("the members run, but have no leader{problems}"))
@@ -405,65 +406,6 @@ fn scaled(view: &View<'_>) -> State {
         no(Reason::ScalingIn, &text)
     } else {
         yes(Reason::AsRequested, &text)
-    }
-}
-
-fn tls(view: &View<'_>) -> State {
-    let is_off = |source: &TlsSource| source.disabled.is_some();
-    if is_off(&view.spec.tls.client) && is_off(&view.spec.tls.peer) {
-        return yes(Reason::Off, "TLS is disabled in the specification");
-    }
-    let certificates = &view.observed.certificates;
-    if certificates.values().any(|observed| observed.leaf.is_none()) {
-        return no(Reason::Missing, "waiting for the operator to issue certificates");
-    }
-    if let Some(text) = decide::clients::problem(view) {
-        return no(Reason::Invalid, &text);
-    }
-    let mut ends = Vec::new();
-    for (audience, issued) in &view.observed.issued {
-        match issued {
-            ExternalCertificate::Absent => {
-                return no(Reason::Missing, &missing_issue(view, *audience));
-            }
-            ExternalCertificate::Flawed(secret, flaw) => {
-                return no(Reason::Invalid, &format!("Secret {secret} cannot be used: {flaw}"));
-            }
-            ExternalCertificate::Valid(validity) => ends.push(validity.not_after),
-        }
-    }
-    let mut pods = view.observed.pods.iter();
-    let failure = pods.find_map(|(ordinal, pod)| Some((ordinal, pod.tls_error.as_ref()?)));
-    if let Some((ordinal, error)) = failure {
-        return no(Reason::Invalid, &format!("{}: {error}", view.pod_name(*ordinal)));
-    }
-    match ends.into_iter().chain(first_to_expire(certificates)).min() {
-        Some(end) if end <= view.observed.now => {
-            no(Reason::Expiring, "a certificate has expired: renew it")
-        }
-        Some(end) if end.duration_since(view.observed.now) <= EXPIRY => {
-            no(Reason::Expiring, "a certificate expires within a day")
-        }
-        Some(_) | None => yes(Reason::Valid, "certificates are valid"),
-    }
-}
-
-/// Describes what is missing before the certificates of an audience can be issued.
-fn missing_issue(view: &View<'_>, audience: Audience) -> String {
-    let source = match audience {
-        Audience::Peer => &view.spec.tls.peer,
-        Audience::Client => &view.spec.tls.client,
-    };
-    match &source.secret_ref {
-        Some(secret) => format!(
-            "waiting for Secret {}: create it with ca.crt, tls.crt and tls.key",
-            secret.name
-        ),
-        None => view.observed.issuer_error.clone().unwrap_or_else(|| {
-            "waiting for cert-manager to issue the certificates: its Certificate objects say why \
-             they are missing"
-                .to_owned()
-        }),
     }
 }
 

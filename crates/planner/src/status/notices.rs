@@ -37,6 +37,16 @@ pub(super) fn changes(view: &View<'_>, after: &RaftClusterStatus) -> Vec<Event> 
         );
         notices.push((EventReason::ImageNotPublished, Severity::Warning, text));
     }
+    if let (Some(claim), Some(own)) = (&before.claim, &after.operator)
+        && before.operator == after.operator
+    {
+        let text = format!(
+            "the operator {own} manages this cluster, and {} covers it too: uninstall one of them, \
+             or give each its own namespace with scope=Namespace",
+            claim.operator
+        );
+        notices.push((EventReason::SecondOperator, Severity::Warning, text));
+    }
     let event = |(reason, severity, message)| Event {
         reason,
         severity,

@@ -83,6 +83,8 @@ pub enum EventReason {
     QuorumLost,
     /// Clients are served again.
     QuorumRestored,
+    /// The scope of another operator covers the cluster too. Only one of them manages it.
+    SecondOperator,
     /// An alarm refuses requests of clients.
     AlarmRaised,
     /// A learner does not catch up.
@@ -165,6 +167,7 @@ impl EventReason {
             EventReason::ClusterRecovered => "ClusterRecovered",
             EventReason::QuorumLost => "QuorumLost",
             EventReason::QuorumRestored => "QuorumRestored",
+            EventReason::SecondOperator => "SecondOperator",
             EventReason::AlarmRaised => "AlarmRaised",
             EventReason::LearnerStuck => "LearnerStuck",
             EventReason::CertificateExpiring => "CertificateExpiring",

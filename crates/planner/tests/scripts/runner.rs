@@ -2,6 +2,7 @@
 
 mod backup;
 mod clients;
+mod reports;
 mod revert;
 mod volumes;
 
@@ -19,7 +20,7 @@ use planner::crd::{
     UpdateStrategy, in_bytes,
 };
 use planner::observed::{
-    Alarm, AppliedPassword, Audience, AuthReport, Child, ClusterId, Domain, ExternalCertificate,
+    AppliedPassword, Audience, AuthReport, Child, ClusterId, Domain, ExternalCertificate,
     FollowReport, Health, LeaderReport, MemberId, Membership, Observed, ObservedAuth,
     ObservedBudget, ObservedChild, ObservedCluster, ObservedMember, ObservedPod, ObservedRecovery,
     ObservedStatefulSet, ObservedToken, Ordinal, Password, PodState, RootUser, Uid, Validity,
@@ -122,6 +123,11 @@ impl ScriptRunner {
             self.observed.pods.insert(Ordinal(ordinal), self.new_pod(ordinal));
             self.observed.volumes.insert(Ordinal(ordinal), new_volume(ordinal));
         }
+    }
+
+    fn empty(&mut self, replicas: u32) {
+        self.objects(replicas);
+        self.observed.budget = None;
     }
 
     fn new_pod(&self, ordinal: u32) -> ObservedPod {
@@ -304,11 +310,6 @@ impl ScriptRunner {
             }
             other => panic!("no such member: {other:?}"),
         }
-    }
-
-    fn alarm(&mut self, name: &str) {
-        let alarm = if name == "NOSPACE" { Alarm::NoSpace } else { Alarm::Corrupt };
-        self.observed.leader_report.as_mut().unwrap().alarm = Some(alarm);
     }
 
     /// Sets the state of certificates that the operator does not issue: none, one that expires in
@@ -523,10 +524,7 @@ impl Runner for ScriptRunner {
         let number = || first.parse::<u32>().expect("a number comes first");
         match command.name.as_str() {
             "healthy" => self.healthy(number()),
-            "empty" => {
-                self.objects(number());
-                self.observed.budget = None;
-            }
+            "empty" => self.empty(number()),
             "spec" => words.iter().for_each(|word| self.spec(word.0.unwrap_or(""), word.1)),
             "pod" => words[1..].iter().for_each(|word| self.pod(number(), word.1)),
             "volume" => words[1..].iter().for_each(|word| self.volume(number(), word.1)),
@@ -568,6 +566,7 @@ impl Runner for ScriptRunner {
             "authority" => self.client_authority(first),
             "restorable" => return Ok(self.restorable()),
             "alarm" => self.alarm(first),
+            "claim" => self.claim(first, words[1].1),
             "calm" => return Ok(plan(&self.spec, &self.observed).is_calm.to_string()),
             "founded" => self.founded(),
             "token" => return Ok(self.observed.cluster.token()),
