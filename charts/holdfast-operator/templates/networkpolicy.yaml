@@ -4,13 +4,13 @@ kind: NetworkPolicy
 metadata:
   # A RaftCluster may have the plain name.
   name: {{ include "holdfast.fullname" . }}.operator
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "holdfast.labels" . | nindent 4 }}
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/instance: {{ .Release.Name }}
+      app.kubernetes.io/instance: {{ .Release.Name | quote }}
     matchExpressions:
       - key: app.kubernetes.io/name
         operator: In

@@ -8,7 +8,7 @@ metadata:
   name: {{ include "holdfast.outside" . }}
   {{- else }}
   name: {{ include "holdfast.fullname" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   {{- end }}
   labels:
     {{- include "holdfast.labels" . | nindent 4 }}
@@ -65,7 +65,7 @@ metadata:
   name: {{ include "holdfast.outside" . }}
   {{- else }}
   name: {{ include "holdfast.fullname" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   {{- end }}
   labels:
     {{- include "holdfast.labels" . | nindent 4 }}
@@ -76,14 +76,14 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ include "holdfast.account" . }}
-    namespace: {{ .Release.Namespace }}
+    namespace: {{ .Release.Namespace | quote }}
 ---
 # Leader election among the replicas.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ include "holdfast.fullname" . }}-lease
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "holdfast.labels" . | nindent 4 }}
 rules:
@@ -99,7 +99,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ include "holdfast.fullname" . }}-lease
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "holdfast.labels" . | nindent 4 }}
 roleRef:
@@ -109,7 +109,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ include "holdfast.account" . }}
-    namespace: {{ .Release.Namespace }}
+    namespace: {{ .Release.Namespace | quote }}
 {{- if .Values.rbac.nodes }}
 ---
 # To detect that the node with a member's volume no longer exists.
@@ -141,7 +141,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ include "holdfast.account" . }}
-    namespace: {{ .Release.Namespace }}
+    namespace: {{ .Release.Namespace | quote }}
 {{- end }}
 {{- if and .Values.rbac.aggregate $everywhere }}
 ---

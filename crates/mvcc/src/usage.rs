@@ -12,8 +12,8 @@ use crate::view::View;
 
 const SEPARATOR: u8 = b'/';
 
-/// A single key gets a row if it has at least this fraction of its prefix. Otherwise a million equal
-/// keys would fill all rows.
+/// A single key gets a row if it has at least this fraction of its prefix. Otherwise a million
+/// equal keys would fill all rows.
 const KEY_FRACTION_MIN: u64 = 20;
 
 /// Splitting ends when it has read each version this many times on average. Only keys with very

@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail};
 
 use crate::arch::Arch;
-use crate::command::step;
+use crate::command::{quoted, step};
 use crate::image::{self, BINARIES, Quality, Written};
 use crate::install::nodes::Nodes;
 pub use crate::install::operator::{Kubernetes, NAMESPACE, RELEASE};
@@ -75,8 +75,15 @@ pub struct Source {
 /// Installs the operator, and says what to do next.
 pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> {
     install(workspace, options)?;
-    let context = options.context.iter().map(|name| format!(" --context {name}"));
-    let kubectl = format!("kubectl{}", context.collect::<String>());
+    let Options { context, kubeconfig, namespace, .. } = options;
+    let kubernetes = Kubernetes::open(kubeconfig.clone(), context.clone(), namespace)?;
+    let flags = [
+        ("kubeconfig", kubeconfig.as_ref().map(|path| path.display().to_string())),
+        ("context", context.clone()),
+        ("namespace", kubernetes.only_namespace()?.map(str::to_owned)),
+    ];
+    let flag = |(name, value): (_, Option<String>)| Some(format!(" --{name} {}", quoted(&value?)));
+    let kubectl = format!("kubectl{}", flags.into_iter().filter_map(flag).collect::<String>());
     println!(
         "The operator runs in the namespace {}. Create a cluster:\n  {kubectl} apply -f \
          manifests/examples/minimal.yaml\n  {kubectl} get raftclusters --watch",
@@ -94,9 +101,7 @@ pub fn can_load(kubernetes: &Kubernetes) -> Result<bool> {
 pub fn install(workspace: &Workspace, options: &Options) -> Result<()> {
     let Options { context, kubeconfig, source, namespace, quality, .. } = options;
     let kubernetes = Kubernetes::open(kubeconfig.clone(), context.clone(), namespace)?;
-    if !options.helm.iter().any(|word| word.contains("crds.enabled")) {
-        kubernetes.ensure_no_other_release()?;
-    }
+    kubernetes.ensure_no_other_release(&options.helm)?;
     let nodes = Nodes::of(&kubernetes)?;
     let architectures = nodes.architectures(&options.arch, *quality)?;
     let build =

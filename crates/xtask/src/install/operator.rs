@@ -78,18 +78,45 @@ impl Kubernetes {
     }
 
     /// Fails if another release owns the definition of RaftCluster, as Helm would after the build.
-    pub(super) fn ensure_no_other_release(&self) -> Result<()> {
+    pub(super) fn ensure_no_other_release(&self, arguments: &[String]) -> Result<()> {
+        let is_settled = |word: &String| {
+            word.contains("crds.enabled=false") || word.starts_with("--take-ownership")
+        };
         let definitions = ["crds", "--field-selector=metadata.name=raftclusters.raft.holdfast.dev"];
         let found = self.items(&definitions).unwrap_or_default();
         let other = found.first().and_then(|found| other_owner(found, &self.namespace));
         // An existing release here has `crds.enabled=false`, and keeps it on upgrade.
-        let Some(other) = other.filter(|_| self.helm(&["status", RELEASE]).is_err()) else {
-            return Ok(());
+        let is_new =
+            || !arguments.iter().any(is_settled) && self.helm(&["status", RELEASE]).is_err();
+        let Some((name, place)) = other.filter(|_| is_new()) else { return Ok(()) };
+        let status = self.helm(&["status", name, &format!("--namespace={place}")]);
+        let remedy = match status {
+            Err(error) if format!("{error:#}").contains("not found") => {
+                "it is uninstalled, so take the definition over with `-- --take-ownership`"
+            }
+            Ok(_) | Err(_) => {
+                "install there; or, if that operator has scope=Namespace, add another one with `-- \
+                 --set crds.enabled=false,scope=Namespace`"
+            }
         };
         bail!(
-            "the definition of RaftCluster belongs to {other}: install there, or add a second \
-             operator with `-- --set crds.enabled=false,scope=Namespace`"
+            "the definition of RaftCluster belongs to the release {name} in the namespace {place}: \
+             {remedy}"
         )
+    }
+
+    /// Returns the only namespace that the installed operator manages, if it has only one. Warns
+    /// of RaftClusters elsewhere that it has managed.
+    pub(super) fn only_namespace(&self) -> Result<Option<&str>> {
+        let values: Value = self.helm(&["get", "values", RELEASE, "--output=json"])?.parse()?;
+        if values["scope"] != "Namespace" {
+            return Ok(None);
+        }
+        let clusters = self.items(&["raftclusters", "--all-namespaces"]).unwrap_or_default();
+        for cluster in abandoned(&clusters, &self.namespace) {
+            eprintln!("warning: no operator manages the RaftCluster {cluster} any more");
+        }
+        Ok(Some(&self.namespace))
     }
 
     /// Creates or changes a pull secret. The credentials appear in no command line.
@@ -117,7 +144,7 @@ impl Kubernetes {
         let mut words = vec!["upgrade", "--install", RELEASE, &chart, "--create-namespace"];
         words.push("--reset-then-reuse-values");
         words.extend(more.iter().map(String::as_str));
-        step("installing the chart", || self.helm(&words))?;
+        step("installing the chart", || self.helm(&words).map_err(with_remedy))?;
         let mut last = String::new();
         let waited = step("waiting for the operator", || {
             wait_for("its pods", LIMIT, || {
@@ -126,7 +153,11 @@ impl Kubernetes {
                 let deployment = deployments.first().context("the release has no Deployment")?;
                 match progress(deployment, &pods) {
                     Progress::Done => return Ok(Some(())),
-                    Progress::Waiting(why) => last = why,
+                    Progress::Waiting(why) if why.is_empty() || why == last => {}
+                    Progress::Waiting(why) => {
+                        eprintln!("the operator does not run yet{why}");
+                        last = why;
+                    }
                     Progress::Failed(why) => bail!("{why}"),
                 }
                 Ok(None)
@@ -158,13 +189,39 @@ impl Kubernetes {
     }
 }
 
-/// Names the release that owns an object, unless it is ours in `namespace`.
-fn other_owner(object: &Value, namespace: &str) -> Option<String> {
+/// Returns name and namespace of the release that owns an object, unless it is ours in `namespace`.
+fn other_owner<'a>(object: &'a Value, namespace: &str) -> Option<(&'a str, &'a str)> {
     let annotation = |key: &str| object["metadata"]["annotations"][key].as_str();
     let name = annotation("meta.helm.sh/release-name")?;
     let place = annotation("meta.helm.sh/release-namespace")?;
-    ((name, place) != (RELEASE, namespace))
-        .then(|| format!("the release {name} in the namespace {place}"))
+    ((name, place) != (RELEASE, namespace)).then_some((name, place))
+}
+
+/// Names the RaftClusters outside a namespace that the operator in it has managed.
+fn abandoned(clusters: &[Value], namespace: &str) -> Vec<String> {
+    let own = format!("{namespace}/{RELEASE}");
+    let name = |cluster: &Value| {
+        let place = cluster["metadata"]["namespace"].as_str().filter(|it| *it != namespace)?;
+        // Operators of version 0.1.0 do not write their name.
+        let is_own = cluster["status"]["operator"].as_str().is_none_or(|operator| operator == own);
+        is_own.then_some(format!("{place}/{}", cluster["metadata"]["name"].as_str()?))
+    };
+    clusters.iter().filter_map(name).collect()
+}
+
+/// Adds the remedy to Helm's refusal of objects that it has not created, or that others changed.
+fn with_remedy(error: anyhow::Error) -> anyhow::Error {
+    let text = format!("{error:#}");
+    if text.contains("invalid ownership metadata") {
+        error.context(
+            "the operator was installed without this release: take it over with `-- \
+             --take-ownership`, and with Helm 4 also `--force-conflicts`",
+        )
+    } else if text.contains("conflict with") || text.contains("conflicts with") {
+        error.context("others have changed the release: overwrite that with `-- --force-conflicts`")
+    } else {
+        error
+    }
 }
 
 /// How far the operator's Deployment is.
@@ -206,7 +263,11 @@ fn progress(deployment: &Value, pods: &[Value]) -> Progress {
                  NAME or --share-credentials"
             ));
         }
-        causes.extend((!message.is_empty()).then(|| format!("{reason}: {message}")));
+        let remedy = match reason.as_str() {
+            "ErrImageNeverPull" => "; the node did not get the image: try --registry",
+            _ => "",
+        };
+        causes.extend((!message.is_empty()).then(|| format!("{reason}: {message}{remedy}")));
     }
     let conditions = pods.iter().map(|pod| &pod["status"]).chain([status]);
     let conditions = conditions.flat_map(|it| it["conditions"].as_array().into_iter().flatten());
@@ -229,8 +290,26 @@ mod tests {
         let object = json!({"metadata": {"annotations": {
             "meta.helm.sh/release-name": RELEASE, "meta.helm.sh/release-namespace": "a"}}});
         assert_eq!(other_owner(&object, "a"), None);
-        assert!(other_owner(&object, "b").is_some_and(|it| it.ends_with("namespace a")));
+        assert_eq!(other_owner(&object, "b"), Some((RELEASE, "a")));
         assert_eq!(other_owner(&json!({}), "b"), None);
+    }
+
+    #[test]
+    fn clusters_of_other_operators_are_not_abandoned() {
+        let cluster = |namespace: &str, operator: &str| {
+            json!({"metadata": {"namespace": namespace, "name": "x"},
+                "status": {"operator": format!("{operator}/{RELEASE}")}})
+        };
+        let clusters = [cluster("a", "a"), cluster("b", "a"), cluster("c", "c")];
+        assert_eq!(abandoned(&clusters, "a"), ["b/x"]);
+    }
+
+    #[test]
+    fn refusals_of_helm_get_a_remedy() {
+        let said = |text: &'static str| with_remedy(anyhow::anyhow!(text)).to_string();
+        assert!(said("exists: invalid ownership metadata").contains("--take-ownership"));
+        assert!(said("1 conflict: conflict with \"kubectl\"").contains("--force-conflicts"));
+        assert_eq!(said("no such value"), "no such value");
     }
 
     #[test]
