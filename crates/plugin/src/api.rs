@@ -26,8 +26,10 @@ const MANAGER: &str = "raft-plugin";
 /// Pause between two looks at an object that is awaited.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How often a change is decided again because the object changed meanwhile.
-const CONFLICTS_MAX: u32 = 10;
+/// How often a change is decided again because the object changed meanwhile, and the pause before
+/// each attempt. A busy operator writes the status many times a second.
+const CONFLICTS_MAX: u32 = 100;
+const CONFLICT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Number of objects in one answer to a list request.
 const PAGE_OBJECTS: u32 = 500;
@@ -129,7 +131,7 @@ pub(crate) async fn wait<T>(
         };
         if began.elapsed() >= limit {
             let limit = humantime::format_duration(limit);
-            bail!("stopped waiting after {limit} (--timeout), and the operator continues: {text}");
+            bail!("stopped waiting after {limit} (--timeout): {text}");
         }
         if text != shown {
             note(&paragraph("… ", &text));
@@ -217,14 +219,16 @@ impl Kubernetes {
     ) -> Result<Option<Cluster>> {
         let api = self.untyped::<RaftCluster>();
         let real = PatchParams { field_manager: Some(MANAGER.to_owned()), ..Default::default() };
-        for _ in 0..CONFLICTS_MAX {
+        for attempt in 0..CONFLICTS_MAX {
             let seen = self.again(cluster).await?;
             let Some(spec) = decide(&seen)? else { return Ok(None) };
-            self.try_change(&seen, &spec).await?;
+            if attempt == 0 {
+                self.try_change(&seen, &spec).await?;
+            }
             let version = &seen.metadata.resource_version;
             let patch = json!({"metadata": {"resourceVersion": version}, "spec": spec});
             match api.patch(seen.name(), &real, &Patch::Merge(&patch)).await {
-                Err(error) if has_code(&error, 409) => {}
+                Err(error) if has_code(&error, 409) => sleep(CONFLICT_PAUSE).await,
                 result => return self.read(&result.map_err(explain)?).map(Some),
             }
         }

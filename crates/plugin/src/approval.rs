@@ -104,8 +104,8 @@ pub(crate) fn request_revert(cluster: &Cluster, request: &RevertRequest) -> Resu
         let command = cluster.command("revert");
         ensure!(
             present == request,
-            "a revert is already requested, of {}: continue it with {command}, or add --cancel to \
-             that to withdraw it",
+            "another revert is requested, which puts {}. Continue it with {command}, or add \
+             --cancel there to withdraw it",
             describe(present)
         );
         return Ok(None);
@@ -189,6 +189,9 @@ fn recovery_stage(cluster: &Cluster, lost_id: Option<&String>) -> Stage {
     let is_recovering = available.is_some_and(|it| it.has_reason(Reason::Recovering));
     match &status.proposal {
         Some(proposal) if cluster.spec.approve.as_ref() == Some(&proposal.id) => {
+            Stage::Waiting("waiting for the operator".to_owned())
+        }
+        None if status.recovery.is_some() && !is_recovering => {
             Stage::Waiting("waiting for the operator".to_owned())
         }
         Some(proposal) if !is_recovering => Stage::Proposed(shown(proposal)),

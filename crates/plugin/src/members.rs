@@ -27,6 +27,10 @@ pub(crate) const CONTAINER: &str = "holdfast";
 /// Time in which a member must be reached and answer.
 const ANSWER_LIMIT: Duration = Duration::from_secs(8);
 
+/// Time that a member has to answer before the next one is asked too. Members log each handshake
+/// that is given up.
+const HEAD_START: Duration = Duration::from_secs(1);
+
 /// The members of a cluster that run, and the credentials for them.
 pub(crate) struct Members {
     forwards: Vec<Forward>,
@@ -109,7 +113,9 @@ impl Members {
         cluster.ensure_awake()?;
         let only = member.map(|member| cluster.pod_name(member)).transpose()?;
         let mut forwards = Vec::new();
-        for pod in pods(kubernetes, cluster).await?.iter().filter(|pod| runs(pod)) {
+        let mut pods = pods(kubernetes, cluster).await?;
+        pods.sort_by_key(|pod| !is_ready(pod));
+        for pod in pods.iter().filter(|pod| runs(pod)) {
             if only.as_ref().is_none_or(|only| *only == pod.name_any()) {
                 forwards.push(Forward::open(kubernetes, cluster, &pod.name_any()).await?);
             }
@@ -139,8 +145,11 @@ impl Members {
     /// Returns the first member that answers and follows a leader, or else any that answers. The
     /// forwarded port of a member accepts connections even if the member is gone.
     pub(crate) async fn reach(&self) -> Result<(String, Link)> {
-        let ask = async |forward: &Forward| (forward.pod.clone(), self.ask(forward).await);
-        let mut answers: FuturesUnordered<_> = self.forwards.iter().map(ask).collect();
+        let ask = async |(place, forward): (u32, &Forward)| {
+            tokio::time::sleep(HEAD_START * place).await;
+            (forward.pod.clone(), self.ask(forward).await)
+        };
+        let mut answers: FuturesUnordered<_> = (0..).zip(&self.forwards).map(ask).collect();
         let (mut fallback, mut errors) = (None, Vec::new());
         while let Some((pod, answer)) = answers.next().await {
             match answer {

@@ -75,7 +75,7 @@ pub(crate) enum Refusal {
     OnlyMember,
     #[error(
         "without {member}, {left} of {voters} voters would serve, and a quorum needs {quorum}: \
-         first repair {}", unfit.join(", ")
+         {} must serve first", unfit.join(", ")
     )]
     NoQuorumWithout {
         member: String,
@@ -193,7 +193,7 @@ mod tests {
         let step = survey("fbfff").restart("0", Downtime::Refused);
         assert_eq!(step, Ok(RestartStep::Transfer("2".to_owned())));
         let refusal = survey("fdf").restart("0", Downtime::Refused).unwrap_err().to_string();
-        let text = "without 0, 1 of 3 voters would serve, and a quorum needs 2: first repair 1";
+        let text = "without 0, 1 of 3 voters would serve, and a quorum needs 2: 1 must serve first";
         assert_eq!(refusal, text);
     }
 

@@ -6,7 +6,6 @@ mod render;
 use jiff::Timestamp;
 use planner::crd::{ConditionType, Reason};
 use serde::Serialize;
-use serde_json::json;
 
 use crate::cluster::{Backup, Cluster, Condition, Follow, Leader, Member, Operation};
 use crate::cluster::{Proposal, Range};
@@ -59,6 +58,8 @@ pub(crate) struct BackupSummary {
     /// Reason of the condition `BackupReady`.
     state: String,
     ranges: Vec<Range>,
+    /// Whether a leader reports the ranges. Otherwise the last one may reach further than it says.
+    ranges_confirmed: bool,
     rehearsed_at: Option<Timestamp>,
 }
 
@@ -88,9 +89,14 @@ pub(crate) struct Snapshot {
 impl Summary {
     pub(crate) fn of(cluster: &Cluster) -> Summary {
         let status = &cluster.status;
-        let with_volume = |member: &Member| Member {
-            volume: status.volumes.actual.get(&member.name).cloned(),
-            ..member.clone()
+        let member = |member: &Member| {
+            let volume = status.volumes.actual.get(&member.name).cloned();
+            let member = Member { volume, ..member.clone() };
+            // The operator lists the members of a sleeping cluster as missing.
+            if cluster.spec.replicas == 0 && status.replicas == 0 {
+                return Member { phase: "Asleep".to_owned(), last_seen: None, ..member };
+            }
+            member
         };
         let problems = problems(cluster);
         Summary {
@@ -104,7 +110,7 @@ impl Summary {
             cluster_id: status.cluster_id.clone(),
             created_at: cluster.metadata.creation_timestamp,
             leader: status.leader.clone().filter(|_| cluster.is(ConditionType::Available)),
-            members: status.members.iter().map(with_volume).collect(),
+            members: status.members.iter().map(member).collect(),
             backup: BackupSummary::of(cluster),
             follow: status.follow.clone(),
             operation: status.operation.clone(),
@@ -122,6 +128,7 @@ impl BackupSummary {
             url: cluster.text("/backup/url")?.to_owned(),
             state: reason(cluster.condition(ConditionType::BackupReady)),
             ranges: cluster.ranges(),
+            ranges_confirmed: cluster.is(ConditionType::Available),
             rehearsed_at: cluster.status.backup.rehearsed_at,
         })
     }
@@ -174,7 +181,9 @@ fn problems(cluster: &Cluster) -> Vec<Problem> {
             continue;
         };
         // Several conditions often report one cause.
-        if !problems.iter().any(|known| known.message.contains(&condition.message)) {
+        let is_same =
+            |it: &Problem| it.reason == condition.reason || it.message.contains(&condition.message);
+        if !problems.iter().any(is_same) {
             let next = next(cluster, kind, condition);
             problems.push(problem(&condition.reason, &condition.message, next));
         }
@@ -218,7 +227,8 @@ fn next(cluster: &Cluster, kind: ConditionType, condition: &Condition) -> Option
     let is_one_of = |reasons: &[Reason]| reasons.iter().any(|it| condition.has_reason(*it));
     let is_about_members = matches!(kind, ConditionType::Ready | ConditionType::Available);
     let updated = cluster.condition(ConditionType::MembersUpdated);
-    let awaited = cluster.status.operation.as_ref().and_then(|it| it.member.as_ref());
+    let waits_for = |member: &&Member| condition.message.contains(&format!(" {} ", member.name));
+    let awaited = cluster.status.members.iter().find(waits_for).map(|member| &member.name);
     let silent = cluster.status.members.iter().find(|member| member.last_seen.is_some());
     Some(if is_about_members && cluster.spec.paused {
         cluster.command("resume")
@@ -271,12 +281,6 @@ fn warnings(cluster: &Cluster) -> Vec<Problem> {
     if cluster.spec.replicas == 0 {
         let message = "the cluster serves nobody; its volumes are kept";
         warnings.push(problem("Hibernated", message, Some(cluster.command("wake"))));
-    }
-    if !cluster.spec.lost.is_empty() && cluster.is(ConditionType::Available) {
-        let lost = cluster.spec.lost.join(", ");
-        let message = format!("spec.lost names {lost}, which a later recovery would rely on");
-        let remove = cluster.patch_command(&json!({"lost": null}));
-        warnings.push(problem("DeclaredLost", &message, Some(remove)));
     }
     let ignored = cluster.condition(ConditionType::FieldsIgnored).filter(|it| it.is_true());
     let restored = cluster.condition(ConditionType::Restored);

@@ -1,5 +1,6 @@
-//! Runs the scripts in `tests/scripts` on the objects in `tests/objects`, which real operators
-//! wrote. `UPDATE_GOLDENFILES=1 cargo test -p plugin` records the output again.
+//! Runs the scripts in `tests/scripts` on the objects in `tests/objects`, of which real operators
+//! wrote all but `platform.yaml`.
+//! `UPDATE_GOLDENFILES=1 cargo test -p plugin` records the output again.
 //!
 //! | command | what it does |
 //! | --- | --- |
@@ -100,9 +101,7 @@ fn check(command: &str, cluster: &Cluster, changes: &str) -> Result<String> {
     let mut sections = findings::installation(&platform, &namespaces);
     sections.push(findings::cluster(cluster, &own, &platform));
     let findings = Findings::of(sections);
-    // The recorded text must not change with each release.
-    let text = findings.text().replace(&format!("({})", env!("CARGO_PKG_VERSION")), "(VERSION)");
-    Ok(format!("{text}passed: {}\n", findings.passed))
+    Ok(format!("{}passed: {}\n", findings.text(), findings.passed))
 }
 
 fn restore(cluster: &Cluster, line: &str) -> Result<String> {

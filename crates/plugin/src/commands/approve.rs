@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::api::{self, Kubernetes, Progress};
 use crate::approval::{self, Stage, Subject};
-use crate::cluster::{Cluster, Proposal, RevertRequest};
+use crate::cluster::{Cluster, RevertRequest};
 use crate::flags::{Approval, Recover, Revert};
 use crate::output::{confirm, note, print};
 use crate::text::paragraph;
@@ -106,6 +106,7 @@ async fn follow(
     subject: &Subject,
     flags: &Approval,
 ) -> Result<End> {
+    let mut is_first = true;
     loop {
         let look = async || {
             Ok(match subject.stage(&kubernetes.again(cluster).await?)? {
@@ -119,7 +120,9 @@ async fn follow(
             Err(text) => return Ok(End::Finished(text)),
         };
         print(&format!("Proposal {}:\n{}", proposal.id, paragraph("  ", &proposal.text)))?;
-        if !is_approved(cluster, subject, &proposal, flags).await? {
+        // A second `yes` that was meant for an earlier proposal may still wait in the terminal.
+        let word = if std::mem::take(&mut is_first) { "yes" } else { &proposal.id };
+        if !is_approved(cluster, subject, (&proposal.id, word), flags).await? {
             return Ok(End::Declined);
         }
         match kubernetes.change(cluster, |it| subject.approve(it, &proposal)).await? {
@@ -129,10 +132,11 @@ async fn follow(
     }
 }
 
+/// Returns whether the user approves the proposal `id`, by the flag or by typing `word`.
 async fn is_approved(
     cluster: &Cluster,
     subject: &Subject,
-    Proposal { id, .. }: &Proposal,
+    (id, word): (&str, &str),
     flags: &Approval,
 ) -> Result<bool> {
     let command = format!("{} --yes={id}", subject.command(cluster));
@@ -140,6 +144,6 @@ async fn is_approved(
         ensure!(given == id, "the proposal is {id}, not {given}. To approve it, run {command}");
         return Ok(true);
     }
-    let answer = confirm(&format!("Approve {id}?")).await?;
+    let answer = confirm(&format!("Approve {id}?"), word).await?;
     answer.with_context(|| format!("there is no terminal to ask. To approve it, run {command}"))
 }

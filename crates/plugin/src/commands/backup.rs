@@ -1,5 +1,7 @@
 //! `backup`, `backups` and `restore`.
 
+use std::time::{Duration, Instant};
+
 use anyhow::{Context as _, Result, bail, ensure};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
@@ -16,6 +18,9 @@ use crate::flags::{self, Format, Restore};
 use crate::output::{self, confirm, note};
 use crate::summary::{self, Restorable};
 use crate::text::{WARNING, or_dash, paragraph};
+
+/// How long `restore` waits while the operator's attempts fail.
+const FAILING_MAX: Duration = Duration::from_secs(30);
 
 fn read(object: &DynamicObject) -> Result<Backup> {
     serde_json::from_value(serde_json::to_value(object)?).context("cannot read a RaftBackup")
@@ -97,7 +102,7 @@ pub(super) async fn restore(kubernetes: &Kubernetes, flags: &Restore) -> Result<
         return output::result(format, &manifest, &[object_name("raftcluster", new)], String::new);
     }
     if !flags.yes {
-        let answer = confirm(&format!("Create {new}?")).await?;
+        let answer = confirm(&format!("Create {new}?"), "yes").await?;
         let is_confirmed = answer.context("there is no terminal to ask: add --yes")?;
         ensure!(is_confirmed, "nothing is created");
     }
@@ -105,22 +110,31 @@ pub(super) async fn restore(kubernetes: &Kubernetes, flags: &Restore) -> Result<
     if !flags.waiting.wait {
         return steer::show(flags.output, &copy, "is being restored");
     }
-    let look = async || restored(kubernetes.again(&copy).await?);
+    let mut failing_since = None;
+    let look = async || restored(kubernetes.again(&copy).await?, &mut failing_since);
     let (copy, text) = api::wait(flags.waiting.timeout, look).await?;
     steer::show(flags.output, &copy, &text)
 }
 
-fn restored(copy: Cluster) -> Result<Progress<(Cluster, String)>> {
+fn restored(
+    copy: Cluster,
+    failing_since: &mut Option<Instant>,
+) -> Result<Progress<(Cluster, String)>> {
     let (name, is_ready) = (copy.name(), copy.is(ConditionType::Ready));
     let text = match copy.condition(ConditionType::Restored) {
         Some(it) if it.is_true() && is_ready => format!("is ready: {}", it.message),
         // Operator 0.1.0 lacks the condition, and never begins empty with `spec.restore`.
         None if is_ready => "is ready; this operator does not report what it restored".to_owned(),
-        Some(it) if it.has_reason(Reason::RestoreFailed) => bail!(
-            "{}\nThe operator keeps trying. Correct spec.restore of {name}, or run {}",
-            it.message,
-            copy.kubectl(&format!("delete raftcluster {name}"))
-        ),
+        Some(it) if it.has_reason(Reason::RestoreFailed) => {
+            ensure!(
+                failing_since.get_or_insert_with(Instant::now).elapsed() < FAILING_MAX,
+                "{name} is not restored: {}\nThe operator keeps trying. Correct its spec.restore, \
+                 or run {}",
+                it.message,
+                copy.kubectl(&format!("delete raftcluster {name}"))
+            );
+            return Ok(Progress::Waiting(it.message.clone()));
+        }
         Some(it) if it.is_false() && is_ready => bail!("{name} is not restored: {}", it.message),
         Some(_) | None => return Ok(Progress::Waiting(copy.activity())),
     };

@@ -72,14 +72,13 @@ async fn read(kubernetes: &Kubernetes, flags: &Status) -> Result<Summaries> {
 
 fn show(kubernetes: &Kubernetes, flags: &Status, summaries: &Summaries) -> Result<()> {
     let all: Vec<&Summary> = summaries.values().collect();
-    let is_text = matches!(flags.output, None | Some(Format::Wide));
     match (&flags.name, &all[..]) {
         (Some(_), [summary]) => show_one(flags, summary, summaries),
-        (None, []) if is_text && flags.all_namespaces => {
+        (None, []) if is_table(flags) && flags.all_namespaces => {
             note("no RaftClusters found");
             Ok(())
         }
-        (None, []) if is_text => {
+        (None, []) if is_table(flags) => {
             note(&format!("no RaftClusters found in namespace {}", kubernetes.namespace));
             Ok(())
         }
@@ -110,9 +109,19 @@ fn show_one(flags: &Status, one: &Summary, summaries: &Summaries) -> Result<()> 
     })
 }
 
+fn is_table(flags: &Status) -> bool {
+    flags.name.is_none() && matches!(flags.output, None | Some(Format::Wide))
+}
+
+/// Returns whether a change of a cluster shows in the output.
+fn differs(flags: &Status, old: &Summary, new: &Summary) -> bool {
+    let line = |summary| summary::list(&[summary], detail(flags.output), Timestamp::UNIX_EPOCH);
+    if is_table(flags) { line(old) != line(new) } else { old != new }
+}
+
 /// Shows the clusters, and then each change.
 async fn watch(kubernetes: &Kubernetes, flags: &Status, mut shown: Summaries) -> Result<ExitCode> {
-    if flags.name.is_none() && matches!(flags.output, None | Some(Format::Wide)) {
+    if is_table(flags) {
         let all: Vec<&Summary> = shown.values().collect();
         print(&summary::list(&all, detail(flags.output), Timestamp::now()).join("\n"))?;
     } else {
@@ -136,10 +145,10 @@ async fn watch(kubernetes: &Kubernetes, flags: &Status, mut shown: Summaries) ->
             Ok(Event::Apply(object) | Event::InitApply(object)) => {
                 let summary = Summary::of(&kubernetes.read(&object)?);
                 missing.remove(&key(&summary));
-                if shown.get(&key(&summary)) != Some(&summary) {
+                if shown.get(&key(&summary)).is_none_or(|old| differs(flags, old, &summary)) {
                     show_one(flags, &summary, &shown)?;
-                    shown.insert(key(&summary), summary);
                 }
+                shown.insert(key(&summary), summary);
                 continue;
             }
             Ok(Event::InitDone) => std::mem::take(&mut missing),

@@ -176,7 +176,7 @@ async fn await_return(
             Ok(if is_back { Progress::Done(()) } else { waiting() })
         };
         api::wait(flags.waiting.timeout, look).await?;
-        text = format!("has its member {name} back");
+        text = format!("has restarted its member {name}");
     }
     show(flags.output, &kubernetes.again(cluster).await?, &text)
 }

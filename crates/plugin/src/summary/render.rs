@@ -21,7 +21,7 @@ pub(crate) fn tree(summary: &Summary, detail: Detail, now: Timestamp) -> String 
         format!("{mark} {namespace}/{name}: {state}, {ready_members}/{replicas} members ready");
     text.extend(summary.version.iter().map(|version| format!(", version {version}")));
     text.push('\n');
-    let rows: Vec<_> = summary.members.iter().map(|it| member(it, detail, now)).collect();
+    let rows: Vec<_> = summary.members.iter().map(|it| member(it, summary, detail, now)).collect();
     for (at, line) in table(&rows).iter().enumerate() {
         text += &format!("{} {line}\n", if at + 1 == rows.len() { "└─" } else { "├─" });
     }
@@ -50,16 +50,21 @@ pub(crate) fn tree(summary: &Summary, detail: Detail, now: Timestamp) -> String 
     text
 }
 
-fn member(member: &Member, detail: Detail, now: Timestamp) -> Vec<String> {
+fn member(member: &Member, summary: &Summary, detail: Detail, now: Timestamp) -> Vec<String> {
     let labelled = |label: &str, value: &Option<String>| {
         value.as_ref().map(|value| format!("{label} {value}")).unwrap_or_default()
     };
     let progress = match (member.last_seen, member.lag) {
+        // Without a leader, the operator sets this time for the survivors too.
+        (Some(since), _) if summary.leader.is_none() => {
+            format!("had a leader {} ago", span(since, now))
+        }
         (Some(since), _) => format!("silent for {}", span(since, now)),
         (None, Some(lag)) => format!("lag {lag}"),
         (None, None) => String::new(),
     };
-    let mut row = vec![member.name.clone(), member.role.clone(), member.phase.clone(), progress];
+    let role = if member.role == "Unknown" { String::new() } else { member.role.clone() };
+    let mut row = vec![member.name.clone(), role, member.phase.clone(), progress];
     row.push(labelled("on", &member.node_name));
     if detail == Detail::Wide {
         row.push(labelled("version", &member.version));
@@ -85,9 +90,11 @@ fn facts(summary: &Summary, detail: Detail, now: Timestamp) -> String {
             if let Some(range) = backup.ranges.last() {
                 let more = match backup.ranges.len() - 1 {
                     0 => String::new(),
-                    earlier => format!(", and {earlier} earlier"),
+                    1 => ", and an earlier range".to_owned(),
+                    earlier => format!(", and {earlier} earlier ranges"),
                 };
-                add("Restorable", &format!("{}{more}", relative(range, now)));
+                let later = if backup.ranges_confirmed { "" } else { " or later" };
+                add("Restorable", &format!("{}{later}{more}", relative(range, now)));
             }
         }
         None => add("Backups", "none: spec.backup is not set"),
@@ -106,7 +113,7 @@ fn facts(summary: &Summary, detail: Detail, now: Timestamp) -> String {
 
 fn backup_state(backup: &BackupSummary, now: Timestamp) -> String {
     let rehearsed = backup.rehearsed_at.map(|at| format!(", rehearsed {} ago", span(at, now)));
-    format!("{} in {}{}", backup.state, backup.url, rehearsed.unwrap_or_default())
+    format!("{}: {}{}", backup.url, backup.state, rehearsed.unwrap_or_default())
 }
 
 fn relative(range: &Range, now: Timestamp) -> String {
@@ -135,6 +142,11 @@ pub(crate) fn list(summaries: &[&Summary], detail: Detail, now: Timestamp) -> Ve
             or_dash(problem),
         ]
     }));
+    // Columns have room for other states, so that the lines of a watch stay aligned.
+    let pod = summaries.iter().map(|summary| summary.name.len() + 2).max().unwrap_or(0);
+    for (cell, width) in rows[0].iter_mut().zip([0, 0, 0, 13, pod, 0, 11, 0, 4]) {
+        *cell = format!("{cell:width$}");
+    }
     table(&rows)
 }
 
@@ -149,6 +161,9 @@ pub(crate) fn backups(restorable: &Restorable, detail: Detail, now: Timestamp) -
     let rows: Vec<_> = [head("FROM UNTIL RESTORABLE")].into_iter().chain(ranges).collect();
     if rows.len() > 1 {
         text += &format!("\n{}\n", table(&rows).join("\n"));
+        if !restorable.backup.ranges_confirmed {
+            text += "No leader reports at present, so the last range may reach further.\n";
+        }
     }
     let mut rows = vec![head("BACKUP STATUS TIME REVISION SIZE EXPIRES MESSAGE")];
     rows.extend(restorable.snapshots.iter().map(|it| {

@@ -1,0 +1,107 @@
+apiVersion: raft.holdfast.dev/v1alpha1
+kind: RaftCluster
+metadata: {creationTimestamp: '2026-12-26T15:17:28Z', generation: 2, name: demo, namespace: shop, resourceVersion: '1264',
+  uid: c28e2eb8-3071-4b21-9751-2fc0cea51a90}
+spec:
+  auth: {enabled: true}
+  backup:
+    everyHours: 6
+    keep: {daily: 0, days: 7, monthly: 0, weekly: 0}
+    maxLossSeconds: 2
+    rehearsal: Weekly
+    url: pvc://backups
+  clients:
+  - {name: app}
+  disruptionBudget: {enabled: true}
+  image:
+    pullPolicy: IfNotPresent
+    pullSecrets: []
+  paused: false
+  podTemplate:
+    metadata:
+      annotations: {}
+      labels: {}
+    nodeSelector: {}
+    tolerations: []
+  progressDeadlineSeconds: 600
+  repair: {enabled: true, replaceAfterSeconds: 30}
+  replicas: 3
+  resources:
+    limits: {memory: 512Mi}
+    requests: {cpu: 20m, memory: 64Mi}
+  revert: {prefix: /a/, revision: '2'}
+  scheduling: {antiAffinity: Required, topologyKey: kubernetes.io/hostname}
+  server:
+    autoCompaction: {mode: Periodic, retention: 1h}
+    electionMillis: 1000
+    extraArgs: []
+    heartbeatMillis: 100
+    quotaBytes: 268435456
+    snapshotCount: 10000
+  storage:
+    retention: {whenDeleted: Retain, whenScaled: Delete}
+    size: 1Gi
+  tls:
+    client: {}
+    peer: {}
+  update: {canarySeconds: 0, maxLearnerLagEntries: 1000, stabilizationSeconds: 1, strategy: Automatic}
+  version: 0.2.0
+status:
+  backup:
+    history: 843f6509d6ec8ade
+    ranges:
+    - {firstRevision: '1', from: '2026-12-26T15:17:34.562000Z', growing: true, history: 843f6509d6ec8ade, lastRevision: '1',
+      until: '2026-12-26T15:17:35.579000Z'}
+    restorable: 2026-12-26T15:17:35Z..now
+    since: '2026-12-26T15:17:35Z'
+    snapshotBytes: '354'
+    snapshotRevision: '1'
+    until: '2026-12-26T15:17:35Z'
+    url: file:///var/lib/holdfast-backups
+  certificates: {caNotAfter: '2028-12-25T15:17:29Z', clientNotAfter: '2027-03-26T15:17:29Z', peerNotAfter: '2027-03-26T15:17:29Z'}
+  clusterID: 79bf785b73b6d08b
+  conditions:
+  - {message: all members serve, reason: Healthy, status: 'True', type: Ready}
+  - {message: a quorum follows the leader, reason: QuorumHealthy, status: 'True', type: Available}
+  - {message: the cluster matches its specification, reason: Reconciled, status: 'False', type: Progressing}
+  - {message: all voters serve, reason: AllMembersServe, status: 'False', type: Degraded}
+  - {message: all pods match the specification, reason: AllUpdated, status: 'True', type: MembersUpdated}
+  - {message: 3 of 3 voters, reason: AsRequested, status: 'True', type: ScaleComplete}
+  - {message: every member has its volume, reason: Bound, status: 'True', type: StorageReady}
+  - {message: certificates are valid, reason: Valid, status: 'True', type: TLSReady}
+  - {message: clients must authenticate, reason: Enabled, status: 'True', type: AuthEnabled}
+  - {message: 'every moment since 2026-12-26T15:17:35Z can be restored', reason: Current, status: 'True', type: BackupReady}
+  - {message: 'waiting for approval: 1 keys get their earlier value, 0 are deleted. This is the state of 2026-12-26T15:18:10.163Z.
+      To start this, set spec.approve to revert-d4f5568a', reason: WaitingForUser, status: 'False', type: Reverted}
+  - {message: all members and volumes belong to the same cluster, reason: Consistent, status: 'True', type: ClusterIDConsistent}
+  - {message: the operator can continue, reason: Reconciled, status: 'False', type: Stalled}
+  - {message: 'waiting for approval: 1 keys get their earlier value, 0 are deleted. This is the state of 2026-12-26T15:18:10.163Z.
+      To start this, set spec.approve to revert-d4f5568a', reason: WaitingForUser, status: 'True', type: ApprovalNeeded}
+  image: {repository: localhost/holdfast, version: 0.2.0}
+  leader: {memberID: 10bf13bbe6e05448, name: demo-0, since: '2026-12-26T15:17:34Z', term: '2'}
+  members:
+  - {dataNode: node-3, lag: 0, memberID: 10bf13bbe6e05448, name: demo-0, nodeName: node-3, ordinal: 0, phase: Ready,
+    ready: true, role: Leader, term: '2', version: 0.2.0}
+  - {dataNode: node-1, lag: 0, memberID: 8d041a1d73e3a824, name: demo-1, nodeName: node-1, ordinal: 1, phase: Ready,
+    ready: true, role: Follower, term: '2', version: 0.2.0}
+  - {dataNode: node-2, lag: 0, memberID: 25973387be8080b5, name: demo-2, nodeName: node-2, ordinal: 2, phase: Ready,
+    ready: true, role: Follower, term: '2', version: 0.2.0}
+  observedGeneration: 2
+  operatorToken: 6725fef0-f24e-4fe7-a8a0-fe6118d353f6
+  quorum: {healthyVoters: 3, learners: 0, required: 2, summary: 2/3, voters: 3}
+  ready: 3/3
+  readyMembers: 3
+  replicas: 3
+  revert: {counts: 1/0, failures: 0, finished: false, id: revert-d4f5568a, phase: Proposed, plan: 4bfe9dc4fb5ed698,
+    request: ba59f3516e00a9a7, run: 2c9bf6aa562f33e1, text: 'waiting for approval: 1 keys get their earlier value,
+      0 are deleted. This is the state of 2026-12-26T15:18:10.163Z. To start this, set spec.approve to revert-d4f5568a'}
+  selector: raft.holdfast.dev/cluster=demo
+  summary: Healthy
+  template: 2
+  token: demo-shop-c28e2eb8-3071-4b21-9751-2fc0cea51a90
+  versions: {current: 0.2.0, floor: 0.1.0, lowest: 0.2.0, target: 0.2.0}
+  volumes:
+    actual: {demo-0: 64Gi, demo-1: 64Gi, demo-2: 64Gi}
+    desired: 1Gi
+    largest: 64Gi
+    storageClassName: ''
