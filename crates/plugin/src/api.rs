@@ -47,6 +47,11 @@ pub(crate) struct NotFound {
 #[error("Kubernetes does not know the kind {0}: install the operator, or upgrade it")]
 pub(crate) struct UnknownKind(String);
 
+/// The API server does not answer, or cannot at the moment.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot reach Kubernetes: {0}")]
+struct Unreachable(String);
+
 /// A connection to Kubernetes.
 #[derive(Clone)]
 pub(crate) struct Kubernetes {
@@ -70,12 +75,13 @@ pub(crate) fn explain(error: kube::Error) -> anyhow::Error {
     if let kube::Error::Api(status) = &error {
         return match status.code {
             401 => anyhow!("Kubernetes does not accept your credentials: log in again"),
+            502..=504 => Unreachable(status.message.trim().to_owned()).into(),
             _ => anyhow!("{}", status.message.trim()),
         };
     }
     let is_network = matches!(error, kube::Error::Service(_) | kube::Error::HyperError(_));
     let error = anyhow::Error::from(error);
-    if is_network { anyhow!("cannot reach Kubernetes: {}", error.root_cause()) } else { error }
+    if is_network { Unreachable(error.root_cause().to_string()).into() } else { error }
 }
 
 /// Returns whether the API server answered with this HTTP status.
@@ -125,9 +131,11 @@ pub(crate) async fn wait<T>(
 ) -> Result<T> {
     let (began, mut shown) = (Instant::now(), String::new());
     loop {
-        let text = match look().await? {
-            Progress::Done(result) => return Ok(result),
-            Progress::Waiting(text) => text,
+        let text = match look().await {
+            Ok(Progress::Done(result)) => return Ok(result),
+            Ok(Progress::Waiting(text)) => text,
+            Err(error) if error.is::<Unreachable>() => error.to_string(),
+            Err(error) => return Err(error),
         };
         if began.elapsed() >= limit {
             let limit = humantime::format_duration(limit);

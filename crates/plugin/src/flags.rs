@@ -153,6 +153,24 @@ impl From<DataFormat> for Format {
     }
 }
 
+/// Format of an object that a command has changed or created.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum ObjectFormat {
+    Json,
+    Yaml,
+    Name,
+}
+
+impl From<ObjectFormat> for Format {
+    fn from(format: ObjectFormat) -> Format {
+        match format {
+            ObjectFormat::Json => Format::Json,
+            ObjectFormat::Yaml => Format::Yaml,
+            ObjectFormat::Name => Format::Name,
+        }
+    }
+}
+
 /// How long a command waits for the operator.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Waiting {
@@ -284,7 +302,7 @@ pub(crate) struct Change {
     pub(crate) waiting: Waiting,
     /// Print the RaftCluster in this format
     #[arg(short, long)]
-    pub(crate) output: Option<Format>,
+    pub(crate) output: Option<ObjectFormat>,
 }
 
 #[derive(Debug, Args)]
@@ -320,7 +338,7 @@ pub(crate) struct Backup {
     pub(crate) waiting: Waiting,
     /// Print the RaftBackup in this format
     #[arg(short, long)]
-    pub(crate) output: Option<Format>,
+    pub(crate) output: Option<ObjectFormat>,
 }
 
 #[derive(Debug, Args)]
@@ -364,7 +382,7 @@ pub(crate) struct Restore {
     pub(crate) waiting: Waiting,
     /// Print the new RaftCluster in this format
     #[arg(short, long)]
-    pub(crate) output: Option<Format>,
+    pub(crate) output: Option<ObjectFormat>,
 }
 
 /// The approval of a proposal.

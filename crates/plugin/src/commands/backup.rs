@@ -60,7 +60,12 @@ pub(super) async fn take(kubernetes: &Kubernetes, flags: &flags::Backup) -> Resu
         let (revision, expiry) = (or_dash(status.revision), or_dash(status.expires_at));
         text = format!("backup {name} holds revision {revision}, and is kept until {expiry}");
     }
-    output::result(flags.output, &object, &[object_name("raftbackup", &name)], || text)
+    output::result(
+        flags.output.map(Into::into),
+        &object,
+        &[object_name("raftbackup", &name)],
+        || text,
+    )
 }
 
 pub(super) async fn list(kubernetes: &Kubernetes, flags: &flags::Backups) -> Result<()> {
@@ -98,7 +103,7 @@ pub(super) async fn restore(kubernetes: &Kubernetes, flags: &Restore) -> Result<
     note(&paragraph("", &plan));
     warnings.iter().for_each(|warning| note(&paragraph(&format!("{WARNING} "), warning)));
     if flags.dry_run {
-        let format = flags.output.filter(|format| *format != Format::Wide).or(Some(Format::Yaml));
+        let format = Some(flags.output.map_or(Format::Yaml, Format::from));
         return output::result(format, &manifest, &[object_name("raftcluster", new)], String::new);
     }
     if !flags.yes {

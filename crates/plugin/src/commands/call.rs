@@ -15,14 +15,14 @@ use crate::members::Members;
 const DIAL_TIMEOUT: &str = "--dial-timeout=8s";
 
 pub(super) async fn ctl(connection: &Connection, flags: Ctl) -> Result<ExitCode> {
-    let program = program(&flags.caller);
+    let program = format!("kubectl raft ctl {} --", flags.caller.name);
     let words = [OsString::from("ctl")].into_iter().chain(flags.arguments.iter().cloned());
     let parsed = ctl::command(&program).try_get_matches_from(words);
     if parsed.is_err_and(|error| error.kind() == ErrorKind::DisplayHelp) {
         return run(program, flags.arguments, Preset::default()).await;
     }
     let kubernetes = Kubernetes::connect(connection).await?;
-    call(&kubernetes, &flags.caller, flags.member.as_deref(), flags.arguments).await
+    call(&kubernetes, program, &flags.caller, flags.member.as_deref(), flags.arguments).await
 }
 
 pub(super) async fn top(kubernetes: &Kubernetes, flags: Top) -> Result<ExitCode> {
@@ -30,15 +30,12 @@ pub(super) async fn top(kubernetes: &Kubernetes, flags: Top) -> Result<ExitCode>
     arguments
         .extend(flags.prefix.map(|prefix| [OsString::from("--prefix="), prefix].join("".as_ref())));
     arguments.extend(flags.output.map(|format| format!("--write-out={format}").into()));
-    call(kubernetes, &flags.caller, None, arguments).await
-}
-
-fn program(caller: &Caller) -> String {
-    format!("kubectl raft ctl {} --", caller.name)
+    call(kubernetes, "kubectl raft top".to_owned(), &flags.caller, None, arguments).await
 }
 
 async fn call(
     kubernetes: &Kubernetes,
+    program: String,
     caller: &Caller,
     member: Option<&str>,
     mut arguments: Vec<OsString>,
@@ -49,7 +46,7 @@ async fn call(
     }
     let cluster = kubernetes.cluster(&caller.name).await?;
     let members = Members::open(kubernetes, &cluster, caller.secret.as_deref(), member).await?;
-    run(program(caller), arguments, members.preset().await?).await
+    run(program, arguments, members.preset().await?).await
 }
 
 async fn run(program: String, arguments: Vec<OsString>, preset: Preset) -> Result<ExitCode> {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::api::{self, Kubernetes, Progress, explain, has_code, object_name};
 use crate::change;
 use crate::cluster::Cluster;
-use crate::flags::{Change, Format, Lead, Restart, Waiting, Wake};
+use crate::flags::{Change, Lead, ObjectFormat, Restart, Waiting, Wake};
 use crate::members::{self, Members};
 use crate::output::{self, note, print};
 use crate::quorum::{Downtime, RestartStep};
@@ -20,8 +20,9 @@ use crate::quorum::{Downtime, RestartStep};
 const TRANSFERS_MAX: u32 = 3;
 
 /// Prints a cluster after a change: the object if `-o` asks for it, and else a sentence.
-pub(super) fn show(format: Option<Format>, cluster: &Cluster, text: &str) -> Result<()> {
+pub(super) fn show(format: Option<ObjectFormat>, cluster: &Cluster, text: &str) -> Result<()> {
     let names = [object_name("raftcluster", cluster.name())];
+    let format = format.map(Into::into);
     output::result(format, &cluster.object, &names, || format!("{} {text}", cluster.name()))
 }
 

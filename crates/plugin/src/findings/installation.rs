@@ -209,7 +209,10 @@ fn kubernetes(platform: &Platform) -> Section {
     match minor_version(version) {
         Some(found) if found >= KUBERNETES_MIN => section.pass(format!("version {version}")),
         Some(_) => {
-            section.fail(format!("version {version} is too old"), format!("use {major}.{minor}+"));
+            section.fail(
+                format!("version {version} is too old"),
+                format!("upgrade to {major}.{minor}"),
+            );
         }
         None => section.add(Verdict::Skipped, format!("version {version} is unknown"), None),
     }
@@ -219,7 +222,8 @@ fn kubernetes(platform: &Platform) -> Section {
         if usable >= 3 {
             section.pass(message);
         } else {
-            let remedy = "add nodes: only on three do members survive the loss of any one";
+            let remedy =
+                "add nodes: a cluster survives the loss of a node only if it is spread over three";
             section.warn(message, remedy);
         }
     }

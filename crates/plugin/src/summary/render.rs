@@ -93,7 +93,7 @@ fn facts(summary: &Summary, detail: Detail, now: Timestamp) -> String {
                     1 => ", and an earlier range".to_owned(),
                     earlier => format!(", and {earlier} earlier ranges"),
                 };
-                let later = if backup.ranges_confirmed { "" } else { " or later" };
+                let later = if backup.ranges_confirmed || range.growing { "" } else { " or later" };
                 add("Restorable", &format!("{}{later}{more}", relative(range, now)));
             }
         }
