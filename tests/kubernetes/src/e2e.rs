@@ -15,6 +15,7 @@ mod installed;
 mod local_cluster;
 mod losses;
 mod platform;
+mod plugin;
 mod probe_client;
 mod restores;
 mod target;
@@ -41,6 +42,7 @@ use crate::e2e::behaviour::{BEHAVIOURS, Behaviour, Cost, Happens, Stage};
 use crate::e2e::certified::TestRun;
 use crate::e2e::helm::Helm;
 use crate::e2e::local_cluster::LocalCluster;
+use crate::e2e::plugin::Plugin;
 use crate::e2e::probe_client::{ProbeClient, Seen};
 use crate::e2e::target::{ManagedBy, Target};
 
@@ -119,14 +121,15 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
         image::build(workspace, &images)?
     };
     let program = xtask::programs::program(workspace, "probe-client")?;
+    let plugin = Plugin::new(workspace, &state)?;
     if selected.iter().any(|one| one.name == "upgraded") {
         upgraded::prepare(workspace)?;
     }
     let local_cluster = LocalCluster::prepare(workspace, &state, store)?;
     let cluster = Cluster::open(&state)?;
     let directory = workspace.target.join("e2e");
-    let run =
-        Run { workspace, state: &state, cluster: &cluster, managed_by, program: &program, rounds };
+    let (state, program) = (&state, &program);
+    let run = Run { workspace, state, cluster: &cluster, managed_by, program, plugin, rounds };
     let result = run.all(&archives, &selected, &directory);
     if result.is_err() {
         let path = local_cluster::tell(&cluster.kubectl, &directory)?;
@@ -175,6 +178,7 @@ struct Run<'a> {
     managed_by: ManagedBy,
     /// Path of the probe client.
     program: &'a Path,
+    plugin: Plugin,
     rounds: u64,
 }
 
@@ -190,6 +194,7 @@ impl Run<'_> {
             managed_by: self.managed_by,
             tls: None,
             kubectl: self.cluster.kubectl.clone(),
+            plugin: self.plugin.clone(),
             etcdctl: tools::path_or_build("etcdctl")?,
             helm: Helm::find(self.workspace, self.state, &self.cluster.kubectl)?,
         };

@@ -14,6 +14,7 @@ use crate::e2e::helm;
 use crate::e2e::installed;
 use crate::e2e::losses;
 use crate::e2e::platform;
+use crate::e2e::plugin;
 use crate::e2e::probe_client::Seen;
 use crate::e2e::restores;
 use crate::e2e::target::{NAME, NAMESPACE, Target, ensure_members};
@@ -74,6 +75,12 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
         "the pod of the leader is deleted",
         Cost::Seconds,
         Stage::Common(leader_deleted),
+    ),
+    of(
+        "steered",
+        "kubectl raft shows the cluster, calls it, moves its leader and restarts a member",
+        Cost::Seconds,
+        Stage::Operated(plugin::steered),
     ),
     of("rolled", "all pods change, one after the other", Cost::Seconds, Stage::Operated(rolled)),
     of(
@@ -192,6 +199,12 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
         "the only member is recovered, and reverted to a time before that",
         Cost::Minutes,
         Stage::Own(restores::recovery_reverted),
+    ),
+    of(
+        "plugin-recovers",
+        "kubectl raft runs a cluster with TLS and users, through a lost majority and a restore",
+        Cost::Minutes,
+        Stage::Own(plugin::recovers),
     ),
     of(
         "majority-lost",
@@ -499,9 +512,9 @@ fn deleted_alone(target: &Target) -> Result<()> {
 }
 
 fn hibernated(target: &Target, _: &Cluster) -> Result<()> {
-    scale(target, 0)?;
-    wait_for("all pods to be gone", LIMIT, || Ok(target.pods()?.is_empty().then_some(())))?;
-    scale(target, 3)?;
+    target.plugin.must(&["sleep", NAME])?;
+    ensure_members(&target.pods()?, 0)?;
+    target.plugin.must(&["wake", NAME])?;
     whole(target)
 }
 
@@ -526,6 +539,7 @@ fn authenticated(target: &Target, _: &Cluster) -> Result<()> {
         ensure!(refused.is_err(), "{pod} takes a write from a client without a user");
         target.etcdctl(address, &["--user=root:secret", "put", KEY, "by root"])?;
     }
+    target.plugin.expect(NAME, KEY, "by root")?;
     target.patch(r#"{"spec":{"auth":{"enabled":false}}}"#)?;
     whole(target)?;
     for address in members.values() {

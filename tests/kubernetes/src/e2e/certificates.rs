@@ -209,6 +209,7 @@ pub(super) fn replaced(run: &TestRun<'_>) -> Result<Seen> {
     target.create()?;
     let mut certified = Certified::begin(run, &target, SECRET, SECRET)?;
     certified.wait_until_shown()?;
+    target.plugin.put("own", "certificate")?;
     let leaf = make()?;
     put(&target, SECRET, &[("tls.crt", &leaf.certificate), ("tls.key", &leaf.key)])?;
     certified.wait_until_shown()?;

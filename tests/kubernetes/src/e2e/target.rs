@@ -11,6 +11,7 @@ use xtask::run::{Kubectl, must, wait_for};
 
 use crate::cluster::layout::with_port;
 use crate::e2e::helm::Helm;
+use crate::e2e::plugin::Plugin;
 
 /// Namespace of the cluster.
 pub(super) const NAMESPACE: &str = "e2e";
@@ -37,6 +38,7 @@ pub(super) struct Target {
     /// `spec.tls` as one line of YAML. `None` if clients need no certificates.
     pub(super) tls: Option<String>,
     pub(super) kubectl: Kubectl,
+    pub(super) plugin: Plugin,
     pub(super) etcdctl: PathBuf,
     pub(super) helm: Helm,
 }

@@ -13,6 +13,7 @@ use xtask::{files, tools};
 
 use crate::e2e::behaviour::{LIMIT, ROLL_LIMIT};
 use crate::e2e::certified::{Certified, TestRun};
+use crate::e2e::plugin;
 use crate::e2e::probe_client::Seen;
 use crate::e2e::target::{NAME, Target};
 
@@ -76,6 +77,7 @@ pub(super) fn upgraded(run: &TestRun<'_>) -> Result<Seen> {
     let mut certified = Certified::begin(run, &target, &client, &peer)?;
     let older = format!("{OLDER_REGISTRY}/holdfast:{OLDER}");
     ensure_runs(&target, &older)?;
+    plugin::works_with_an_older_operator(&target)?;
 
     helm.install()?;
     ensure_it_works(&target, 6)?;
