@@ -3,6 +3,7 @@
 mod access;
 pub(crate) mod retry;
 
+use std::error::Error;
 use std::io::{self, ErrorKind};
 use std::rc::Rc;
 use std::time::{Duration, Instant};
@@ -15,6 +16,7 @@ use tokio::time::{sleep, timeout};
 use tonic::Status;
 use transport::channel::{Channel, Credentials};
 
+use crate::failure::UnknownOutcome;
 use crate::flags::Calling;
 use access::{Access, Target};
 pub use access::{Forwarded, Preset};
@@ -158,9 +160,9 @@ impl Client {
                 self.move_on();
             }
             // A member's answer says more than a refused connection.
-            let rank = |error: &anyhow::Error| (is_transient(error), error.is::<Status>());
+            let rank = |error: &anyhow::Error| (is_transient(error), is_answer(error));
             let error = errors.into_iter().max_by_key(rank).expect("there is an endpoint");
-            let patience = if error.is::<Status>() { limit } else { self.flags().dial_timeout };
+            let patience = if is_answer(&error) { limit } else { self.flags().dial_timeout };
             if !self.is_patient || !is_transient(&error) || patience <= began.elapsed() {
                 let is_refused = |cause: &io::Error| cause.kind() == ErrorKind::ConnectionRefused;
                 if self.access.is_default() && error.downcast_ref().is_some_and(is_refused) {
@@ -197,11 +199,7 @@ impl Client {
                 Next::LogIn if may_log_in => (self.connection, may_log_in) = (None, false),
                 Next::LogIn | Next::Fail => return Err(status.into()),
                 Next::Unknown => {
-                    return Err(anyhow!(status).context(format!(
-                        "the outcome of the write at {} is unknown, so check it before you repeat \
-                         it",
-                        self.endpoint()
-                    )));
+                    return Err(anyhow!(status).context(UnknownOutcome(self.endpoint().into())));
                 }
             }
         }
@@ -255,10 +253,15 @@ pub(crate) async fn within<T>(
     timeout(limit, call).await.unwrap_or_else(|_| Err(Status::deadline_exceeded(text)))
 }
 
+/// Returns whether a member was reached. Errors of the connection have a source.
+fn is_answer(error: &anyhow::Error) -> bool {
+    error.downcast_ref().is_some_and(|status: &Status| status.source().is_none())
+}
+
 /// Returns whether an error of a read may go away by itself.
 pub(crate) fn is_transient(error: &anyhow::Error) -> bool {
     // This is how TLS reports a certificate that one side refuses.
-    let is_of_tls = |cause: &(dyn std::error::Error + 'static)| {
+    let is_of_tls = |cause: &(dyn Error + 'static)| {
         cause.downcast_ref().is_some_and(|error: &io::Error| error.kind() == ErrorKind::InvalidData)
     };
     let is_final = |status: &Status| retry::next(Effect::Read, status) != Next::Retry;

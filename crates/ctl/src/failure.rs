@@ -25,6 +25,11 @@ struct Exit {
     text: String,
 }
 
+/// A write to this endpoint may have been executed. No other remedy applies.
+#[derive(Debug, thiserror::Error)]
+#[error("the outcome of the write at {0} is unknown, so check it before you repeat it")]
+pub(crate) struct UnknownOutcome(pub(crate) String);
+
 /// Returns an error that ends the program with `code`.
 pub(crate) fn exit(code: u8, text: impl AsRef<str>) -> anyhow::Error {
     Exit { code, text: escaped(text.as_ref()).into_owned() }.into()
@@ -78,12 +83,19 @@ const REMEDIES: [(Refusal, &str); 7] = [
     (Refusal::NoSpace, "make room (see `holdfast usage`), then run `holdfast alarm disarm`"),
 ];
 
+/// The same for the ends of the errors of TLS.
+const TLS_REMEDIES: [(&str, &str); 2] = [
+    ("UnknownIssuer", "name the CA of the members with --cacert"),
+    ("CertificateRequired", "give a client certificate with --cert and --key"),
+];
+
 const MAJORITY: &str = "check with `holdfast status` that a majority of the members runs";
 
 /// Returns an error in which the answers of members are plain text.
 #[must_use]
 pub fn explained(error: anyhow::Error) -> anyhow::Error {
-    let remedy = error.chain().find_map(remedy);
+    // The deepest cause is the most exact one.
+    let remedy = error.chain().rev().find_map(remedy).filter(|_| !error.is::<UnknownOutcome>());
     if remedy.is_none() && !error.chain().any(<dyn Error>::is::<Status>) {
         return error;
     }
@@ -102,8 +114,8 @@ fn describe(cause: &(dyn Error + 'static)) -> String {
 
 fn remedy(cause: &(dyn Error + 'static)) -> Option<&'static str> {
     if let Some(error) = cause.downcast_ref::<io::Error>() {
-        let is_unknown = error.to_string().ends_with("UnknownIssuer");
-        return is_unknown.then_some("name the CA of the members with --cacert");
+        let text = error.to_string();
+        return TLS_REMEDIES.iter().find(|(end, _)| text.ends_with(end)).map(|(_, remedy)| *remedy);
     }
     let message = cause.downcast_ref::<Status>()?.message();
     if message == "connection error" {

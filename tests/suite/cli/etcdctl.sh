@@ -76,7 +76,7 @@ c lease grant 900 # sets ID
 c put l 1 --lease $ID
 c get l -w json
 c get l -w fields --hex
-for w in simple json fields; do c lease timetolive $ID --keys -w $w | sed 's/\([( :]\)\(8[0-9][0-9]\|900\)\b/\1TTL/g'; done
+for w in simple json fields; do c lease timetolive $ID --keys -w $w | sed 's/\([( :]\)\(8[0-9][0-9]\|900\)\([^0-9]\|$\)/\1TTL\3/g'; done
 for w in simple json fields; do c lease list -w $w; c lease keep-alive --once $ID -w $w; done
 c lease revoke $ID
 c lease revoke $ID

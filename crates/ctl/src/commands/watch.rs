@@ -164,7 +164,7 @@ impl Watch {
             let Some(status) = self.read(&client, &mut stream, &mut request, shared).await? else {
                 return Ok(());
             };
-            let (endpoint, why) = (client.endpoint(), describe_all(status.into()));
+            let (endpoint, why) = (client.endpoint(), status.message());
             note(&format!("warning: the watch at {endpoint} was interrupted, reconnecting: {why}"));
             client.move_on();
             stream = loop {

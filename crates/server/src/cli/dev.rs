@@ -11,7 +11,6 @@
 
 mod supervisor;
 
-use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -23,8 +22,7 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, wa
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
-/// Number of ports: one for clients and one for peers, for each member.
-const PORTS: u16 = 6;
+use supervisor::PORTS;
 
 #[derive(Args)]
 pub(super) struct Dev {
@@ -40,7 +38,7 @@ pub(super) struct Dev {
 impl Dev {
     pub(super) fn run(self, out: &mut Printer<'_>) -> Result<u8> {
         if let Some(dir) = &self.supervise {
-            return supervisor::run(dir, || free_ports(self.port), out).map(|()| 0);
+            return supervisor::run(dir, self.port, out).map(|()| 0);
         }
         let mut signals = Signals::new([SIGINT, SIGTERM]).context("cannot handle signals")?;
         let dir = tempfile::Builder::new().prefix("holdfast-dev-").tempdir();
@@ -65,21 +63,8 @@ impl Dev {
         // Usually no member is left.
         kill_process_group(group, Signal::KILL).ok();
         let code = supervisor.wait()?.code().context("the supervisor of the members was killed")?;
+        // A member that is dying may still add a file, so dropping `dir` tries a second time.
+        std::fs::remove_dir_all(dir.path()).ok();
         Ok(u8::try_from(code).unwrap_or(1))
     }
-}
-
-/// Returns the ports from `first` on if they are free, or any free ones for 0.
-fn free_ports(first: u16) -> Result<Vec<u16>> {
-    let listen = |offset| {
-        let port = if first == 0 { 0 } else { first + offset };
-        TcpListener::bind((Ipv4Addr::LOCALHOST, port)).with_context(|| {
-            format!(
-                "port {port} cannot be used: stop the program that has it, or choose other ports, \
-                 as in `holdfast dev --port 0`"
-            )
-        })
-    };
-    let listeners = (0..PORTS).map(listen).collect::<Result<Vec<_>>>()?;
-    listeners.iter().map(|listener| Ok(listener.local_addr()?.port())).collect()
 }

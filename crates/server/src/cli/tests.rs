@@ -294,6 +294,7 @@ fn completions_and_manual_page_have_commands_and_flags_of_a_member() {
     for shell in ["bash", "fish", "zsh"] {
         let script = run_words(&["completions", shell]).unwrap();
         assert!(script.contains("grant-permission") && script.contains("quota-backend-bytes"));
+        assert!(!script.contains("test.coverprofile"), "fish takes no dot in the name of a flag");
     }
     let page = run_words(&["man"]).unwrap();
     for part in [".TH HOLDFAST 1", "holdfast snapshot save", r"\-\-quota\-backend", r"\-\-cacert"] {

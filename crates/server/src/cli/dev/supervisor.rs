@@ -2,13 +2,13 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail};
 use ctl::{Forwarded, Preset, Printer, block_on};
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::{StatusRequest, StatusResponse};
@@ -17,6 +17,12 @@ use settings::escaped_path;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
+
+/// Number of ports: one for clients and one for peers, for each member.
+pub(super) const PORTS: u16 = 6;
+
+/// Number of sets of ports that are tried if any will do.
+const TRIES: u8 = 3;
 
 /// Interval at which the members are asked who leads.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -41,26 +47,55 @@ struct Cluster {
 }
 
 /// Runs the members until the standard input ends, or a signal arrives.
-pub(super) fn run(
-    parent: &Path,
-    ports: impl FnOnce() -> Result<Vec<u16>>,
-    out: &mut Printer<'_>,
-) -> Result<()> {
+pub(super) fn run(parent: &Path, port: u16, out: &mut Printer<'_>) -> Result<()> {
     let (sender, closed) = oneshot::channel();
     std::thread::spawn(move || sender.send(io::copy(&mut io::stdin(), &mut io::sink())));
-    block_on(async {
+    let ended = block_on(async {
         let mut terminate = signal(SignalKind::terminate())?;
         let mut hangup = signal(SignalKind::hangup())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
-        let mut cluster = Cluster::create(parent, &ports()?)?;
+        let work = async { start(parent, port).await?.supervise(out).await };
         tokio::select! {
-            failed = cluster.supervise(out) => failed,
+            failed = work => failed,
             _ = closed => Ok(()),
             _ = terminate.recv() => Ok(()),
             _ = hangup.recv() => Ok(()),
             _ = interrupt.recv() => Ok(()),
         }
-    })
+    });
+    // The command would remove its empty directory, but it may have been killed.
+    drop(fs::remove_dir(parent));
+    ended
+}
+
+/// Starts the members on the ports from `port` on, and waits until all know the leader.
+async fn start(parent: &Path, port: u16) -> Result<Cluster> {
+    // Another program can take a free port before the member listens on it.
+    let mut tries = if port == 0 { TRIES } else { 1 };
+    loop {
+        let mut cluster = Cluster::create(parent, &free_ports(port)?)?;
+        cluster.start_stopped()?;
+        tries -= 1;
+        match cluster.until_ready().await {
+            Err(_) if tries > 0 => {}
+            ready => return ready.map(|()| cluster),
+        }
+    }
+}
+
+/// Returns the ports from `first` on if they are free, or any free ones for 0.
+fn free_ports(first: u16) -> Result<Vec<u16>> {
+    let listen = |offset| {
+        let port = if first == 0 { 0 } else { first + offset };
+        TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
+            anyhow!(
+                "port {port} cannot be used: {error}; stop the program that has it, or choose \
+                 other ports, as in `holdfast dev --port 0`"
+            )
+        })
+    };
+    let listeners = (0..PORTS).map(listen).collect::<Result<Vec<_>>>()?;
+    listeners.iter().map(|listener| Ok(listener.local_addr()?.port())).collect()
 }
 
 impl Cluster {
@@ -84,11 +119,9 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Starts the members, and reports what happens to them. Returns only with an error.
+    /// Reports what happens to the members. Returns only with an error.
     async fn supervise(&mut self, out: &mut Printer<'_>) -> Result<()> {
         let mut restart = signal(SignalKind::user_defined1())?;
-        self.start_stopped()?;
-        self.until_ready().await?;
         self.introduce(out)?;
         let mut shown = None;
         loop {
@@ -251,6 +284,5 @@ impl Drop for Cluster {
             drop(process.kill().and_then(|()| process.wait()));
         }
         drop(fs::remove_dir_all(&self.dir));
-        drop(self.dir.parent().map(fs::remove_dir));
     }
 }
