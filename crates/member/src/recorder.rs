@@ -10,7 +10,7 @@ use std::time::Duration;
 use etcd_api::holdfast::RecordedEvent;
 use etcd_api::holdfast::recorded_event::{Kind, Message as MessageKind};
 use parking_lot::Mutex;
-use raft::{Ballot, Body, MemberId, Message, RoleKind, Term};
+use raft::{Ballot, Body, Campaign, MemberId, Message, RoleKind, Term};
 use replica::{Event, Outgoing, PeerMessage, Published};
 
 use crate::record::{Record, micros};
@@ -100,7 +100,10 @@ impl Recorder {
         let message_kind = match message.body {
             Body::PreVote { .. } => MessageKind::PreVote,
             Body::PreVoteResponse { .. } => MessageKind::PreVoteAnswer,
-            Body::RequestVote { .. } => MessageKind::VoteRequest,
+            Body::RequestVote { campaign: Campaign::Timeout, .. } => MessageKind::VoteRequest,
+            Body::RequestVote { campaign: Campaign::Transfer, .. } => {
+                MessageKind::TransferVoteRequest
+            }
             Body::VoteResponse { ballot: Ballot::Granted } => MessageKind::VoteGranted,
             Body::VoteResponse { ballot: Ballot::Refused } => MessageKind::VoteRefused,
             Body::TimeoutNow => MessageKind::TimeoutNow,

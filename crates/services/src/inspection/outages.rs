@@ -208,11 +208,11 @@ impl Evidence<'_> {
         votes.collect::<BTreeSet<u64>>().into_iter().collect()
     }
 
-    /// Returns the events of the old leader's term that are near a gap.
-    fn near(&self, gap: &Gap) -> impl Iterator<Item = (u64, &RecordedEvent)> {
+    /// Returns the events of a term that are near a gap.
+    fn near(&self, gap: &Gap, term: u64) -> impl Iterator<Item = (u64, &RecordedEvent)> {
         let window = (gap.from.saturating_add(SLACK), gap.until.saturating_sub(SLACK));
         self.events().filter(move |(_, event)| {
-            event.term == gap.term && overlaps(window, (event.age_micros, event.age_micros))
+            event.term == term && overlaps(window, (event.age_micros, event.age_micros))
         })
     }
 
@@ -221,7 +221,7 @@ impl Evidence<'_> {
         let is_transfer = |event: &RecordedEvent| {
             event.kind() == Kind::Transfer || event.message() == Message::TimeoutNow
         };
-        let ages = self.near(gap).filter(|(_, event)| is_transfer(event));
+        let ages = self.near(gap, gap.term).filter(|(_, event)| is_transfer(event));
         ages.map(|(_, event)| event.age_micros).max().filter(|age| gap.until < *age)
     }
 
@@ -247,7 +247,11 @@ impl Evidence<'_> {
     /// Returns the likely cause of a gap, and the members that it lies with.
     fn cause(&self, gap: &Gap) -> (Cause, Vec<u64>) {
         let leader = vec![gap.leader];
-        if self.near(gap).any(|(_, event)| event.message() == Message::TimeoutNow) {
+        let has = |message, term| self.near(gap, term).any(|(_, event)| event.message() == message);
+        // A member that is neither the old nor the new leader sees only the second.
+        if has(Message::TimeoutNow, gap.term)
+            || has(Message::TransferVoteRequest, gap.term.saturating_add(1))
+        {
             return (Cause::HandedOver, leader);
         }
         let has_record = self.record_since(gap.leader, gap.from).is_some();

@@ -22,6 +22,7 @@ fn event(text: &str) -> RecordedEvent {
         "pause" => (Kind::Pause, Message::NoMessage),
         "got-vote" => (Kind::Received, Message::VoteGranted),
         "got-timeout-now" => (Kind::Received, Message::TimeoutNow),
+        "got-transfer-request" => (Kind::Received, Message::TransferVoteRequest),
         other => panic!("no kind {other}"),
     };
     RecordedEvent {
@@ -86,6 +87,8 @@ fn transfer_counts_from_its_request() {
     let leader = "9320 transfer 2 1, 9290 lost 1 1 90, 9190 role 2 2, 9190 commit 2 2";
     assert_eq!(outages(3, &[leader, &winner, ""]), ["9320+130 Over HandedOver[1] to 2[3]"]);
     assert_eq!(outages(3, &["", &winner, ""]), ["9310+110 Over HandedOver[1] to 2[3]"]);
+    let third = "9300 got-transfer-request 2 2, 9300 lost 1 1 50, 9200 role 2 2, 9200 commit 2 2";
+    assert_eq!(outages(3, &["", "", third]), ["9350+150 Over HandedOver[1] to 2[]"]);
 }
 
 #[test]
