@@ -41,7 +41,7 @@ export async function call(name, request = {}, timeout = TIMEOUT) {
     response = await fetch(`api/${name}`, { method: "POST", headers, body, signal });
     text = await response.text();
   } catch (error) {
-    throw new Refusal(error.name === "TimeoutError" ? "no answer in time" : "no connection");
+    throw new Refusal(error.name === "TimeoutError" ? "timeout" : "no connection");
   }
   if (response.headers.get("content-type") !== "application/json") {
     throw new Refusal(text.trim().slice(0, 300) || `HTTP status ${response.status}`);

@@ -72,7 +72,7 @@ function onOverview(overview) {
 function onSilence(error) {
   const member = latest ? namer(latest.overview)(latest.overview.member_id) : "The member";
   const old = latest ? ` What you see is from ${moment(latest.at)}.` : "";
-  const text = `${member} does not answer: ${error.message}.${old} Trying again.`;
+  const text = `${member} does not answer (${error.message}).${old} Trying again.`;
   // A screen reader repeats each change.
   if (byId("gone").textContent !== text) byId("gone").textContent = text;
   byId("gone").hidden = false;

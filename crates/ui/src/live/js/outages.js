@@ -6,24 +6,24 @@ import { listed, number } from "./format.js";
 /** Time that each event of the last answer adds to the pause between two calls, in milliseconds. */
 const PAUSE_PER_EVENT = 20;
 
-let last = { mark: "", at: -Infinity, pause: 0, timeline: undefined };
+let last = { mark: "", led: -1, at: -Infinity, pause: 0, timeline: undefined };
 
 /**
  * Returns the timeline, with the time `at` from which its ages count. Asks the member only if
- * something was recorded since the last answer, and less often the longer that answer was.
+ * something was recorded since the last answer. Unless the leader has changed, asks less often the
+ * longer that answer was.
  */
 export async function timelineFor({ members = [] }) {
   const mark = members.map(({ id, state }) => [id, state?.recorded]).join();
-  if (
-    (mark === last.mark && !isUnsettled(last.timeline)) ||
-    performance.now() - last.at < last.pause
-  ) {
+  const led = Math.max(0, ...members.map(({ state }) => (state?.leader ? number(state.term) : 0)));
+  const isCurrent = mark === last.mark && !isUnsettled(last.timeline);
+  if (isCurrent || (led === last.led && performance.now() - last.at < last.pause)) {
     return last.timeline;
   }
   const { records = [], outages = [] } = await call("timeline");
   const events = records.reduce((sum, record) => sum + (record.events?.length ?? 0), 0);
   const timeline = { records, outages, at: Date.now() };
-  last = { mark, at: performance.now(), pause: events * PAUSE_PER_EVENT, timeline };
+  last = { mark, led, at: performance.now(), pause: events * PAUSE_PER_EVENT, timeline };
   return timeline;
 }
 
