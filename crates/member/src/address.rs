@@ -127,7 +127,7 @@ impl Address {
             )
         } else {
             format!(
-                "If the member has moved, run `etcdctl member update {member:x} --peer-urls \
+                "If the member has moved, run `holdfast member update {member:x} --peer-urls \
                  {advertised}`; if the others are no majority, start it at its old address first"
             )
         };

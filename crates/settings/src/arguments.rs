@@ -10,13 +10,13 @@ use crate::table::Group;
 
 /// Parsed command line.
 #[derive(Debug, Default)]
-pub struct Arguments {
+pub(crate) struct Arguments {
     /// Flags with their values, in the order given.
-    pub flags: Vec<(&'static Flag, OsString)>,
+    pub(crate) flags: Vec<(&'static Flag, OsString)>,
     /// Arguments that do not belong to a flag.
-    pub words: Vec<OsString>,
+    pub(crate) words: Vec<OsString>,
     /// Whether `--help` was given.
-    pub wants_help: bool,
+    pub(crate) wants_help: bool,
     /// Whether `--version` was given.
     pub(crate) wants_version: bool,
 }
@@ -29,7 +29,10 @@ pub struct Arguments {
 /// # Errors
 ///
 /// If a flag is unknown or lacks its value, or if an argument has dashes but no name.
-pub fn parse(arguments: &[OsString], groups: &'static [Group]) -> Result<Arguments, ConfigError> {
+pub(crate) fn parse(
+    arguments: &[OsString],
+    groups: &'static [Group],
+) -> Result<Arguments, ConfigError> {
     let flags = || groups.iter().flat_map(|group| group.flags);
     let mut parsed = Arguments::default();
     let mut rest = arguments.iter();

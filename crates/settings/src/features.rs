@@ -24,7 +24,7 @@ const GATES: [Gate; 9] = [
     gate(
         "CompactHashCheck",
         ALPHA,
-        "members do not compare their data; use `etcdctl endpoint hashkv`",
+        "members do not compare their data; use `holdfast endpoint hashkv`",
     ),
     gate("FastLeaseKeepAlive", BETA, "keeping a lease alive never waits for the log"),
     gate("InitialCorruptCheck", ALPHA, "checksums of all data are verified at every start"),

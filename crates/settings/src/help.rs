@@ -28,7 +28,7 @@ pub fn print_help(out: &mut dyn Write) -> io::Result<()> {
 /// # Errors
 ///
 /// If writing to `out` fails.
-pub fn print_flags(out: &mut dyn Write, groups: &[Group]) -> io::Result<()> {
+fn print_flags(out: &mut dyn Write, groups: &[Group]) -> io::Result<()> {
     for group in groups {
         let mut text = String::new();
         for flag in group.flags.iter().filter(|flag| !flag.help.is_empty()) {

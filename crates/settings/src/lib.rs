@@ -58,8 +58,6 @@ pub use notice::{Notice, Weight};
 pub use threads::ClientThreads;
 pub use url::{Scheme, Url, UrlError, joined};
 
-pub use arguments::parse as parse_arguments;
-pub use help::print_flags;
 pub use table::{GROUPS, Group, REPOSITORY_FLAGS};
 
 pub use escape::{escaped, escaped_path};

@@ -220,14 +220,14 @@ pub(super) const MAINTENANCE: &[Flag] = &[
         "0s",
         "Interval at which members compare their data.",
     )
-    .without_effect("members do not compare their data; use `etcdctl endpoint hashkv`"),
+    .without_effect("members do not compare their data; use `holdfast endpoint hashkv`"),
     flag(
         "compact-hash-check-time",
         Kind::Duration,
         "1m",
         "Interval at which hashes from compactions are compared.",
     )
-    .without_effect("members do not compare their data; use `etcdctl endpoint hashkv`"),
+    .without_effect("members do not compare their data; use `holdfast endpoint hashkv`"),
     flag(
         "compaction-batch-limit",
         Kind::Integer,
