@@ -50,6 +50,11 @@ pub(crate) const SERVER: Binary = Binary { name: "holdfast", package: "server", 
 /// It mostly waits, and link-time optimisation would double the time of its build.
 pub(crate) const OPERATOR: Binary =
     Binary { name: "holdfast-operator", package: "operator", profile: "release" };
+pub(crate) const PLUGIN: Binary =
+    Binary { name: "kubectl-raft", package: "plugin", profile: "release" };
+
+/// The programs of a release. Those with an image come first.
+pub(crate) const RELEASED: [Binary; 3] = [SERVER, OPERATOR, PLUGIN];
 
 /// Whether a build uses the compiler profile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,6 +5,7 @@
 
 mod chart;
 mod etcd_image;
+mod krew;
 mod packages;
 mod sbom;
 
@@ -15,7 +16,7 @@ use anyhow::{Result, ensure};
 
 use crate::arch::Arch;
 use crate::command::step;
-use crate::dist::{self, Profile, Recipe};
+use crate::dist::{self, Profile, RELEASED, Recipe};
 use crate::files;
 use crate::image::oci::Image;
 use crate::image::{self, BINARIES, NO_REGISTRY, Quality, VERSION, Written};
@@ -28,9 +29,9 @@ use crate::workspace::{Workspace, output};
 
 /// Build everything that is published for this version
 ///
-/// Writes archives of the programs, Debian and RPM packages, images, the chart, install.yaml, an
-/// SBOM and checksums to target/release-VERSION. Needs Linux and Go. Says what it cannot build
-/// here, and builds the rest.
+/// Writes archives of the programs, Debian and RPM packages, images, the chart, install.yaml, a
+/// manifest for krew, an SBOM and checksums to target/release-VERSION. Needs Linux and Go. Says
+/// what it cannot build here, and builds the rest.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
     /// Registry that chart and install.yaml name, like registry.example.com/holdfast (default:
@@ -42,7 +43,7 @@ pub(crate) struct Options {
     push: bool,
     #[command(flatten)]
     connection: Connection,
-    /// Web address of the repository, for links from packages, chart and alerts
+    /// Web address of the repository, for links from packages, chart, alerts and krew
     #[arg(long, value_name = "URL", value_parser = chart::parse_url)]
     repository: Option<String>,
     /// Fail if anything cannot be built here, or if files differ from the commit
@@ -65,7 +66,7 @@ struct Release<'a> {
 /// The programs for one architecture.
 struct Programs {
     arch: Arch,
-    /// Paths in the order of [`BINARIES`].
+    /// Paths in the order of [`RELEASED`].
     paths: Vec<PathBuf>,
 }
 
@@ -84,8 +85,9 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> 
     let links =
         Links { registry: options.registry.as_deref(), repository: options.repository.as_deref() };
     chart::write(workspace, links, (&images[0], &images[1]), &release.directory)?;
-    let sbom =
-        sbom::document(workspace, &Vec::from_iter(programs.iter().map(|it| it.arch)), &contents)?;
+    let architectures = Vec::from_iter(programs.iter().map(|it| it.arch));
+    krew::write(&architectures, links.repository, &release.directory)?;
+    let sbom = sbom::document(workspace, &architectures, &contents)?;
     files::write(&release.directory.join(format!("holdfast-{VERSION}.cdx.json")), sbom)?;
     let names = write_checksums(&release.directory)?;
     if let Some(registry) = registry {
@@ -118,7 +120,7 @@ impl Release<'_> {
         }
         let build = |arch| {
             let recipe = Recipe { arch, profile: Profile::Required, commit: Some(commit) };
-            Ok(Programs { arch, paths: quality.build(self.workspace, &BINARIES, recipe)? })
+            Ok(Programs { arch, paths: quality.build(self.workspace, &RELEASED, recipe)? })
         };
         possible.into_iter().map(build).collect()
     }

@@ -15,6 +15,11 @@ use crate::{files, tools};
 /// Directory with the unit, the settings and the scripts of the packages.
 const SOURCES: &str = "crates/server/package";
 
+/// Returns the name of a program's archive without `.tar.gz`, which is also its only directory.
+pub(super) fn archive_name(program: &str, arch: Arch) -> String {
+    format!("{program}-{VERSION}-linux-{arch}")
+}
+
 /// The files that come with the server.
 pub(super) struct Documents {
     /// Path below `/usr`, and content.
@@ -44,11 +49,11 @@ impl Documents {
         Ok(Documents { files, licence, sources, scratch: workspace.target.join("packages") })
     }
 
-    /// Writes an archive of the server and one of the operator.
+    /// Writes an archive of each program. The first is the server.
     pub(super) fn write_archives(&self, arch: Arch, programs: &[PathBuf], to: &Path) -> Result<()> {
         for (at, program) in programs.iter().enumerate() {
             let name = program.file_name().unwrap_or_default().display();
-            let top = format!("{name}-{VERSION}-linux-{arch}");
+            let top = archive_name(&name.to_string(), arch);
             let mut archive = Archive::default();
             archive.file(&format!("{top}/{name}"), 0o755, &files::read(program)?);
             archive.file(&format!("{top}/LICENSE"), 0o644, &self.licence);

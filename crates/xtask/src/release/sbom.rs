@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 
 use crate::arch::Arch;
 use crate::command::cargo_command;
-use crate::image::{BINARIES, VERSION};
+use crate::dist::RELEASED;
+use crate::image::VERSION;
 use crate::tools::debian::Unpacked;
 use crate::workspace::{Workspace, output};
 use crate::{files, tools};
@@ -31,7 +32,7 @@ pub(super) fn document(
             "licenses": [{"expression": "Apache-2.0"}]});
         components.extend(parts.into_iter().chain([own]).map(|part| (id(&part), part)));
     };
-    for binary in BINARIES {
+    for binary in RELEASED {
         let mut tree = cargo_command();
         tree.args(["tree", "--locked", "--edges=normal,no-proc-macro", "--prefix=none"]);
         tree.args(["--color=never", "--format={p}|{l}|", "--package", binary.package]);
