@@ -21,8 +21,15 @@ use crate::tools::KUBERNETES_VERSION;
 pub(super) const BUILD: &str = "build";
 
 /// Programs that tests start.
-const BINARIES: [&str; 6] =
-    ["holdfast", "holdfast-operator", "probe-client", "kubernetes-tests", "registry", "xtask"];
+const BINARIES: [&str; 7] = [
+    "holdfast",
+    "holdfast-operator",
+    "kubectl-raft",
+    "probe-client",
+    "kubernetes-tests",
+    "registry",
+    "xtask",
+];
 /// The program that uses the crate `etcd-client`, which needs `protoc` to compile.
 const RUST_CLIENT: &str = "client-in-rust";
 /// The tests that start the server's process. Those of the chart and the definition do not.
