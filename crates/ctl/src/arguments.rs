@@ -260,8 +260,7 @@ fn long(flag: &Arg) -> String {
 }
 
 /// Returns whether the word after a flag is its value.
-#[must_use]
-pub fn needs_value(flag: &Arg) -> bool {
+fn needs_value(flag: &Arg) -> bool {
     flag.get_action().takes_values() && !flag.is_require_equals_set()
 }
 

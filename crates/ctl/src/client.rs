@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 use tonic::Status;
 use transport::channel::{Channel, Credentials};
 
-use crate::failure::UnknownOutcome;
+use crate::failure::{UnknownOutcome, note};
 use crate::flags::Calling;
 use access::{Access, Target};
 pub use access::{Forwarded, Preset};
@@ -153,9 +153,13 @@ impl Client {
         loop {
             let mut errors = Vec::new();
             for _ in 0..self.targets.len() {
+                self.debug(format_args!("calling"));
                 match self.attempt(limit, effect, &send).await? {
                     Ok(answer) => return Ok(answer),
-                    Err(error) => errors.push(error),
+                    Err(error) => {
+                        self.debug(format_args!("{error:#}"));
+                        errors.push(error);
+                    }
                 }
                 self.move_on();
             }
@@ -172,6 +176,12 @@ impl Client {
                 return Err(error);
             }
             sleep(PAUSE).await;
+        }
+    }
+
+    fn debug(&self, text: std::fmt::Arguments<'_>) {
+        if self.flags().debug {
+            note(&format!("debug: {}: {text}", self.endpoint()));
         }
     }
 
@@ -212,8 +222,16 @@ impl Client {
         }
         let Target { endpoint, forwarded } = &self.targets[0];
         let opening = async {
-            let (channel, origin) =
-                Channel::open(endpoint, *forwarded, self.access.tls.as_ref()).await?;
+            let opened = Channel::open(endpoint, *forwarded, self.access.tls.as_ref()).await;
+            let (channel, origin) = opened.map_err(|error| {
+                let ends = [ErrorKind::ConnectionReset, ErrorKind::UnexpectedEof];
+                let is_cut =
+                    error.downcast_ref().is_some_and(|io: &io::Error| ends.contains(&io.kind()));
+                match is_cut && endpoint.url.scheme().is_tls() {
+                    true => error.context("check that the member uses TLS"),
+                    false => error,
+                }
+            })?;
             // A process that hangs still accepts connections, and TLS refuses a client only after
             // the handshake. A write would then have an unknown outcome.
             if effect == Effect::Write || self.targets.len() > 1 {

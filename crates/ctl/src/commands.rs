@@ -52,6 +52,7 @@ enum Command {
     /// Show all members of the cluster, and which one leads.
     ///
     /// Fails if a member in --endpoints does not answer. The other members follow these.
+    /// Whether the cluster serves requests is checked by `endpoint health`.
     Status(status::Status),
     /// Show which prefixes fill the store.
     Usage(usage::Usage),

@@ -59,6 +59,9 @@ pub struct Calling {
     #[arg(long, value_name = "DURATION", value_parser = duration, hide_short_help = true)]
     #[arg(default_value = "6s")]
     pub(crate) keepalive_timeout: Duration,
+    /// Report each member that is called, and why another one is tried.
+    #[arg(long, hide_short_help = true)]
+    pub(crate) debug: bool,
     /// Not supported, and refused so that no other cluster is called by mistake.
     #[arg(long, short = 'd', hide = true)]
     pub(crate) discovery_srv: Option<String>,

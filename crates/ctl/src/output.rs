@@ -12,6 +12,7 @@ use etcd_api::mvccpb::KeyValue;
 use settings::escaped;
 
 use crate::arguments::OUTPUT;
+use crate::quoting::hex;
 use crate::table;
 use fields::Fields;
 use json::Object;
@@ -113,7 +114,7 @@ impl<'o> Printer<'o> {
                 let body = piece.trim_end_matches(['\n', '\t']);
                 text.extend([&escaped(body), &piece[body.len()..]]);
             }
-            text.extend(chunk.invalid().iter().map(|byte| format!("\\x{byte:02x}")));
+            text += &hex(chunk.invalid());
         }
         writeln!(self, "{text}")
     }
@@ -121,7 +122,7 @@ impl<'o> Printer<'o> {
     /// Prints a key or a value as a line.
     pub(crate) fn data(&mut self, bytes: &[u8]) -> io::Result<()> {
         match self.is_hex {
-            true => self.line(String::from_iter(bytes.iter().map(|byte| format!("\\x{byte:02x}")))),
+            true => self.line(hex(bytes)),
             false => self.line(bytes),
         }
     }

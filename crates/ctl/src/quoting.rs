@@ -32,9 +32,14 @@ pub(crate) fn quoted(bytes: impl AsRef<[u8]>) -> String {
             };
             written.expect("a string takes any text");
         }
-        text.extend(chunk.invalid().iter().map(|byte| format!("\\x{byte:02x}")));
+        text += &hex(chunk.invalid());
     }
     text + "\""
+}
+
+/// Returns an escape for each byte.
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("\\x{byte:02x}")).collect()
 }
 
 fn is_printable(c: char) -> bool {

@@ -50,7 +50,7 @@ the main flags of a command, and `--help` all of them.
 Commands that etcdctl has too take its arguments, and have its output and exit codes: 1 for a
 failure, 2 for a refused login or a failed question about a lease, 3 for bad input, 4 for an
 unsupported value, 5 for a canceled watch, and 128 for wrong arguments. The others exit with 2 for a
-bad flag, and else with 1. Not supported are `-w protobuf`, `--discovery-srv`, `--debug`,
+bad flag, and else with 1. Not supported are `-w protobuf`, `--discovery-srv`,
 `--max-request-bytes` and `--max-recv-bytes`, and the commands `lock`, `elect`, `make-mirror`,
 `check` and `downgrade`; etcdctl itself works with Holdfast.
 ";

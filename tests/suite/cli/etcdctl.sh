@@ -17,6 +17,7 @@ c put a 1 --lease xyz
 c put a 1 --lease 5
 c get a
 c get missing
+c get a --debug=false
 c get missing -wjson
 for w in simple json fields; do c get --prefix '' -w $w; c get b/ --prefix --hex --write-out=$w; done
 ETCDCTL_WRITE_OUT=json ETCDCTL_PREFIX=true c get b

@@ -84,7 +84,8 @@ fn status_and_move_leader_find_the_members_from_one_address() -> Result<()> {
         wait::until("the new leader", LIMIT, || leads(status().ok()?).then_some(()))?;
     }
     cluster.kill(1);
-    let rows = status()?;
+    let (dead, rows) = (id(&rows[1]), status()?);
+    ensure!(rows[1]["ID"].as_u64() == dead, "{rows:?}");
     ensure!(rows[1]["Name"] == "m1" && rows[1]["Error"].is_string(), "{rows:?}");
     ensure!(must(&first, "status --cluster=false -w simple")?.lines().count() == 1);
     let with_dead = holdfast(&cluster.client_urls().join(","), "status -w simple")?.output()?;
@@ -120,5 +121,16 @@ fn write_whose_answer_is_lost_is_not_repeated() -> Result<()> {
     ensure!(end_of(&mut put)?.code() == Some(1), "{}", put.said());
     ensure!(put.said().contains("is unknown, so check it"), "{}", put.said());
     ensure!(read()?.contains("\"Version\" : 1\n"));
+    Ok(())
+}
+
+#[test]
+fn status_warns_of_endpoints_of_different_clusters() -> Result<()> {
+    let clusters = [start_cluster(1)?, start_cluster(1)?];
+    let endpoints = clusters.each_ref().map(|cluster| cluster.client_url(0)).join(",");
+    let output = holdfast(&endpoints, "status -w simple")?.output()?;
+    let (rows, warning) = (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
+    ensure!(warning.contains("different clusters"), "{warning}");
+    ensure!(rows.lines().filter(|row| row.ends_with(", m0")).count() == 2, "{rows}");
     Ok(())
 }

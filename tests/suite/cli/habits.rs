@@ -165,3 +165,15 @@ fn commands_of_earlier_releases_keep_their_notation_and_exit_codes() -> Result<(
     }
     Ok(())
 }
+
+#[test]
+fn long_key_keeps_the_table_of_usage_readable() -> Result<()> {
+    let cluster = start_cluster(1)?;
+    let (endpoint, key) = (cluster.client_url(0), format!("a{}z", "k".repeat(2000)));
+    must(&endpoint, &format!("put {key} v"))?;
+    let table = must(&endpoint, "usage")?;
+    ensure!(table.lines().all(|line| line.len() < 120) && table.contains("k…k"), "{table}");
+    ensure!(must(&endpoint, "usage -w simple")?.starts_with(&key));
+    ensure!(must(&endpoint, "usage -w simple --hex")?.starts_with(r"\x61\x6b"));
+    Ok(())
+}

@@ -147,8 +147,11 @@ fn given_targets(flags: &Calling) -> Result<Vec<Target>> {
     let scheme = if wants_tls(flags) { "https" } else { "http" };
     let texts = flags.endpoints.clone().unwrap_or_else(|| vec![DEFAULT_ENDPOINT.to_owned()]);
     let target = |text: &str| {
-        let full =
-            if text.contains("://") { text.to_owned() } else { format!("{scheme}://{text}") };
+        let host = if text.starts_with(':') { "127.0.0.1" } else { "" };
+        let full = match text.contains("://") {
+            true => text.to_owned(),
+            false => format!("{scheme}://{host}{text}"),
+        };
         let url = Url::parse(full.trim_end_matches('/'))
             .with_context(|| format!("invalid URL `{text}` in --endpoints"))?;
         Ok(Target { endpoint: Endpoint { text: text.to_owned(), url }, forwarded: None })
@@ -222,6 +225,7 @@ mod tests {
     #[test]
     fn endpoints_without_scheme_use_tls_if_there_are_tls_flags() {
         assert_eq!(urls(""), ["http://127.0.0.1:2379"]);
+        assert_eq!(urls("--endpoints :1"), ["http://127.0.0.1:1"]);
         assert_eq!(urls("--cacert ca --endpoints=a:1,http://b:2/"), ["https://a:1", "http://b:2"]);
         assert_eq!(urls("--insecure-transport=false --endpoints a:1"), ["https://a:1"]);
         let error = Access::new(flags("--endpoints="), None).err().unwrap();

@@ -1,5 +1,6 @@
 //! `status`: finds all members from the given ones, and shows their status.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
 use anyhow::{Result, ensure};
@@ -36,9 +37,15 @@ pub(super) struct Status {
 /// What is known of a member.
 struct Row {
     endpoint: String,
-    /// Empty if no member has told it.
-    name: String,
+    /// Its entry in the list of members, if it was found there.
+    member: Option<Member>,
     answer: Result<StatusResponse, String>,
+}
+
+impl Row {
+    fn name(&self) -> &str {
+        self.member.as_ref().map_or("", |member| &member.name)
+    }
 }
 
 impl Status {
@@ -47,21 +54,27 @@ impl Status {
         let mut given = client.each();
         let answers = join_all(given.iter_mut().map(ask)).await;
         let code = u8::from(answers.iter().any(Result::is_err));
-        let members = members(&mut given, &answers).await;
+        let clusters = BTreeSet::from_iter(answers.iter().flatten().map(cluster_of));
+        let mut members = Vec::new();
+        for &cluster in &clusters {
+            let found = members_of(cluster, &mut given, &answers).await;
+            members.extend(found.into_iter().map(|member| (cluster, member)));
+        }
         let (mut rows, mut shown) = (Vec::new(), Vec::new());
         for (one, answer) in given.iter().zip(answers) {
-            let member = members.iter().find(|member| match &answer {
-                Ok(status) => id_of(status) == member.id,
+            let found = members.iter().find(|(cluster, member)| match &answer {
+                Ok(status) => (cluster_of(status), id_of(status)) == (*cluster, member.id),
                 Err(_) => one.is_at(&member.client_ur_ls),
             });
-            shown.extend(member.map(|member| member.id));
-            let name = member.map(|member| member.name.clone()).unwrap_or_default();
+            shown.extend(found);
+            let member = found.map(|(_, member)| member.clone());
             let (endpoint, answer) = (one.endpoint().to_owned(), answer.map_err(describe_all));
-            rows.push(Row { endpoint, name, answer });
+            rows.push(Row { endpoint, member, answer });
         }
-        let others = members.iter().filter(|member| self.cluster && !shown.contains(&member.id));
-        rows.extend(join_all(others.map(|member| ask_other(client, member))).await);
+        let others = members.iter().filter(|found| self.cluster && !shown.contains(found));
+        rows.extend(join_all(others.map(|(_, member)| ask_other(client, member))).await);
         print(&rows, out)?;
+        warn_of_several_clusters(&rows);
         let mut errors = rows.iter().flat_map(|row| &row.answer).flat_map(|status| &status.errors);
         if errors.any(|error| error.contains("NOSPACE")) {
             note("The store is full: `holdfast usage` shows what fills it.");
@@ -78,12 +91,38 @@ fn id_of(status: &StatusResponse) -> u64 {
     status.header.unwrap_or_default().member_id
 }
 
-/// Returns the members by name, as the endpoint with the most of the log knows them.
-async fn members(given: &mut [Client], answers: &[Result<StatusResponse>]) -> Vec<Member> {
+fn cluster_of(status: &StatusResponse) -> u64 {
+    status.header.unwrap_or_default().cluster_id
+}
+
+/// Two clusters in one table would look like one with two leaders.
+fn warn_of_several_clusters(rows: &[Row]) {
+    let mut clusters: BTreeMap<u64, Vec<&str>> = BTreeMap::new();
+    for Row { endpoint, answer, .. } in rows {
+        if let Ok(status) = answer {
+            clusters.entry(cluster_of(status)).or_default().push(endpoint);
+        }
+    }
+    if clusters.len() > 1 {
+        let each = clusters.iter().map(|(id, at)| format!("{id:x} at {}", at.join(", ")));
+        note(&format!(
+            "warning: these are different clusters, so check --endpoints: {}",
+            Vec::from_iter(each).join("; ")
+        ));
+    }
+}
+
+/// Returns the members of a cluster by name, as the endpoint with the most of its log knows them.
+async fn members_of(
+    cluster: u64,
+    given: &mut [Client],
+    answers: &[Result<StatusResponse>],
+) -> Vec<Member> {
     let answered = given
         .iter_mut()
         .zip(answers)
-        .filter_map(|(one, answer)| Some((one, answer.as_ref().ok()?)));
+        .filter_map(|(one, answer)| Some((one, answer.as_ref().ok()?)))
+        .filter(|(_, status)| cluster_of(status) == cluster);
     let best = answered.max_by_key(|(_, status)| (!status.is_learner, status.raft_applied_index));
     let Some((one, _)) = best else { return Vec::new() };
     let mut members = match member::list(one, Consistency::Serializable).await {
@@ -112,7 +151,7 @@ async fn ask_other(client: &Client, member: &Member) -> Row {
         Ok(status)
     };
     let answer = answer.await.map_err(describe_all);
-    Row { endpoint, name: member.name.clone(), answer }
+    Row { endpoint, member: Some(member.clone()), answer }
 }
 
 fn print(rows: &[Row], out: &mut Printer<'_>) -> std::io::Result<()> {
@@ -122,8 +161,8 @@ fn print(rows: &[Row], out: &mut Printer<'_>) -> std::io::Result<()> {
         Format::Table => table::print(out, &HEADINGS, &cells),
         Format::Simple => table::print_lines(out, &cells),
         Format::Fields => out.fields(|fields| {
-            rows.iter().fold(fields, |fields, Row { endpoint, name, answer }| {
-                let fields = fields.text("Name", name);
+            rows.iter().fold(fields, |fields, row @ Row { endpoint, answer, .. }| {
+                let fields = fields.text("Name", row.name());
                 match answer {
                     Ok(status) => status_fields(fields, endpoint, status),
                     Err(error) => fields.text("Endpoint", endpoint).text("Error", error).end(),
@@ -133,13 +172,19 @@ fn print(rows: &[Row], out: &mut Printer<'_>) -> std::io::Result<()> {
     }
 }
 
-fn cells(Row { endpoint, name, answer }: &Row) -> Vec<String> {
+fn cells(row @ Row { endpoint, member, answer }: &Row) -> Vec<String> {
     let status = match answer {
         Ok(status) => status,
         Err(error) => {
-            let mut cells = vec![endpoint.clone()];
-            cells.resize(HEADINGS.len() - 2, String::new());
-            return [cells, vec![error.clone(), name.clone()]].concat();
+            let cell = |heading| match (heading, member) {
+                ("ENDPOINT", _) => endpoint.clone(),
+                ("ID", Some(member)) => format!("{:x}", member.id),
+                ("LEARNER", Some(member)) => member.is_learner.to_string(),
+                ("ERRORS", _) => error.clone(),
+                ("NAME", _) => row.name().to_owned(),
+                _ => String::new(),
+            };
+            return HEADINGS.map(cell).into();
         }
     };
     let header = status.header.unwrap_or_default();
@@ -157,12 +202,13 @@ fn cells(Row { endpoint, name, answer }: &Row) -> Vec<String> {
         status.raft_applied_index.to_string(),
         header.revision.to_string(),
         status.errors.join("; "),
-        name.clone(),
+        row.name().to_owned(),
     ]
 }
 
 /// Returns the JSON of etcdctl's `endpoint status`, or an error if the member did not answer.
-fn to_json(Row { endpoint, name, answer }: &Row) -> Value {
+fn to_json(row @ Row { endpoint, member, answer }: &Row) -> Value {
+    let (name, id) = (row.name(), member.as_ref().map(|member| member.id));
     match answer {
         Ok(status) => {
             let header = status.header.unwrap_or_default();
@@ -188,6 +234,6 @@ fn to_json(Row { endpoint, name, answer }: &Row) -> Value {
                 },
             })
         }
-        Err(error) => json!({ "Endpoint": endpoint, "Name": name, "Error": error }),
+        Err(error) => json!({ "Endpoint": endpoint, "Name": name, "ID": id, "Error": error }),
     }
 }

@@ -8,17 +8,21 @@ use clap::Args;
 use etcd_api::holdfast::prefix_row::Kind;
 use etcd_api::holdfast::usage_client::UsageClient;
 use etcd_api::holdfast::{Amount, PrefixRow, PrefixesRequest, PrefixesResponse};
+use settings::escaped;
 use tonic::{Code, Status};
 
 use crate::client::{Client, rpc};
 use crate::output::fields::Fields;
 use crate::output::json::{self, Object, base64};
 use crate::output::{Format, Printer};
-use crate::quoting::quoted;
+use crate::quoting::{hex, quoted};
 use crate::range::bytes;
 use crate::table;
 
 const HEADINGS: [&str; 5] = ["PREFIX", "KEYS", "LIVE", "HISTORY", "WRITES"];
+
+/// Most characters of a prefix in the table. The other formats have all of them.
+const PREFIX_CHARS_MAX: usize = 64;
 
 #[derive(Args, Debug)]
 pub(super) struct Usage {
@@ -35,24 +39,38 @@ impl Usage {
     pub(super) async fn run(self, client: &mut Client, out: &mut Printer<'_>) -> Result<()> {
         let prefix = self.prefix.as_ref().map(bytes).unwrap_or_default();
         let request = PrefixesRequest { prefix, rows: self.rows, one_level: false };
-        let is_unknown = |status: &Status| status.code() == Code::Unimplemented;
+        let code = |error: &anyhow::Error| error.downcast_ref().map(Status::code);
         let usage = match rpc!(client, Local, UsageClient.prefixes(request)) {
-            Err(error) if error.downcast_ref().is_some_and(is_unknown) => {
+            Err(error) if code(&error) == Some(Code::Unimplemented) => {
                 bail!("{} runs etcd or an older Holdfast: upgrade it first", client.endpoint())
+            }
+            Err(error) if code(&error) == Some(Code::PermissionDenied) => {
+                bail!("permission denied: give a --prefix of which the user may read all keys")
             }
             usage => usage?,
         };
-        let mut rows = Vec::from_iter(usage.rows.iter().map(|row| cells(label(row), row.amount)));
+        let is_hex = out.is_hex;
+        let rows = |chars_max| {
+            Vec::from_iter(usage.rows.iter().map(|row| {
+                let text = if is_hex { hex(&row.prefix) } else { readable(&row.prefix) };
+                cells(label(&shortened(text, chars_max), row.kind()), row.amount)
+            }))
+        };
         match out.chosen.unwrap_or(Format::Table) {
             Format::Json => writeln!(out, "{}", to_json(&usage))?,
-            Format::Simple => table::print_lines(out, &rows)?,
+            Format::Simple => table::print_lines(out, &rows(usize::MAX))?,
             Format::Fields => out.fields(|fields| usage.rows.iter().fold(fields, to_fields))?,
             Format::Table => {
-                rows.push(cells("total".to_owned(), usage.total));
-                table::print(out, &HEADINGS, &rows)?;
+                table::print(out, &HEADINGS, &rows(PREFIX_CHARS_MAX))?;
+                let total = usage.total.unwrap_or_default();
                 writeln!(
                     out,
-                    "History and writes count from revision {}. The latest is {}.",
+                    "Total: {} keys, {} live, {} of history, {} writes.\n\
+                     History and writes count from revision {}. The latest is {}.",
+                    total.keys,
+                    table::size(total.live_bytes),
+                    table::size(total.history_bytes),
+                    total.writes,
                     usage.compacted_revision.max(1),
                     usage.revision
                 )?;
@@ -62,11 +80,24 @@ impl Usage {
     }
 }
 
-fn label(row: &PrefixRow) -> String {
-    let text = str::from_utf8(&row.prefix).map_or_else(|_| quoted(&row.prefix), str::to_owned);
-    match row.kind() {
+fn readable(prefix: &[u8]) -> String {
+    str::from_utf8(prefix).map_or_else(|_| quoted(prefix), |text| escaped(text).into_owned())
+}
+
+/// Leaves out the middle of a text that is too long. Its ends tell it from others.
+fn shortened(text: String, chars_max: usize) -> String {
+    let chars = Vec::from_iter(text.chars());
+    if chars.len() <= chars_max {
+        return text;
+    }
+    let (begin, end) = (&chars[..chars_max / 2], &chars[chars.len() - chars_max / 2..]);
+    begin.iter().chain(&['…']).chain(end).collect()
+}
+
+fn label(text: &str, kind: Kind) -> String {
+    match kind {
         Kind::Prefix => format!("{text}*"),
-        Kind::Key => text,
+        Kind::Key => text.to_owned(),
         Kind::Others => format!("{text}* (others)"),
     }
 }
