@@ -93,9 +93,6 @@ pub(crate) fn run(
 ) -> Option<Result<u8>> {
     let first = words.first()?;
     let root = member_flags::with_all(command());
-    if first == completions::REQUEST {
-        return Some(completions::answer(&root, &words[1..], out));
-    }
     // The flags of a member count here, so that `--name get` is no command.
     let located = locate(&root, words);
     if located.path.is_empty() && located.wants_help && located.unknown.is_none() {

@@ -300,5 +300,4 @@ fn completions_and_manual_page_have_commands_and_flags_of_a_member() {
     for part in [".TH HOLDFAST 1", "holdfast snapshot save", r"\-\-quota\-backend", r"\-\-cacert"] {
         assert!(page.contains(part), "{part}");
     }
-    assert_eq!(run_words(&["__complete", "snapshot", "s"]).unwrap(), "save\nstatus\n");
 }
