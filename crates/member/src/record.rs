@@ -22,6 +22,10 @@ const RECENT_MAX: usize = 128;
 /// Number of elections whose events are kept.
 const ELECTIONS_MAX: usize = 20;
 
+/// Number of losses of a leader that are kept for an election. When a network heals, old heartbeats
+/// make a member find and lose its leader again.
+const ONSETS_MAX: usize = 3;
+
 /// Numbers of events that are kept before and after the loss of a leader.
 const AROUND_LOSS: (usize, usize) = (16, 24);
 
@@ -37,7 +41,7 @@ struct Entry {
 }
 
 /// Events around an important one.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Excerpt {
     entries: Vec<Arc<Entry>>,
     /// Number of further events that it takes.
@@ -50,8 +54,8 @@ pub(crate) struct Record {
     started: Duration,
     len: u64,
     recent: VecDeque<Arc<Entry>>,
-    /// The events around the last loss of a leader, until the next term commits.
-    onset: Excerpt,
+    /// The events around the last losses of a leader, until the next term commits.
+    onsets: VecDeque<Excerpt>,
     elections: VecDeque<Excerpt>,
     /// Start of a slow sync that has not ended.
     syncing_since: Option<Duration>,
@@ -72,7 +76,7 @@ impl Record {
             started,
             len: 0,
             recent: VecDeque::new(),
-            onset: Excerpt::default(),
+            onsets: VecDeque::new(),
             elections: VecDeque::new(),
             syncing_since: None,
         }
@@ -99,19 +103,21 @@ impl Record {
         let kind = event.kind();
         let entry = Arc::new(Entry { number: self.len, at, event });
         self.len += 1;
-        self.onset.offer(&entry);
-        if let Some(election) = self.elections.back_mut() {
-            election.offer(&entry);
+        for excerpt in self.onsets.iter_mut().chain(self.elections.back_mut()) {
+            excerpt.offer(&entry);
         }
         if self.recent.len() == RECENT_MAX {
             self.recent.pop_front();
         }
         self.recent.push_back(entry);
         if kind == Kind::LeaderLost {
-            self.onset = self.excerpt(AROUND_LOSS);
+            if self.onsets.len() == ONSETS_MAX {
+                self.onsets.pop_front();
+            }
+            self.onsets.push_back(self.excerpt(AROUND_LOSS));
         } else if kind == Kind::TermCommitted {
             let mut election = self.excerpt(AROUND_COMMIT);
-            election.entries.extend(std::mem::take(&mut self.onset).entries);
+            election.entries.extend(self.onsets.drain(..).flat_map(|onset| onset.entries));
             if self.elections.len() == ELECTIONS_MAX {
                 self.elections.pop_front();
             }
@@ -127,7 +133,7 @@ impl Record {
 
     /// Returns all events that are kept, with their ages.
     pub(crate) fn read(&self, member_id: u64, now: Duration) -> api::Record {
-        let excerpts = self.elections.iter().chain([&self.onset]);
+        let excerpts = self.elections.iter().chain(&self.onsets);
         let entries = excerpts.flat_map(|excerpt| &excerpt.entries).chain(&self.recent);
         let entries: BTreeMap<u64, &Entry> =
             entries.map(|entry| (entry.number, &**entry)).collect();
@@ -172,6 +178,7 @@ mod tests {
         push(&mut record, Kind::Disconnected, 1, 1);
         push(&mut record, Kind::LeaderLost, 1, 1);
         push(&mut record, Kind::Sent, 2, 10_000);
+        push(&mut record, Kind::LeaderLost, 1, 1);
         push(&mut record, Kind::TermCommitted, 2, 1);
         push(&mut record, Kind::Pause, 2, 1);
         // A member that loses and finds the same leader again and again.
@@ -180,7 +187,7 @@ mod tests {
             push(&mut record, Kind::LeaderLost, 2, 1);
         }
         assert_eq!(terms(&record, Kind::Disconnected), [1]);
-        assert_eq!(terms(&record, Kind::LeaderLost)[0], 1);
+        assert_eq!(terms(&record, Kind::LeaderLost)[..2], [1, 1]);
         assert_eq!(terms(&record, Kind::TermCommitted), [2]);
         assert_eq!(terms(&record, Kind::Pause), [2]);
         assert!(terms(&record, Kind::Sent).len() < 300);

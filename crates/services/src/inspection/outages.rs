@@ -92,8 +92,19 @@ fn gap(record: &Record, previous: u64, next: u64) -> Option<Gap> {
     let losses = || of_kind(record, Kind::LeaderLost).filter(|loss| loss.term < next);
     // Leaders of later terms have committed nothing.
     let term = losses().map(|loss| loss.term).find(|term| previous <= *term)?;
-    // It may have lost and found that leader before.
-    let loss = losses().rfind(|loss| loss.term == term)?;
+    // It may have lost and found that leader before. When a network heals, old heartbeats arrive,
+    // so a contact that ends at once does not count.
+    let mut losses = losses().filter(|loss| loss.term == term).rev();
+    let mut loss = losses.next()?;
+    for earlier in losses {
+        let mut roles = of_kind(record, Kind::Role);
+        let found =
+            roles.find(|role| role.peer == loss.peer && role.age_micros < earlier.age_micros);
+        if found.is_none_or(|found| SLACK < found.age_micros.saturating_sub(event_span(loss).0)) {
+            break;
+        }
+        loss = earlier;
+    }
     let (from, _) = event_span(loss);
     // After a pause, a member reads old messages as if they were new.
     let is_stale = |pause: &RecordedEvent| pause.age_micros.abs_diff(from) < SLACK / 10;
@@ -236,6 +247,28 @@ impl Evidence<'_> {
         ends.map(|(_, event)| event.peer).collect()
     }
 
+    /// Returns the voters whose records are gone, and to which the member that saw a gap had no
+    /// connection soon after it began.
+    fn ended(&self, gap: &Gap) -> Vec<u64> {
+        let soon = gap.from.saturating_sub(CLOSED_WITHIN).max(gap.until);
+        let was_disconnected = |voter: u64| {
+            let changes = self.events().filter(|(member, event)| {
+                let is_change = matches!(event.kind(), Kind::Connected | Kind::Disconnected);
+                is_change && *member == gap.member && event.peer == voter
+            });
+            let changes = changes.map(|(_, event)| event).filter(|event| soon <= event.age_micros);
+            let (during, before): (Vec<_>, Vec<_>) =
+                changes.partition(|event| event.age_micros <= gap.from);
+            before.last().into_iter().chain(&during).any(|event| event.kind() == Kind::Disconnected)
+        };
+        let voters = self.voters.iter().copied();
+        voters
+            .filter(|voter| {
+                self.record_since(*voter, gap.from).is_none() && was_disconnected(*voter)
+            })
+            .collect()
+    }
+
     /// Returns the members that were paused, or waited for their disk, while a gap began.
     fn held_up(&self, gap: &Gap, kind: Kind) -> BTreeSet<u64> {
         let window = (gap.from, gap.from.saturating_sub(SLACK).max(gap.until));
@@ -256,7 +289,13 @@ impl Evidence<'_> {
         }
         let has_record = self.record_since(gap.leader, gap.from).is_some();
         if !has_record && self.closed(gap, None).contains(&gap.leader) {
-            return (Cause::LeaderEnded, leader);
+            let ended = self.ended(gap);
+            let is_majority = self.blocking_len() <= ended.len();
+            return if is_majority {
+                (Cause::MajorityEnded, ended)
+            } else {
+                (Cause::LeaderEnded, leader)
+            };
         }
         // A sync seems slow while its process is paused, so pauses come first.
         for (kind, cause) in [(Kind::Pause, Cause::Paused), (Kind::SlowSync, Cause::SlowDisk)] {

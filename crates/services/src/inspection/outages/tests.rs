@@ -17,6 +17,7 @@ fn event(text: &str) -> RecordedEvent {
         "commit" => (Kind::TermCommitted, Message::NoMessage),
         "lost" => (Kind::LeaderLost, Message::NoMessage),
         "closed" => (Kind::Disconnected, Message::NoMessage),
+        "connected" => (Kind::Connected, Message::NoMessage),
         "transfer" => (Kind::Transfer, Message::NoMessage),
         "sync" => (Kind::SlowSync, Message::NoMessage),
         "pause" => (Kind::Pause, Message::NoMessage),
@@ -100,6 +101,21 @@ fn member_that_was_cut_off_alone_makes_no_outage_and_no_longer_one() {
 }
 
 #[test]
+fn old_heartbeats_after_a_partition_do_not_shorten_it() {
+    let follower =
+        |found: u64| format!("17300 lost 1 1 700, 17300 role 0 1, {found} role 1 1, {WINS}");
+    let leader = "17000 lost 1 1 1000, 17000 role 0 1, 9190 role 2 2, 9190 commit 2 2";
+    let healed = follower(10_010);
+    assert_eq!(outages(3, &[leader, &healed, ""]), ["18000+8800 Over ConnectionLost[1] to 2[3]"]);
+    assert_eq!(outages(3, &["", &healed, ""]), ["18000+8800 Over LeaderSilent[1] to 2[3]"]);
+    // Here the leader was back for five seconds.
+    assert_eq!(
+        outages(3, &["", &follower(15_000), ""]),
+        ["10000+800 Over LeaderSilent[1] to 2[3]"]
+    );
+}
+
+#[test]
 fn one_follower_of_five_members_is_no_majority() {
     let stays = "9400 lost 1 1 0, 9400 role 2 2, 9190 commit 2 2";
     assert_eq!(outages(5, &["", WINS, stays]), ["10000+800 Over LeaderSilent[1] to 2[3]"]);
@@ -127,6 +143,26 @@ fn followers_that_end_cost_the_majority() {
         outages(3, &[leader, "", restarted]),
         ["10000+8000 Over MajorityEnded[2, 3] to 1[]"]
     );
+}
+
+#[test]
+fn leader_that_ends_with_a_follower_costs_the_majority() {
+    let survivor = |follower: &str, later: &str| {
+        let lost = "9950 closed 1 1, 9900 lost 1 1 100, 9900 role 0 1";
+        outages(3, &["", &format!("{follower}, {lost}, {later}"), ""])
+    };
+    let (elects, majority) = ("2000 role 2 2, 2000 commit 2 2", "MajorityEnded[1, 3]");
+    for follower in ["9960 closed 3 1", "90000 closed 3 1"] {
+        assert_eq!(survivor(follower, "-"), [format!("10000+10000 Unconfirmed {majority} to 0[]")]);
+        let returns = format!("8000 connected 3 1, {elects}");
+        assert_eq!(survivor(follower, &returns), [format!("10000+8000 Over {majority} to 2[]")]);
+    }
+    // The follower was back before, and ends again only after the election.
+    let found = survivor(
+        "90000 closed 3 1, 80000 connected 3 1",
+        "9800 commit 2 2, 9700 closed 3 2, 9600 role 2 2",
+    );
+    assert_eq!(found, ["10000+200 Over LeaderEnded[1] to 2[]"]);
 }
 
 #[test]
