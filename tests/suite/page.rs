@@ -3,7 +3,7 @@
 mod browser;
 mod calls;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use etcd_api::authpb::{Permission, permission};
 use etcd_api::etcdserverpb as pb;
 use serde_json::json;
@@ -113,6 +113,12 @@ fn keys_and_values_stay_text_on_a_phone() {
         browser.until_text("pre", MARKUP_VALUE)?;
         browser.until_text("pre", "first")?;
         browser.until(is_intact)?;
+        client.put(MARKUP_KEY, "third").await?;
+        browser.enter(".changed button", "Show the latest")?;
+        browser.until_text("pre", "third")?;
+        client.put("/app/added", "v").await?;
+        browser.enter(".search button", "List")?;
+        browser.until_text(".key-list a", "added")?;
 
         browser.enter(".key-list a", r"\xff\x00\\\xe2\x80\xaeä")?;
         browser.until_text("pre", "000060  fe fe fe fe ")?;
@@ -121,6 +127,34 @@ fn keys_and_values_stay_text_on_a_phone() {
         browser.enter(".key-list a", "value")?;
         browser.enter("button", "Show all")?;
         browser.until_text("pre", "xthe end")
+    });
+}
+
+#[test]
+fn page_names_a_silent_source_and_a_member_that_has_not_started() {
+    if !has_browser() {
+        return;
+    }
+    run(async {
+        let mut source = start(1, &[])?;
+        let client = source.client(source.leader().await?)?;
+        let copy = start(1, &[&format!("--follow={}", source.client_url(0))])?;
+        let mut browser = Browser::start()?;
+        browser.open(&format!("{}/ui/", copy.client_url(0)))?;
+        browser.until_text(".notice", "a copy of another one. It takes no writes")?;
+
+        // Nothing listens on this port of the source's own address.
+        let url = format!("{}:1", source.peer_url(0).rsplit_once(':').context("no port")?.0);
+        let add = pb::MemberAddRequest { peer_ur_ls: vec![url.clone()], is_learner: true };
+        client.cluster().member_add(add).await?;
+        browser.open(&format!("{}/ui/", source.client_url(0)))?;
+        for text in ["has not started yet", "learner", &url] {
+            browser.until_text(".member.unreached", text)?;
+        }
+
+        source.kill(0);
+        browser.open(&format!("{}/ui/", copy.client_url(0)))?;
+        browser.until_text(".notice.bad", "The source does not answer")
     });
 }
 

@@ -76,13 +76,12 @@ impl InspectionService {
     ) -> Result<api::OverviewResponse, Status> {
         let (published, viewer) = self.admit(&request).await?;
         let members = self.inspector.states(&published).await.into_iter().map(|(id, state)| {
+            let known = published.members.get(&id).cloned().unwrap_or_default();
             api::MemberOverview {
                 id,
-                name: published
-                    .members
-                    .get(&id)
-                    .map(|known| known.name.clone())
-                    .unwrap_or_default(),
+                has_started: state.is_ok() || !known.client_urls.is_empty(),
+                name: known.name,
+                peer_urls: known.peer_urls,
                 is_learner: published.is_learner(id),
                 reach: state.as_ref().err().copied().unwrap_or(api::Reach::Answered).into(),
                 state: state.ok(),
@@ -97,7 +96,13 @@ impl InspectionService {
             Some(api::RaisedAlarm { member_id: *member_id, name: name.to_owned() })
         });
         let identity = self.admission.handle().identity();
+        let mirror = self.admission.mirror();
+        let lag = mirror.map_or_else(|| follow::lag_of(&published), |mirror| mirror.lag());
+        let is_about_to_copy = mirror.is_some() && lag.state == api::FollowState::NotFollowing;
+        let follow_state = if is_about_to_copy { api::FollowState::Copying } else { lag.state };
         Ok(api::OverviewResponse {
+            follow_state: follow_state.into(),
+            follow_lag_micros: lag.age.map(member::micros),
             cluster_id: identity.cluster_id,
             member_id: identity.member_id,
             members: members.collect(),

@@ -1,6 +1,17 @@
 /** The view of the cluster at a glance. */
 
-import { age, count, hex, listed, moment, namer, number, percent, size } from "./format.js";
+import {
+  age,
+  count,
+  hex,
+  listed,
+  moment,
+  nameText,
+  namer,
+  number,
+  percent,
+  size,
+} from "./format.js";
 import { beginning, cause, length, timelineFor } from "./outages.js";
 import { WINDOW, latency, series } from "./rates.js";
 import { link, meter, muted, patch, withAttributes } from "./widgets.js";
@@ -10,6 +21,7 @@ const NEARLY_FULL = 0.8;
 
 const UNREACHED = {
   NOT_CONNECTED: ["not connected", "This page's member has no connection to it."],
+  NOT_STARTED: ["not started", "It was added, but has not started yet."],
   NO_ANSWER: ["no answer", "It is connected, but did not answer within a second."],
   OLDER_VERSION: ["older version", "It answers, but its version does not report its state."],
 };
@@ -17,6 +29,15 @@ const UNREACHED = {
 const ALARMS = {
   NOSPACE: "The quota is used up, so only reads and deletions work. See Storage for what fills it.",
   CORRUPT: "The members' data differs, or a copy was promoted, so requests are refused.",
+};
+
+/** What a copy of another cluster does, by its state. */
+const FOLLOWING = {
+  COPYING: ["warn", "Its first copy is not complete, so it serves no keys yet."],
+  FOLLOWING: ["muted", "It takes no writes of its own."],
+  CUT_OFF: ["bad", "The source does not answer: see holdfast follow status."],
+  COPYING_AGAIN: ["warn", "It was too far behind, and copies the source again."],
+  PARTED: ["bad", "It has stopped following: see holdfast follow status."],
 };
 
 export function open(root) {
@@ -60,7 +81,10 @@ function show(root, overview, timeline) {
 
 function headline({ overview, name, members, term, leaderId }, timeline) {
   const answering = members.filter(({ state, reach }) => state || reach === "OLDER_VERSION").length;
-  const isWhole = answering === members.length && !overview.alarms;
+  const isWhole =
+    answering === members.length &&
+    !overview.alarms &&
+    FOLLOWING[overview.follow_state]?.[0] !== "bad";
   const mood = leaderId ? (isWhole ? "good" : "warn") : "bad";
   const title = leaderId ? `${name(leaderId)} leads in term ${term}` : "No leader is known";
   const facts = `${answering} of ${Words.counted(members.length, "member")} in reach`;
@@ -98,6 +122,13 @@ function notices({ overview, name, members }) {
   }
   for (const { id } of members.filter(({ state }) => state?.has_shortage)) {
     notice(`${name(id)} lacks disk space or another resource. `, "Its log says which.");
+  }
+  if (Object.hasOwn(FOLLOWING, overview.follow_state ?? "")) {
+    const [mood, text] = FOLLOWING[overview.follow_state];
+    const lag = overview.follow_lag_micros;
+    const title = element("b", "", "This cluster is a copy of another one. ");
+    const old = lag === undefined ? "" : ` The data here is ${age(lag)} old.`;
+    found.push(element("p", `notice ${mood}`, title, text, old));
   }
   return found;
 }
@@ -180,7 +211,9 @@ function backup({ leading }) {
   return tile(title, value, isFailing ? failing : fine);
 }
 
-function memberCard({ id, state, reach, is_learner: isLearner }, cluster) {
+function memberCard(member, cluster) {
+  const { id, state, is_learner: isLearner, peer_urls: urls = [] } = member;
+  const reach = member.has_started ? member.reach : "NOT_STARTED";
   const { overview, name, leading, leaderId } = cluster;
   const role = state && isLearner ? "learner" : (state?.role ?? UNREACHED[reach]?.[0] ?? "unknown");
   const tag = element("span", `tag ${state || reach === "OLDER_VERSION" ? "" : "bad"}`, role);
@@ -190,7 +223,9 @@ function memberCard({ id, state, reach, is_learner: isLearner }, cluster) {
   const behind =
     lag && `${count(lag.lag_entries)} ${lag.lag_entries === "1" ? "entry" : "entries"}`;
   const lagRow = ["Lag", id === leaderId ? "leads" : (behind ?? "unknown")];
-  const rows = state ? stateRows(id, state, lagRow, cluster) : [lagRow];
+  const kindRow = ["Kind", isLearner ? "learner" : "voter"];
+  const rows = state ? stateRows(id, state, lagRow, cluster) : [kindRow, lagRow];
+  rows.push(["Peer URL", urls.map(nameText).join(" ")]);
   const made = element(
     "section",
     `card member ${state ? "" : "unreached"}`,

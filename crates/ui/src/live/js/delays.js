@@ -18,8 +18,9 @@ export function open(root) {
       const silent = overview.members.filter(
         ({ id }) => !members.some((one) => one.member_id === id),
       );
+      const names = silent.map(({ id }) => name(id)).join(", ");
       const notes = [
-        silent.length > 0 && `Without ${silent.map(({ id }) => name(id)).join(", ")}.`,
+        names && `No data from ${names}: out of reach, or an older version.`,
         !overview.readable_prefixes?.includes("") && "Only keys that you may read are shown.",
       ];
       const all = (list) =>
@@ -44,7 +45,7 @@ export function open(root) {
 const keys = (span) => (span ? element("span", "key", spanText(span)) : muted("none"));
 
 function requests(rows) {
-  if (rows.length === 0) return empty("No request was slow since the members started.");
+  if (rows.length === 0) return empty("The members that answer report no slow request.");
   rows.sort((a, b) => number(a.age_micros) - number(b.age_micros));
   const cells = (row) => [
     keys(row.keys),
@@ -58,7 +59,7 @@ function requests(rows) {
 }
 
 function watchers(rows) {
-  if (rows.length === 0) return empty("No watcher lags.");
+  if (rows.length === 0) return empty("The members that answer report no watcher that lags.");
   rows.sort((a, b) => number(b.revisions) - number(a.revisions));
   const cells = (row) => [
     keys(row.keys),

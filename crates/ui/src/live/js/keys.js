@@ -32,12 +32,23 @@ const TIMEOUT = 60_000;
 /** Length of a binary value up to which it is shown, in bytes. A download has all of it. */
 const DUMP_MAX = 64 * 1024;
 
+/** Shortest time between two checks whether the open key has changed, in milliseconds. */
+const CHECK_INTERVAL = 3000;
+
 export function open(root, first) {
-  const [list, detail] = [element("div", "key-list"), element("div", "key-detail")];
+  const detail = element("div", "key-detail");
+  let list = element("div", "key-list");
   const revision = muted();
-  const listCard = card("Keys", revision, search(first.prefix), crumbs("keys", first.prefix), list);
+  const listCard = card(
+    "Keys",
+    revision,
+    search(first.prefix, reload),
+    crumbs("keys", first.prefix),
+    list,
+  );
   root.append(element("div", "browser", listCard, detail));
   let selected = "";
+  let shown;
 
   function mark() {
     const href = address("keys", { prefix: first.prefix, key: selected });
@@ -52,22 +63,34 @@ export function open(root, first) {
   function select({ key }) {
     selected = key;
     mark();
-    detail.replaceChildren(
-      key ? history(key) : empty("Choose a key to see its value and history."),
-    );
+    shown = key ? history(key, reload) : undefined;
+    detail.replaceChildren(shown?.box ?? empty("Choose a key to see its value and history."));
     if (key) detail.scrollIntoView({ block: "nearest" });
   }
 
-  paged(list, "More keys", async (from) => {
+  async function loadPage(from) {
     const page = await call("keys", { prefix: btoa(first.prefix), from });
-    revision.textContent = `Revision ${count(page.revision)}`;
+    revision.textContent = `As of revision ${count(page.revision)}`;
     const rows = (page.rows ?? []).map((row) => keyRow(row, first.prefix));
     setTimeout(mark);
     const none = "No key that you may read has this prefix.";
     return { rows: rows.length > 0 || from ? rows : [empty(none)], next: page.next };
-  });
-  select(first);
+  }
+
+  function reload() {
+    // A page that is still on its way goes to the old list.
+    const fresh = element("div", "key-list");
+    list.replaceWith(fresh);
+    list = fresh;
+    paged(list, "More keys", loadPage);
+    select({ key: selected });
+  }
+
+  selected = first.key;
+  reload();
   return {
+    update: ({ members, member_id: own }) =>
+      shown?.check(members.find(({ id }) => id === own)?.state?.revision),
     /** Keeps the list if only the key changes. */
     move(place) {
       if (place.prefix !== first.prefix) return false;
@@ -101,7 +124,8 @@ async function paged(box, label, load, from) {
   }
 }
 
-function search(prefix) {
+/** Creates the field for a prefix. Asking for the same prefix calls `reload`. */
+function search(prefix, reload) {
   const input = withAttributes(element("input", "key"), {
     "aria-label": "Prefix of keys",
     placeholder: "Prefix; \\xNN for any byte",
@@ -112,7 +136,9 @@ function search(prefix) {
   const form = element("form", "search", input, element("button", "", "List"));
   form.addEventListener("submit", (event) => {
     event.preventDefault();
-    location.hash = address("keys", { prefix: parseKey(input.value) });
+    const wanted = parseKey(input.value);
+    if (wanted === prefix) reload();
+    else location.hash = address("keys", { prefix: wanted });
   });
   return form;
 }
@@ -130,11 +156,16 @@ function keyRow(row, prefix) {
     : link(address("keys", { prefix, key }), "", label, muted(size(row.value_bytes)));
 }
 
-function history(key) {
+/** Shows the versions of a key. They stay as they are while the reader looks at them. */
+function history(key, reload) {
   const versions = element("div", "versions");
+  /** The revision of the first version that is shown, as long as that is the latest. */
+  let latest;
+  let checked = { revision: undefined, at: performance.now() };
   paged(versions, "Older versions", async (revision) => {
     const page = await call("history", { key: btoa(key), revision });
     const found = page.versions ?? [];
+    if (!revision) latest = found[0]?.revision ?? "";
     const rows = found.map((one, place) => version(key, one, !revision && place === 0));
     if (page.more) return { rows, next: String(BigInt(found.at(-1).revision) - 1n) };
     if (found.length === 0 && !revision) rows.push(empty("This key does not exist."));
@@ -145,7 +176,25 @@ function history(key) {
     }
     return { rows, next: undefined };
   });
-  return card(element("span", "key", keyText(key)), "", versions);
+
+  /** Says so if the key has changed. `revision` is the member's. */
+  async function check(revision) {
+    const isDue = revision !== checked.revision && performance.now() - checked.at > CHECK_INTERVAL;
+    if (latest === undefined || !isDue) return;
+    checked = { revision, at: performance.now() };
+    // The user may have lost the permission. Loading again then says so.
+    const page = await call("history", { key: btoa(key) }).catch((error) => {
+      if (error.code === undefined) throw error;
+      return {};
+    });
+    if ((page.versions?.[0].revision ?? "") === latest) return;
+    latest = undefined;
+    versions.querySelector(".latest")?.remove();
+    const show = button("", reload, "Show the latest");
+    versions.before(element("p", "notice warn changed", "This key has changed.", show));
+  }
+
+  return { box: card(element("span", "key", keyText(key)), "", versions), check };
 }
 
 function version(key, found, isLatest) {
@@ -155,7 +204,7 @@ function version(key, found, isLatest) {
   }
   const facts = [`version ${count(found.version)}`, size(found.value_bytes)];
   if (found.lease) facts.push(`lease ${hex(found.lease)}`);
-  const tag = isLatest ? element("span", "tag", "latest") : "";
+  const tag = isLatest ? element("span", "tag latest", "latest") : "";
   const body = element("div", "", ...value(bytes(found.value), number(found.value_bytes)));
   const whole = (use) => async () => {
     try {

@@ -146,7 +146,7 @@ function addUnrecorded({ add, time, member: lane }, id, { records, outages, olde
     state,
   } of outages) {
     if (cause?.endsWith("_ENDED") && suspects.includes(id)) {
-      facts.push([number(age), { kind: "crash", text: "probably ends about now" }]);
+      facts.push([number(age), { kind: "crash", text: "has probably ended by now" }]);
     } else if (old === id && (next || state)) {
       facts.push([number(age), { kind: "unknown" }]);
     }
