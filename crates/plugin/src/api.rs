@@ -17,8 +17,11 @@ use tokio::time::{Instant, sleep};
 use crate::change::dropped_field;
 use crate::cluster::Cluster;
 use crate::flags::Connection;
+use crate::moment::Clock;
 use crate::output::note;
 use crate::text::paragraph;
+
+pub(crate) use config::kubeconfig;
 
 /// Name of the plugin as a field manager. Flux removes fields whose manager begins with `kubectl`.
 const MANAGER: &str = "raft-plugin";
@@ -164,6 +167,15 @@ impl Kubernetes {
         config.read_timeout = limit;
         let client = if limit.is_some() { client(config)? } else { streams.clone() };
         Ok(Kubernetes { client, streams, namespace, flags: config::for_suggestions(flags) })
+    }
+
+    /// Returns the clock of the API server, or this machine's if it does not tell its time.
+    pub(crate) async fn clock(&self) -> Clock {
+        let request = http::Request::get("/version").body(Vec::new().into());
+        let answer = self.client.send(request.expect("the path is valid")).await.ok();
+        let date =
+            answer.as_ref().and_then(|it| it.headers().get(http::header::DATE)?.to_str().ok());
+        Clock::of(date, jiff::Timestamp::now())
     }
 
     /// Returns the API for a built-in kind in the namespace.

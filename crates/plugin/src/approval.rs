@@ -13,6 +13,9 @@ use crate::text::quoted;
 /// Number of failed Jobs after which waiting for a revert has no point.
 const FAILURES_MAX: u32 = 2;
 
+/// Number of ranges that the status lists at most. There may be older ones then.
+const LISTED_RANGES_MAX: usize = 50;
+
 /// Where a revert or a recovery stands.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
@@ -116,6 +119,12 @@ pub(crate) fn request_revert(cluster: &Cluster, request: &RevertRequest) -> Resu
         cluster.name(),
         cluster.command("status")
     );
+    let ranges = &cluster.status.backup.ranges;
+    if let Some((time, first)) = request.time.zip(ranges.first()) {
+        let (from, backups) = (first.from, cluster.command("backups"));
+        let may_be_covered = from <= time || ranges.len() >= LISTED_RANGES_MAX;
+        ensure!(may_be_covered, "the backups begin at {from}, after {time}: see {backups}");
+    }
     let revert = json!({
         "time": request.time,
         "revision": request.revision,

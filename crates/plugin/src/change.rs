@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Backup, Cluster, Condition};
 use crate::flags::Restore;
 use crate::quorum::{Downtime, Refusal};
 
@@ -74,7 +74,13 @@ pub(crate) struct Copy {
     pub(crate) warnings: Vec<String>,
 }
 
-pub(crate) fn copy(source: &Cluster, flags: &Restore) -> Result<Copy> {
+/// `at` is the moment of `flags`, and `backups` are the RaftBackups of the namespace.
+pub(crate) fn copy(
+    source: &Cluster,
+    flags: &Restore,
+    at: Option<Timestamp>,
+    backups: Option<&[Backup]>,
+) -> Result<Copy> {
     source.ensure_backups()?;
     let (name, new) = (source.name(), &flags.new);
     let revert = source.command("revert");
@@ -100,17 +106,20 @@ pub(crate) fn copy(source: &Cluster, flags: &Restore) -> Result<Copy> {
     if has_role && source.field("/podTemplate/serviceAccountName").is_none() {
         warnings.push(format!("the cloud's role must also trust the ServiceAccount {new}"));
     }
-    let ranges = source.ranges();
-    if let Some(at) = flags.at
-        && !ranges.iter().any(|range| range.from <= at && (range.growing || at <= range.until))
-    {
-        let backups = source.command("backups");
-        warnings.push(format!("{at} is not among the restorable moments that {backups} shows"));
+    warnings.extend(at.and_then(|at| source.doubt_about(at)));
+    if let Some((wanted, backups)) = flags.backup.as_ref().zip(backups) {
+        let is_it = |it: &Backup| it.metadata.name == *wanted && it.spec.cluster == name;
+        if !backups.iter().any(|it| is_it(it) && it.complete().is_some_and(Condition::is_true)) {
+            warnings.push(format!(
+                "{name} has no complete RaftBackup {wanted}: this works only if its snapshot is \
+                 still kept"
+            ));
+        }
     }
     spec["replicas"] = json!(flags.replicas.or(source.size()).context("add --replicas")?);
     spec["restore"] = json!({
         "cluster": name,
-        "time": flags.at,
+        "time": at,
         "revision": flags.revision.map(|revision| revision.to_string()),
         "backup": flags.backup,
         "acceptLoss": flags.accept_loss.then_some(true),

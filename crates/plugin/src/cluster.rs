@@ -280,6 +280,15 @@ impl Cluster {
         }
     }
 
+    /// Returns a warning if the status does not list a moment as restorable.
+    pub(crate) fn doubt_about(&self, at: Timestamp) -> Option<String> {
+        let covers = |range: &Range| range.from <= at && (range.growing || at <= range.until);
+        let is_listed = self.ranges().iter().any(covers);
+        let backups = self.command("backups");
+        (!is_listed)
+            .then(|| format!("{at} is not among the restorable moments that {backups} shows"))
+    }
+
     /// Returns the proposal of `spec.revert`, unless it is approved.
     pub(crate) fn revert_proposal(&self) -> Option<Proposal> {
         let revert = self.status.revert.as_ref().filter(|revert| !revert.finished)?;

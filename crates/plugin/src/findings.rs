@@ -135,6 +135,24 @@ impl Findings {
         Findings { passed: checks.all(|check| check.result != Verdict::Failed), sections }
     }
 
+    /// Says why no cluster was checked, if so. `namespace` is where they were looked for.
+    pub(crate) fn add_absence<T>(&mut self, clusters: &Read<Vec<T>>, namespace: Option<&str>) {
+        let mut section = Section::new("Clusters");
+        match (clusters, namespace) {
+            (Ok(clusters), _) if !clusters.is_empty() => return,
+            (Ok(_), Some(namespace)) => section.warn(
+                format!("there is no RaftCluster in namespace {namespace}"),
+                "if you expect one, choose its namespace with -n, or add -A",
+            ),
+            (Ok(_), None) => section.pass("there is no RaftCluster yet"),
+            (Err(cause), _) => {
+                section.fail(cause, "ask for the role view, or choose another namespace with -n");
+                self.passed = false;
+            }
+        }
+        self.sections.push(section);
+    }
+
     pub(crate) fn text(&self) -> String {
         let mut text = String::new();
         for Section { subject, checks } in &self.sections {

@@ -5,9 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgAction, Args, Parser, Subcommand, ValueEnum};
-use jiff::Timestamp;
 
-use crate::moment;
+use crate::moment::{self, Moment};
 
 /// Shows and steers Holdfast clusters on Kubernetes
 #[derive(Debug, Parser)]
@@ -128,6 +127,13 @@ pub(crate) struct Connection {
     pub(crate) request_timeout: Option<Duration>,
 }
 
+/// Reads a name, also in the form that `-o name` prints.
+fn cluster_name(text: &str) -> Result<String, std::convert::Infallible> {
+    let kinds = ["raft", "raftcluster", "raftclusters"];
+    let is_ours = |kind: &str| kinds.contains(&kind.split('.').next().unwrap_or_default());
+    Ok(text.split_once('/').filter(|(kind, _)| is_ours(kind)).map_or(text, |it| it.1).to_owned())
+}
+
 /// Format of the output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
@@ -186,6 +192,7 @@ pub(crate) struct Waiting {
 #[derive(Debug, Args)]
 pub(crate) struct Status {
     /// Name of the RaftCluster (default: list all)
+    #[arg(value_parser = cluster_name)]
     pub(crate) name: Option<String>,
     /// List the clusters of all namespaces
     #[arg(short = 'A', long, conflicts_with = "name")]
@@ -211,6 +218,7 @@ pub(crate) struct Status {
 #[derive(Debug, Args)]
 pub(crate) struct Check {
     /// Name of the RaftCluster (default: all in the namespace)
+    #[arg(value_parser = cluster_name)]
     pub(crate) name: Option<String>,
     /// Check the clusters of all namespaces
     #[arg(short = 'A', long, conflicts_with = "name")]
@@ -227,9 +235,10 @@ pub(crate) struct Check {
 #[derive(Debug, Args)]
 pub(crate) struct Caller {
     /// Name of the RaftCluster
+    #[arg(value_parser = cluster_name)]
     pub(crate) name: String,
-    /// Use the client certificate in this Secret and the rights of its user, instead of the
-    /// operator's
+    /// Use the certificate in this Secret, or of this entry of spec.clients, and the rights of its
+    /// user instead of the operator's
     #[arg(long)]
     pub(crate) secret: Option<String>,
 }
@@ -249,6 +258,7 @@ pub(crate) struct Ctl {
 #[derive(Debug, Args)]
 pub(crate) struct Env {
     /// Name of the RaftCluster
+    #[arg(value_parser = cluster_name)]
     pub(crate) name: String,
     /// Secret with the client certificate (default: that of the cluster)
     #[arg(long)]
@@ -288,6 +298,7 @@ pub(crate) struct Ui {
 #[derive(Debug, Args)]
 pub(crate) struct Lead {
     /// Name of the RaftCluster
+    #[arg(value_parser = cluster_name)]
     pub(crate) name: String,
     /// Pod or ordinal of the new leader (default: any other member that has caught up)
     pub(crate) member: Option<String>,
@@ -297,6 +308,7 @@ pub(crate) struct Lead {
 #[derive(Debug, Args)]
 pub(crate) struct Change {
     /// Name of the RaftCluster
+    #[arg(value_parser = cluster_name)]
     pub(crate) name: String,
     #[command(flatten)]
     pub(crate) waiting: Waiting,
@@ -328,6 +340,7 @@ pub(crate) struct Wake {
 #[derive(Debug, Args)]
 pub(crate) struct Backup {
     /// Name of the RaftCluster
+    #[arg(value_parser = cluster_name)]
     pub(crate) name: String,
     /// Name of the RaftBackup (default: the cluster's name and the time)
     pub(crate) backup: Option<String>,
@@ -344,6 +357,7 @@ pub(crate) struct Backup {
 #[derive(Debug, Args)]
 pub(crate) struct Backups {
     /// Name of the RaftCluster
+    #[arg(value_parser = cluster_name)]
     pub(crate) name: String,
     /// Output format
     #[arg(short, long)]
@@ -353,13 +367,14 @@ pub(crate) struct Backups {
 #[derive(Debug, Args)]
 pub(crate) struct Restore {
     /// Name of the RaftCluster whose backups are read
+    #[arg(value_parser = cluster_name)]
     pub(crate) name: String,
     /// Name of the new RaftCluster
     pub(crate) new: String,
     /// Moment to restore: 2026-12-18T03:00:00Z, a local time like 03:00, or 15m for that long ago
     /// (default: the latest)
-    #[arg(long, group = "state", value_name = "TIME", value_parser = moment::parse)]
-    pub(crate) at: Option<Timestamp>,
+    #[arg(long, group = "state", value_name = "TIME", value_parser = Moment::parse)]
+    pub(crate) at: Option<Moment>,
     /// Revision to restore
     #[arg(long, group = "state", value_parser = clap::value_parser!(i64).range(1..))]
     pub(crate) revision: Option<i64>,
@@ -399,11 +414,12 @@ pub(crate) struct Approval {
 #[derive(Debug, Args)]
 pub(crate) struct Revert {
     /// Name of the RaftCluster
+    #[arg(value_parser = cluster_name)]
     pub(crate) name: String,
     /// Moment to return to: 2026-12-18T03:00:00Z, a local time like 03:00, or 15m for that long
     /// ago (default: continue the revert that was requested before)
-    #[arg(long, group = "state", value_name = "TIME", value_parser = moment::parse)]
-    pub(crate) to: Option<Timestamp>,
+    #[arg(long, group = "state", value_name = "TIME", value_parser = Moment::parse)]
+    pub(crate) to: Option<Moment>,
     /// Revision to return to
     #[arg(long, group = "state", value_parser = clap::value_parser!(i64).range(1..))]
     pub(crate) revision: Option<i64>,
@@ -423,6 +439,7 @@ pub(crate) struct Revert {
 #[derive(Debug, Args)]
 pub(crate) struct Recover {
     /// Name of the RaftCluster
+    #[arg(value_parser = cluster_name)]
     pub(crate) name: String,
     /// Member whose machine is off for good, and never starts again with its data; can be repeated
     #[arg(long, value_name = "MEMBER", value_delimiter = ',')]
@@ -434,6 +451,7 @@ pub(crate) struct Recover {
 #[derive(Debug, Args)]
 pub(crate) struct Report {
     /// Name of the RaftCluster
+    #[arg(value_parser = cluster_name)]
     pub(crate) name: String,
     /// Path of the archive, or - for standard output (default: NAME-report-TIME.tar.gz)
     #[arg(short, long)]
@@ -469,6 +487,12 @@ mod tests {
         assert_eq!(ctl.arguments, ["get", "--user", "b", "-n"]);
         let Connection { user, namespace, .. } = flags.connection;
         assert_eq!((user.as_deref(), namespace.as_deref()), (Some("a"), Some("shop")));
+    }
+
+    #[test]
+    fn name_may_have_the_kind_before_it() {
+        assert_eq!(cluster_name("raftcluster.raft.holdfast.dev/demo").unwrap(), "demo");
+        assert_eq!(cluster_name("pod/demo").unwrap(), "pod/demo");
     }
 
     #[test]

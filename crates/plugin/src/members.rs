@@ -74,7 +74,7 @@ pub(crate) async fn certificate(
         ensure!(chosen.is_none(), "{} has no TLS for clients: remove --secret", cluster.name());
         return Ok(None);
     };
-    let name = chosen.unwrap_or(&own);
+    let name = &chosen.map_or(own, |chosen| secrets::of_client(cluster, chosen));
     let secret = secret(kubernetes, name).await?;
     let value = |key| {
         let value = secrets::value(&secret, key).map(<[u8]>::to_vec);

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
+use planner::crd::{ClientSpec, client_secrets};
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::Pem;
@@ -36,6 +38,15 @@ pub(crate) fn for_clients(cluster: &Cluster) -> Option<String> {
     let own = || format!("{}-client-tls", cluster.name());
     let name = cluster.text("/tls/client/secretRef/name").map_or_else(own, str::to_owned);
     cluster.field("/tls/client/disabled").is_none().then_some(name)
+}
+
+/// Returns the Secret of an entry of `spec.clients`. Any other name is that of a Secret.
+pub(crate) fn of_client(cluster: &Cluster, name: &str) -> String {
+    let clients = cluster.field("/clients").map(Vec::<ClientSpec>::deserialize);
+    let clients = clients.and_then(Result::ok).unwrap_or_default();
+    let mut secrets = client_secrets(cluster.name(), &clients).into_iter();
+    let own = secrets.find(|secret| secret.has_certificate && secret.client.name == name);
+    own.map_or_else(|| name.to_owned(), |secret| secret.name)
 }
 
 /// Returns the Secret with the operator's token. `None` if the members have no token.
@@ -82,6 +93,15 @@ pub(crate) fn outline(secret: &Secret) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn client_stands_for_its_secret() {
+        let clients = json!([{"name": "app"}, {"name": "api", "secretName": "own"}]);
+        let object = json!({"metadata": {"name": "demo"}, "spec": {"clients": clients}});
+        let cluster = Cluster::read(object, "").unwrap();
+        let found = ["app", "api", "other"].map(|name| of_client(&cluster, name));
+        assert_eq!(found, ["demo-client-app", "own", "other"]);
+    }
 
     #[test]
     fn outline_has_no_values_and_no_annotations() {

@@ -238,6 +238,11 @@ fn next(cluster: &Cluster, kind: ConditionType, condition: &Condition) -> Option
         cluster.command("recover")
     } else if is_one_of(&[Reason::AlarmRaised]) && condition.message.contains("NOSPACE") {
         cluster.command("top")
+    } else if is_one_of(&[Reason::JobFailing]) {
+        match cluster.status.revert.as_ref().is_some_and(|revert| revert.failures > 0) {
+            true => cluster.command("revert") + " --cancel",
+            false => cluster.kubectl(&format!("describe job {}-revert", cluster.name())),
+        }
     } else if kind == ConditionType::Reverted {
         cluster.command("revert")
     } else if let Some(pod) = awaited

@@ -10,7 +10,7 @@
 //! | `status [wide]`, `json`, `list`, `backups` | prints what these commands show |
 //! | `sleep`, `wake [N]`, `restart`, `rests POD` | prints the change, and applies it |
 //! | `restore "demo copy --at …"` | prints the warnings, and the fields that differ |
-//! | `revert REVISION`, `recover [LOST]…` | prints the change, and follows that request |
+//! | `revert REVISION` or `TIME`, `recover [LOST]…` | prints the change, and follows that request |
 //! | `stage`, `approve ID`, `withdraw` | the steps of the request |
 //! | `check "FACTS"`, `pre "FACTS"` | checks `platform.yaml` with this YAML merged in |
 
@@ -30,6 +30,7 @@ use crate::change;
 use crate::cluster::{Cluster, Proposal, RevertRequest};
 use crate::findings::{self, ClusterFacts, Findings, Operator, Platform, Read};
 use crate::flags::{self, Flags};
+use crate::moment::Clock;
 use crate::quorum::Downtime;
 use crate::summary::{self, Detail, Restorable, Summary};
 
@@ -81,6 +82,7 @@ fn check(command: &str, cluster: &Cluster, changes: &str) -> Result<String> {
     let operators: Read<std::collections::BTreeMap<String, _>> = fact(&facts, "operators");
     let platform = Platform {
         version: fact(&facts, "version").unwrap(),
+        clock: Clock { skew: SignedDuration::from_secs(fact(&facts, "skew").unwrap_or(0)) },
         kinds: fact(&facts, "kinds").unwrap(),
         nodes: fact(&facts, "nodes"),
         classes: fact(&facts, "classes"),
@@ -100,14 +102,16 @@ fn check(command: &str, cluster: &Cluster, changes: &str) -> Result<String> {
     let namespaces = [cluster.metadata.namespace.clone()];
     let mut sections = findings::installation(&platform, &namespaces);
     sections.push(findings::cluster(cluster, &own, &platform));
-    let findings = Findings::of(sections);
+    let mut findings = Findings::of(sections);
+    findings.add_absence(&fact::<Vec<Value>>(&facts, "clusters"), Some(&namespaces[0]));
     Ok(format!("{}passed: {}\n", findings.text(), findings.passed))
 }
 
-fn restore(cluster: &Cluster, line: &str) -> Result<String> {
+fn restore(cluster: &Cluster, line: &str, now: Timestamp) -> Result<String> {
     let words = ["kubectl-raft", "restore"].into_iter().chain(line.split(' '));
     let flags::Command::Restore(flags) = Flags::try_parse_from(words)?.command else { bail!("?") };
-    let copy = change::copy(cluster, &flags)?;
+    let at = flags.at.as_ref().map(|moment| moment.at(now)).transpose()?;
+    let copy = change::copy(cluster, &flags, at, Some(&load::<Vec<_>>("backups")?))?;
     let (old, new) = (&cluster.object["spec"], &copy.manifest["spec"]);
     let names = [old, new].into_iter().filter_map(Value::as_object).flat_map(|spec| spec.keys());
     let names: std::collections::BTreeSet<_> = names.filter(|it| old[it] != new[it]).collect();
@@ -146,14 +150,16 @@ impl Runner {
                 return Ok(summary::backups(&found.context("no backups")?, detail, now));
             }
             "check" | "pre" => return check(name, cluster, first),
-            "restore" => return restore(cluster, first),
+            "restore" => return restore(cluster, first, now),
             "stage" => return Ok(format!("{:?}", subject()?.stage(cluster)?)),
             "rests" => change::ensure_operator_rests(cluster, first).map(|()| None)?,
             "sleep" => change::sleep(cluster)?,
             "wake" => change::wake(cluster, first.parse().ok())?,
             "restart" => Some(change::restart(cluster, Downtime::Refused, now)?),
             "revert" => {
-                let request = RevertRequest { revision: Some(first.into()), ..Default::default() };
+                let time = first.parse().ok();
+                let revision = time.is_none().then(|| first.to_owned());
+                let request = RevertRequest { time, revision, ..Default::default() };
                 let change = approval::request_revert(cluster, &request)?;
                 self.subject = Some(Subject::Revert(request));
                 change

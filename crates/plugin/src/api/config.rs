@@ -1,10 +1,10 @@
 //! Combines the kubeconfig with the flags that override it.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use kube::Config;
-use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
+use kube::config::{KubeConfigOptions, Kubeconfig};
 use x509_parser::pem::Pem;
 
 use crate::flags::Connection;
@@ -45,16 +45,11 @@ async fn base(flags: &Connection) -> Result<Config> {
         url.parse().context("--server is not a URL")
     });
     let server = server.transpose()?;
-    let file = flags.kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from);
-    let is_chosen = flags.kubeconfig.is_some()
-        || [&flags.context, &flags.cluster, &flags.user].iter().any(|name| name.is_some());
-    let file = match file {
-        Ok(file) => file,
-        Err(error) if !is_chosen && is_missing(&error) => {
-            let config = server.map(Config::new).or_else(|| Config::incluster().ok());
-            return config.context("there is no kubeconfig: set KUBECONFIG, or add --kubeconfig");
-        }
-        Err(error) => return Err(anyhow::anyhow!("{error}")),
+    let is_chosen = [&flags.context, &flags.cluster, &flags.user].iter().any(|name| name.is_some());
+    let Some(file) = kubeconfig(flags)? else {
+        let config = server.map(Config::new).or_else(|| Config::incluster().ok());
+        let config = config.filter(|_| !is_chosen);
+        return config.context("there is no kubeconfig: set KUBECONFIG, or add --kubeconfig");
     };
     // The library would continue without credentials.
     if let Some(user) = &flags.user {
@@ -79,10 +74,25 @@ async fn base(flags: &Connection) -> Result<Config> {
     Ok(config)
 }
 
-fn is_missing(error: &KubeconfigError) -> bool {
-    matches!(error, KubeconfigError::FindPath)
-        || matches!(error, KubeconfigError::ReadConfig(cause, _)
-            if cause.kind() == std::io::ErrorKind::NotFound)
+/// Reads the kubeconfig. `None` if there is none.
+pub(crate) fn kubeconfig(flags: &Connection) -> Result<Option<Kubeconfig>> {
+    if let Some(path) = &flags.kubeconfig {
+        return Ok(Some(Kubeconfig::read_from(path).map_err(|error| anyhow!("{error}"))?));
+    }
+    let list = std::env::var_os("KUBECONFIG").filter(|list| !list.is_empty());
+    let default =
+        || std::env::home_dir().map(|home| home.join(".kube/config")).into_iter().collect();
+    merged(list.map_or_else(default, |list| std::env::split_paths(&list).collect()))
+}
+
+/// Merges kubeconfigs. Like kubectl, and unlike the library, it skips those that do not exist.
+fn merged(paths: Vec<PathBuf>) -> Result<Option<Kubeconfig>> {
+    let mut merged: Option<Kubeconfig> = None;
+    for path in paths.iter().filter(|path| path.exists()) {
+        let file = Kubeconfig::read_from(path).and_then(|it| merged.unwrap_or_default().merge(it));
+        merged = Some(file.map_err(|error| anyhow!("{error}"))?);
+    }
+    Ok(merged)
 }
 
 fn authorities(path: &Path) -> Result<Vec<Vec<u8>>> {
@@ -103,4 +113,20 @@ pub(super) fn for_suggestions(flags: &Connection) -> String {
     ];
     let given = all.into_iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
     given.map(|(name, value)| format!(" --{name} {}", quoted(value))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_files_in_a_list_are_skipped_and_the_first_one_wins() {
+        let directory = tempfile::tempdir().unwrap();
+        let [missing, a, b] = ["missing", "a", "b"].map(|name| directory.path().join(name));
+        std::fs::write(&a, "current-context: a").unwrap();
+        std::fs::write(&b, "current-context: b").unwrap();
+        let found = merged(vec![missing.clone(), a, b]).unwrap().unwrap();
+        assert_eq!(found.current_context.as_deref(), Some("a"));
+        assert!(merged(vec![missing]).unwrap().is_none());
+    }
 }

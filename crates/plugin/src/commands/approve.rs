@@ -8,7 +8,7 @@ use crate::approval::{self, Stage, Subject};
 use crate::cluster::{Cluster, RevertRequest};
 use crate::flags::{Approval, Recover, Revert};
 use crate::output::{confirm, note, print};
-use crate::text::paragraph;
+use crate::text::{WARNING, paragraph};
 
 /// How following a revert or a recovery ended.
 enum End {
@@ -29,6 +29,9 @@ pub(super) async fn revert(kubernetes: &Kubernetes, flags: &Revert) -> Result<()
     }
     let (request, is_own) = request(kubernetes, &cluster, flags).await?;
     note(&format!("Putting {} in {name}.", approval::describe(&request)));
+    if let Some(doubt) = request.time.and_then(|time| cluster.doubt_about(time)) {
+        note(&paragraph(&format!("{WARNING} "), &doubt));
+    }
     let subject = Subject::Revert(request);
     let end = follow(kubernetes, &cluster, &subject, &flags.approval).await?;
     if is_own || matches!(end, End::Finished(_)) {
@@ -65,8 +68,9 @@ async fn request(
         Ok(Progress::Waiting("waiting for the operator".to_owned()))
     };
     api::wait(flags.approval.timeout, look).await?;
+    let now = kubernetes.clock().await.now();
     let request = RevertRequest {
-        time: flags.to,
+        time: flags.to.as_ref().map(|moment| moment.at(now)).transpose()?,
         revision: flags.revision.map(|revision| revision.to_string()),
         prefix: flags.prefix.clone().unwrap_or_default(),
         accept_loss: flags.accept_loss,

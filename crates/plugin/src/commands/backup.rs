@@ -74,14 +74,19 @@ pub(super) async fn list(kubernetes: &Kubernetes, flags: &flags::Backups) -> Res
     let found = Restorable::of(&cluster, &all(kubernetes).await?);
     let found = found.context("spec.backup has no url")?;
     let names = found.snapshots.iter().map(|it| object_name("raftbackup", &it.name));
+    let now = kubernetes.clock().await.now();
     output::result(flags.output, &found, &Vec::from_iter(names), || {
-        summary::backups(&found, status::detail(flags.output), Timestamp::now())
+        summary::backups(&found, status::detail(flags.output), now)
     })
 }
 
 pub(super) async fn restore(kubernetes: &Kubernetes, flags: &Restore) -> Result<()> {
     let source = kubernetes.cluster(&flags.name).await?;
-    let Copy { manifest, warnings } = change::copy(&source, flags)?;
+    let now = kubernetes.clock().await.now();
+    let at = flags.at.as_ref().map(|moment| moment.at(now)).transpose()?;
+    // Without the right to list them, the operator still reports a backup that is missing.
+    let backups = all(kubernetes).await.ok();
+    let Copy { manifest, warnings } = change::copy(&source, flags, at, backups.as_deref())?;
     let (name, new) = (source.name(), valid_name(&flags.new)?);
     kubernetes.try_create::<RaftCluster>(&manifest).await?;
     let claims = kubernetes.api::<PersistentVolumeClaim>();
@@ -92,7 +97,7 @@ pub(super) async fn restore(kubernetes: &Kubernetes, flags: &Restore) -> Result<
          another name, or delete them with {}",
         source.kubectl(&format!("delete pvc -l {selector}"))
     );
-    let (state, lacks) = match (flags.at, flags.revision, &flags.backup) {
+    let (state, lacks) = match (at, flags.revision, &flags.backup) {
         (Some(time), ..) => (format!("the state of {time}"), "later writes"),
         (_, Some(revision), _) => (format!("revision {revision}"), "later writes"),
         (_, _, Some(backup)) => (format!("the backup {backup}"), "later writes"),

@@ -3,8 +3,8 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use anyhow::Result;
-use clap::error::ErrorKind;
+use anyhow::{Result, ensure};
+use clap::error::{ContextKind, ErrorKind};
 use ctl::Preset;
 
 use crate::api::Kubernetes;
@@ -14,12 +14,24 @@ use crate::members::Members;
 /// A connection through the API server and a node takes longer than the default of `ctl` allows.
 const DIAL_TIMEOUT: &str = "--dial-timeout=8s";
 
+/// Flags of the plugin that users put after the command by habit.
+const OUR_FLAGS: [&str; 7] =
+    ["-n", "--namespace", "--context", "--kubeconfig", "--as", "--secret", "--member"];
+
 pub(super) async fn ctl(connection: &Connection, flags: Ctl) -> Result<ExitCode> {
     let program = format!("kubectl raft ctl {} --", flags.caller.name);
     let words = [OsString::from("ctl")].into_iter().chain(flags.arguments.iter().cloned());
-    let parsed = ctl::command(&program).try_get_matches_from(words);
-    if parsed.is_err_and(|error| error.kind() == ErrorKind::DisplayHelp) {
-        return run(program, flags.arguments, Preset::default()).await;
+    if let Err(error) = ctl::command(&program).try_get_matches_from(words) {
+        if error.kind() == ErrorKind::DisplayHelp {
+            return run(program, flags.arguments, Preset::default()).await;
+        }
+        let word = error.get(ContextKind::InvalidArg).map(ToString::to_string).unwrap_or_default();
+        let is_unknown = error.kind() == ErrorKind::UnknownArgument;
+        ensure!(
+            !is_unknown || !OUR_FLAGS.contains(&word.as_str()),
+            "{word} must come before the command: kubectl raft ctl {} {word} … -- COMMAND",
+            flags.caller.name
+        );
     }
     let kubernetes = Kubernetes::connect(connection).await?;
     call(&kubernetes, program, &flags.caller, flags.member.as_deref(), flags.arguments).await

@@ -16,7 +16,7 @@ use kube::{Api, Resource, ResourceExt as _};
 use planner::crd::RaftCluster;
 use serde_json::json;
 
-use crate::api::{self, Kubernetes, UnknownKind, explain, has_code};
+use crate::api::{self, Kubernetes, NotFound, UnknownKind, explain, has_code};
 use crate::cluster::Cluster;
 use crate::findings::{self, ClusterFacts, Findings, Operator, Platform, Read, Right};
 use crate::findings::{INSTALLER_RIGHTS, OPERATOR_RIGHTS, USER_RIGHTS};
@@ -32,17 +32,23 @@ pub(super) async fn run(kubernetes: &Kubernetes, flags: &Check) -> Result<ExitCo
         Findings::of(findings::before_installation(&platform))
     } else {
         let clusters = match &flags.name {
-            Some(name) => kubernetes.cluster(name).await.map(|cluster| vec![cluster]),
+            Some(name) => {
+                kubernetes.cluster(api::valid_name(name)?).await.map(|cluster| vec![cluster])
+            }
             None if flags.all_namespaces => {
                 kubernetes.clusters(&everywhere::<RaftCluster>(kubernetes), "").await
             }
             None => kubernetes.clusters(&kubernetes.untyped::<RaftCluster>(), "").await,
         };
         let clusters = match clusters {
-            Err(error) if error.is::<UnknownKind>() => Vec::new(),
-            clusters => clusters?,
+            Err(error) if error.is::<NotFound>() => return Err(error),
+            Err(error) if error.is::<UnknownKind>() => Ok(Vec::new()),
+            clusters => clusters.map_err(|error| format!("{error:#}")),
         };
-        installed(kubernetes, &clusters).await?
+        let mut findings = installed(kubernetes, clusters.as_deref().unwrap_or_default()).await?;
+        let namespace = Some(&*kubernetes.namespace).filter(|_| !flags.all_namespaces);
+        findings.add_absence(&clusters, namespace);
+        findings
     };
     output::result(flags.output.map(Into::into), &findings, &[], || findings.text())?;
     Ok(ExitCode::from(u8::from(!findings.passed)))
@@ -97,6 +103,7 @@ async fn platform(kubernetes: &Kubernetes, rights: &[Right]) -> Result<Platform>
     }
     Ok(Platform {
         version,
+        clock: kubernetes.clock().await,
         kinds,
         nodes: read(api::list(&Api::all(client.clone()), "").await),
         classes: read(api::list(&Api::all(client.clone()), "").await),

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use k8s_openapi::api::core::v1::Namespace;
-use kube::config::Kubeconfig;
 use kube::{Api, ResourceExt as _};
 use planner::crd::RaftCluster;
 
@@ -65,8 +64,7 @@ async fn candidates(wanted: Wanted, connection: &Connection) -> Result<Vec<Strin
         Wanted::Words(words) => words,
         Wanted::Files => Vec::new(),
         Wanted::Contexts => {
-            let path = connection.kubeconfig.as_ref();
-            let file = path.map_or_else(Kubeconfig::read, Kubeconfig::read_from)?;
+            let file = api::kubeconfig(connection)?.unwrap_or_default();
             file.contexts.into_iter().map(|context| context.name).collect()
         }
         Wanted::Namespaces => {

@@ -53,7 +53,7 @@ pub(super) async fn run(kubernetes: &Kubernetes, flags: &Report) -> Result<()> {
     let cluster = kubernetes.cluster(&flags.name).await?;
     let is_piped = flags.file.as_deref() == Some(Path::new("-"));
     ensure!(!is_piped || !std::io::stdout().is_terminal(), "an archive is not for a terminal");
-    let now = Timestamp::now();
+    let now = kubernetes.clock().await.now();
     let top = format!("{}-report-{}", flags.name, now.strftime("%Y%m%d-%H%M%S"));
     let mut files = Files::default();
     let tree = summary::tree(&Summary::of(&cluster), Detail::Wide, now);

@@ -16,6 +16,7 @@ use serde_json::json;
 
 use crate::api::{self, Kubernetes, Progress, object_name};
 use crate::flags::{Format, Status};
+use crate::moment::Clock;
 use crate::output::{self, note, print};
 use crate::summary::{self, Detail, Summary};
 
@@ -28,6 +29,7 @@ pub(super) fn detail(format: Option<Format>) -> Detail {
 
 pub(super) async fn run(kubernetes: &Kubernetes, flags: &Status) -> Result<ExitCode> {
     let mut summaries = read(kubernetes, flags).await?;
+    let clock = kubernetes.clock().await;
     let mut waited = Ok(());
     if flags.wait {
         let look = async || {
@@ -40,9 +42,9 @@ pub(super) async fn run(kubernetes: &Kubernetes, flags: &Status) -> Result<ExitC
         waited = api::wait(flags.timeout, look).await;
     }
     if flags.watch {
-        return watch(kubernetes, flags, summaries).await;
+        return watch(kubernetes, flags, summaries, clock).await;
     }
-    show(kubernetes, flags, &summaries)?;
+    show(kubernetes, flags, &summaries, clock.now())?;
     waited?;
     Ok(ExitCode::from(u8::from(summaries.values().any(|summary| !summary.well))))
 }
@@ -70,10 +72,15 @@ async fn read(kubernetes: &Kubernetes, flags: &Status) -> Result<Summaries> {
     Ok(clusters.iter().map(Summary::of).map(|summary| (key(&summary), summary)).collect())
 }
 
-fn show(kubernetes: &Kubernetes, flags: &Status, summaries: &Summaries) -> Result<()> {
+fn show(
+    kubernetes: &Kubernetes,
+    flags: &Status,
+    summaries: &Summaries,
+    now: Timestamp,
+) -> Result<()> {
     let all: Vec<&Summary> = summaries.values().collect();
     match (&flags.name, &all[..]) {
-        (Some(_), [summary]) => show_one(flags, summary, summaries),
+        (Some(_), [summary]) => show_one(flags, summary, summaries, now),
         (None, []) if is_table(flags) && flags.all_namespaces => {
             note("no RaftClusters found");
             Ok(())
@@ -85,18 +92,18 @@ fn show(kubernetes: &Kubernetes, flags: &Status, summaries: &Summaries) -> Resul
         _ => {
             let names = all.iter().map(|it| object_name("raftcluster", &it.name));
             output::result(flags.output, &json!({"items": all}), &Vec::from_iter(names), || {
-                summary::list(&all, detail(flags.output), Timestamp::now()).join("\n")
+                summary::list(&all, detail(flags.output), now).join("\n")
             })
         }
     }
 }
 
 /// Shows one of the clusters: as a tree if it was named, and else as its line of the table.
-fn show_one(flags: &Status, one: &Summary, summaries: &Summaries) -> Result<()> {
+fn show_one(flags: &Status, one: &Summary, summaries: &Summaries, now: Timestamp) -> Result<()> {
     if flags.watch && flags.output == Some(Format::Yaml) {
         print("---")?;
     }
-    let (detail, now) = (detail(flags.output), Timestamp::now());
+    let detail = detail(flags.output);
     output::result(flags.output, one, &[object_name("raftcluster", &one.name)], || {
         if flags.name.is_none() {
             let all: Vec<&Summary> = summaries.values().chain([one]).collect();
@@ -120,12 +127,17 @@ fn differs(flags: &Status, old: &Summary, new: &Summary) -> bool {
 }
 
 /// Shows the clusters, and then each change.
-async fn watch(kubernetes: &Kubernetes, flags: &Status, mut shown: Summaries) -> Result<ExitCode> {
+async fn watch(
+    kubernetes: &Kubernetes,
+    flags: &Status,
+    mut shown: Summaries,
+    clock: Clock,
+) -> Result<ExitCode> {
     if is_table(flags) {
         let all: Vec<&Summary> = shown.values().collect();
-        print(&summary::list(&all, detail(flags.output), Timestamp::now()).join("\n"))?;
+        print(&summary::list(&all, detail(flags.output), clock.now()).join("\n"))?;
     } else {
-        shown.values().try_for_each(|summary| show_one(flags, summary, &shown))?;
+        shown.values().try_for_each(|summary| show_one(flags, summary, &shown, clock.now()))?;
     }
     let config = watcher::Config {
         label_selector: flags.selector.clone(),
@@ -146,7 +158,7 @@ async fn watch(kubernetes: &Kubernetes, flags: &Status, mut shown: Summaries) ->
                 let summary = Summary::of(&kubernetes.read(&object)?);
                 missing.remove(&key(&summary));
                 if shown.get(&key(&summary)).is_none_or(|old| differs(flags, old, &summary)) {
-                    show_one(flags, &summary, &shown)?;
+                    show_one(flags, &summary, &shown, clock.now())?;
                 }
                 shown.insert(key(&summary), summary);
                 continue;

@@ -7,9 +7,13 @@ use kube::ResourceExt as _;
 use planner::crd::GROUP;
 
 use super::{Read, Section, Verdict, obstacle};
+use crate::moment::Clock;
 
 /// Oldest version of Kubernetes that the operator supports.
 const KUBERNETES_MIN: (u32, u32) = (1, 30);
+
+/// Difference between this machine's clock and that of Kubernetes that is reported, in seconds.
+const SKEW_SECONDS_MAX: u64 = 30;
 
 /// A right in Kubernetes: verb, API group, resource, and what needs it.
 pub(crate) type Right = (&'static str, &'static str, &'static str, &'static str);
@@ -53,6 +57,7 @@ pub(crate) const USER_RIGHTS: &[Right] = &[
 pub(crate) struct Platform {
     /// Version of the API server, such as `v1.33.2-eks-1`.
     pub(crate) version: String,
+    pub(crate) clock: Clock,
     /// Our kinds that the API server serves.
     pub(crate) kinds: Vec<String>,
     pub(crate) nodes: Read<Vec<Node>>,
@@ -215,6 +220,14 @@ fn kubernetes(platform: &Platform) -> Section {
             );
         }
         None => section.add(Verdict::Skipped, format!("version {version} is unknown"), None),
+    }
+    let skew = platform.clock.skew.as_secs();
+    if skew.unsigned_abs() > SKEW_SECONDS_MAX {
+        let side = if skew > 0 { "behind" } else { "ahead of" };
+        section.warn(
+            format!("this machine's clock is {} s {side} that of Kubernetes", skew.unsigned_abs()),
+            "set the clock: certificates may seem invalid",
+        );
     }
     if let Some(nodes) = section.known("nodes", &platform.nodes) {
         let usable = nodes.iter().filter(|node| takes_pods(node)).count();

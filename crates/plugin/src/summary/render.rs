@@ -167,14 +167,13 @@ pub(crate) fn backups(restorable: &Restorable, detail: Detail, now: Timestamp) -
     }
     let mut rows = vec![head("BACKUP STATUS TIME REVISION SIZE EXPIRES MESSAGE")];
     rows.extend(restorable.snapshots.iter().map(|it| {
-        let left = it.expires_at.filter(|at| *at > now).map(|at| format!("in {}", span(now, at)));
         vec![
             it.name.clone(),
             it.state.clone(),
             or_dash(it.time),
             or_dash(it.revision.as_ref()),
             or_dash(it.size_bytes.map(ctl::table::size)),
-            or_dash(left),
+            or_dash(it.expires_at),
             it.message.clone(),
         ]
     }));

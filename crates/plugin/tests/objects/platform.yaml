@@ -22,6 +22,7 @@ operators:
       selector: {}
       template: {spec: {containers: [{name: operator, image: "localhost:5000/holdfast-operator:0.2.0"}]}}
     status: {readyReplicas: 2}
+clusters: [demo]
 denied: []
 operatorDenied: []
 pods:

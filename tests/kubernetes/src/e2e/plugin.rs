@@ -92,6 +92,7 @@ pub(super) fn steered(target: &Target, _: &Cluster) -> Result<()> {
     plugin.prints(&["check"], "the operator has its main rights")?;
     plugin.put("/steered/key", "value")?;
     plugin.expect(NAME, "/steered/key", "value")?;
+    plugin.refuses(&["ctl", NAME, "get", "a", "-n", "other"], "-n must come before")?;
     plugin.prints(&["top", NAME, "--prefix=/steered/"], "/steered/key")?;
 
     let next = target.follower()?;
