@@ -12,8 +12,8 @@ use crate::view::View;
 
 const SEPARATOR: u8 = b'/';
 
-/// A single key gets a row if it has at least this fraction of its prefix. Otherwise a million
-/// equal keys would fill all rows.
+/// Below the first level, a single key gets a row only if it has at least this fraction of its
+/// prefix. Otherwise a million equal keys would take the place of their prefix.
 const KEY_FRACTION_MIN: u64 = 20;
 
 /// Splitting ends when it has read each version this many times on average. Only keys with very
@@ -111,10 +111,14 @@ impl View {
                 Depth::Largest => self.common_prefix(prefix),
             };
             let free = rows_max - done.len() - open.len();
-            let level = self.read_level(&prefix, free);
+            let mut level = self.read_level(&prefix, free);
+            if budget.is_some() {
+                let bytes_min = level.total.bytes() / KEY_FRACTION_MIN;
+                level.parts.retain(|it| it.kind != RowKind::Key || bytes_min <= it.amount.bytes());
+            }
             let budget = budget.get_or_insert(level.versions * PASSES_MAX);
             *budget = budget.saturating_sub(level.versions);
-            let (rows, is_split) = divide(prefix, level, free, depth);
+            let (rows, is_split) = divide(prefix, level, free);
             for row in rows {
                 let can_split = is_split && row.kind == RowKind::Prefix;
                 if can_split { open.push(row) } else { done.push(row) }
@@ -203,12 +207,8 @@ impl View {
 }
 
 /// Turns a level into at most `rows_max` rows. Also returns whether any part got its own row.
-fn divide(prefix: Vec<u8>, level: Level, rows_max: usize, depth: Depth) -> (Vec<UsageRow>, bool) {
+fn divide(prefix: Vec<u8>, level: Level, rows_max: usize) -> (Vec<UsageRow>, bool) {
     let Level { parts: mut rows, total, .. } = level;
-    if depth == Depth::Largest {
-        let bytes_min = total.bytes() / KEY_FRACTION_MIN;
-        rows.retain(|row| row.kind != RowKind::Key || bytes_min <= row.amount.bytes());
-    }
     let rest = |rows: &[UsageRow]| {
         let mut rest = total;
         rows.iter().for_each(|row| rest -= row.amount);

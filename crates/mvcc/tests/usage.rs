@@ -51,8 +51,14 @@ fn one_level_is_split_at_the_next_slash() {
 fn one_large_key_among_many_gets_a_row() {
     let mut store = kubernetes();
     put(&mut store, "/registry/nodes/large", &"v".repeat(10_000));
-    let rows = shown(store.now(), "/registry/nodes/", 20, Depth::Largest);
-    assert_eq!(rows, ["/registry/nodes/large 1", "/registry/nodes/ (others) 30"]);
+    let rows = shown(store.now(), "", 20, Depth::Largest);
+    let nodes: Vec<&String> = rows.iter().filter(|row| row.contains("nodes")).collect();
+    assert_eq!(nodes, ["/registry/nodes/large 1", "/registry/nodes/ (others) 30"]);
+}
+
+#[test]
+fn keys_directly_below_the_given_prefix_fill_the_rows() {
+    assert_eq!(shown(kubernetes().now(), "/registry/nodes/", 20, Depth::Largest).len(), 20);
 }
 
 #[test]
