@@ -162,6 +162,8 @@ fn new_cluster_begins_with_the_backup_of_another_one() {
         let refused = client(&new, 0)?.form(wanted("shop/none")).await;
         let said = refused.err().context("it restored nothing")?;
         ensure!(said.message().contains("no backups at"), "{said}");
+        // A caller that has stopped waiting finds the cause in the state.
+        awaits(&new, 0, "no backups at").await?;
         let mut above = wanted("shop");
         above.restore.iter_mut().for_each(|restore| restore.or_empty = true);
         let refused = client(&new, 0)?.form(above).await.err().context("it began empty")?;

@@ -249,10 +249,12 @@ async fn join(
     mut orders: FormRequests,
 ) -> Result<NewMember> {
     let faults = PeerFaults::default();
+    // Why the last restore failed. The client may have stopped waiting, so it stays in the state.
+    let mut failure: Option<String> = None;
     loop {
         let why = match join_round(config, &mut cluster).await? {
             Ok(member) => return Ok(member),
-            Err(why) => why,
+            Err(why) => failure.clone().unwrap_or(why),
         };
         if orders.wait_for(&why) && faults.record(0, &why) {
             info!(why, "waiting for admission to a cluster");
@@ -268,7 +270,7 @@ async fn join(
             Ok(member) => return Ok(NewMember { order: Some(order.outcome), ..member }),
             Err(status) => {
                 warn!(error = status.message(), "cannot found a cluster as ordered");
-                // The client may have stopped waiting.
+                failure = order.request.restore.as_ref().map(|_| status.message().to_owned());
                 drop(order.outcome.send(Err(status)));
             }
         }
