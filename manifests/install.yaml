@@ -39,10 +39,10 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: holdfast-operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -54,17 +54,17 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: holdfast-operator
-      app.kubernetes.io/instance: holdfast-operator
+      app.kubernetes.io/instance: "holdfast-operator"
 ---
 # Source: holdfast-operator/templates/serviceaccount.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: holdfast-operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -79,7 +79,7 @@ metadata:
   name: holdfast-system-holdfast-operator
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -133,7 +133,7 @@ metadata:
   name: holdfast-system-holdfast-operator-nodes
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -155,7 +155,7 @@ metadata:
   name: holdfast-system-holdfast-operator-view
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -175,7 +175,7 @@ metadata:
   name: holdfast-system-holdfast-operator-edit
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -197,7 +197,7 @@ metadata:
   name: holdfast-system-holdfast-operator
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -209,7 +209,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: holdfast-operator
-    namespace: holdfast-system
+    namespace: "holdfast-system"
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -218,7 +218,7 @@ metadata:
   name: holdfast-system-holdfast-operator-nodes
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -230,7 +230,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: holdfast-operator
-    namespace: holdfast-system
+    namespace: "holdfast-system"
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # Leader election among the replicas.
@@ -238,10 +238,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: holdfast-operator-lease
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -260,10 +260,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: holdfast-operator-lease
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -275,17 +275,17 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: holdfast-operator
-    namespace: holdfast-system
+    namespace: "holdfast-system"
 ---
 # Source: holdfast-operator/templates/deployment.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: holdfast-operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -295,12 +295,12 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: holdfast-operator
-      app.kubernetes.io/instance: holdfast-operator
+      app.kubernetes.io/instance: "holdfast-operator"
   template:
     metadata:
       labels:
         app.kubernetes.io/name: holdfast-operator
-        app.kubernetes.io/instance: holdfast-operator
+        app.kubernetes.io/instance: "holdfast-operator"
         app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/part-of: holdfast
         app.kubernetes.io/managed-by: Helm
@@ -325,7 +325,7 @@ spec:
           imagePullPolicy: Never
           args:
             - --lease-name=holdfast-operator
-            - --workers=4
+            - --workers=32
             - --log-level=info
             - "--install-kind"
           env:
@@ -388,5 +388,5 @@ spec:
                 labelSelector:
                   matchLabels:
                     app.kubernetes.io/name: holdfast-operator
-                    app.kubernetes.io/instance: holdfast-operator
-# Sources: b8bfbef1
+                    app.kubernetes.io/instance: "holdfast-operator"
+# Sources: 6e5b4bc6

@@ -20,7 +20,8 @@ pub(crate) struct Stopped;
 /// Rows of one kind: those of the last list, with all changes since.
 #[derive(Debug)]
 pub(crate) struct Table<R> {
-    rows: RwLock<BTreeMap<Box<str>, R>>,
+    /// Rows are boxed, because the nodes of the map are half empty.
+    rows: RwLock<BTreeMap<Box<str>, Box<R>>>,
     is_complete: watch::Receiver<bool>,
     was_denied: AtomicBool,
 }
@@ -30,7 +31,7 @@ pub(super) struct Writer<R> {
     table: Arc<Table<R>>,
     is_complete: watch::Sender<bool>,
     /// Rows of an unfinished list.
-    arriving: BTreeMap<Box<str>, R>,
+    arriving: BTreeMap<Box<str>, Box<R>>,
     /// Whether a list has been completed. The first list triggers nothing, because every cluster
     /// is reconciled after it anyway.
     was_listed: bool,
@@ -91,13 +92,13 @@ impl<R: Clone> Table<R> {
     #[must_use]
     pub(crate) fn get(&self, site: &Site, name: &str) -> Option<R> {
         let key = format!("{}/{}/{name}", site.namespace, site.name);
-        self.rows.read().get(key.as_str()).cloned()
+        self.rows.read().get(key.as_str()).map(|row| R::clone(row))
     }
 
     /// Returns the row of an object without a namespace.
     #[must_use]
     pub(crate) fn named(&self, name: &str) -> Option<R> {
-        self.rows.read().get(name).cloned()
+        self.rows.read().get(name).map(|row| R::clone(row))
     }
 
     /// Returns names and rows of all objects of a cluster.
@@ -108,7 +109,7 @@ impl<R: Clone> Table<R> {
         let from =
             rows.range::<str, _>((std::ops::Bound::Included(&*prefix), std::ops::Bound::Unbounded));
         let ours = from.map_while(|(key, row)| Some((key.strip_prefix(&prefix)?, row)));
-        ours.map(|(name, row)| (name.to_owned(), row.clone())).collect()
+        ours.map(|(name, row)| (name.to_owned(), R::clone(row))).collect()
     }
 }
 
@@ -140,7 +141,7 @@ impl<R> Writer<R> {
             Event::Init => self.arriving.clear(),
             Event::InitApply(object) => {
                 if let Some((key, row)) = key(&object).zip(R::of(&object)) {
-                    self.arriving.insert(key, row);
+                    self.arriving.insert(key, Box::new(row));
                 }
             }
             Event::InitDone => self.replace(tell),
@@ -173,9 +174,9 @@ impl<R> Writer<R> {
         R: PartialEq,
     {
         let mut rows = self.table.rows.write();
-        if rows.get(&key) != Some(&row) {
+        if rows.get(&key).is_none_or(|known| **known != row) {
             tell(&key);
-            rows.insert(key, row);
+            rows.insert(key, Box::new(row));
         }
     }
 

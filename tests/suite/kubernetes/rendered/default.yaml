@@ -4,10 +4,10 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: holdfast-operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -19,17 +19,17 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: holdfast-operator
-      app.kubernetes.io/instance: holdfast-operator
+      app.kubernetes.io/instance: "holdfast-operator"
 ---
 # Source: holdfast-operator/templates/serviceaccount.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: holdfast-operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -44,7 +44,7 @@ metadata:
   name: holdfast-system-holdfast-operator
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -98,7 +98,7 @@ metadata:
   name: holdfast-system-holdfast-operator-nodes
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -120,7 +120,7 @@ metadata:
   name: holdfast-system-holdfast-operator-view
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -140,7 +140,7 @@ metadata:
   name: holdfast-system-holdfast-operator-edit
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -162,7 +162,7 @@ metadata:
   name: holdfast-system-holdfast-operator
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -174,7 +174,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: holdfast-operator
-    namespace: holdfast-system
+    namespace: "holdfast-system"
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -183,7 +183,7 @@ metadata:
   name: holdfast-system-holdfast-operator-nodes
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -195,7 +195,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: holdfast-operator
-    namespace: holdfast-system
+    namespace: "holdfast-system"
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # Leader election among the replicas.
@@ -203,10 +203,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: holdfast-operator-lease
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -225,10 +225,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: holdfast-operator-lease
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -240,17 +240,17 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: holdfast-operator
-    namespace: holdfast-system
+    namespace: "holdfast-system"
 ---
 # Source: holdfast-operator/templates/deployment.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: holdfast-operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -260,12 +260,12 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: holdfast-operator
-      app.kubernetes.io/instance: holdfast-operator
+      app.kubernetes.io/instance: "holdfast-operator"
   template:
     metadata:
       labels:
         app.kubernetes.io/name: holdfast-operator
-        app.kubernetes.io/instance: holdfast-operator
+        app.kubernetes.io/instance: "holdfast-operator"
         app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/part-of: holdfast
         app.kubernetes.io/managed-by: Helm
@@ -290,7 +290,7 @@ spec:
           imagePullPolicy: Never
           args:
             - --lease-name=holdfast-operator
-            - --workers=4
+            - --workers=32
             - --log-level=info
           env:
             - name: POD_NAME
@@ -352,17 +352,17 @@ spec:
                 labelSelector:
                   matchLabels:
                     app.kubernetes.io/name: holdfast-operator
-                    app.kubernetes.io/instance: holdfast-operator
+                    app.kubernetes.io/instance: "holdfast-operator"
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: holdfast-operator-trial
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -378,10 +378,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: holdfast-operator-trial
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -404,10 +404,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: holdfast-operator-trial
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -423,18 +423,18 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: holdfast-operator-trial
-    namespace: holdfast-system
+    namespace: "holdfast-system"
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
 apiVersion: v1
 kind: Pod
 metadata:
   name: holdfast-operator-trial
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     # Different from the labels that select the operator's pods.
     app.kubernetes.io/name: holdfast-operator-trial
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/part-of: holdfast
   annotations:
     helm.sh/hook: test

@@ -5,10 +5,10 @@ kind: NetworkPolicy
 metadata:
   # A RaftCluster may have the plain name.
   name: store-operator.operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -16,7 +16,7 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/instance: holdfast-operator
+      app.kubernetes.io/instance: "holdfast-operator"
     matchExpressions:
       - key: app.kubernetes.io/name
         operator: In
@@ -38,10 +38,10 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: store-operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -53,17 +53,17 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: holdfast-operator
-      app.kubernetes.io/instance: holdfast-operator
+      app.kubernetes.io/instance: "holdfast-operator"
 ---
 # Source: holdfast-operator/templates/serviceaccount.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: store-operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -78,7 +78,7 @@ metadata:
   name: holdfast-system-store-operator
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -135,7 +135,7 @@ metadata:
   name: holdfast-system-store-operator-nodes
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -157,7 +157,7 @@ metadata:
   name: holdfast-system-store-operator-view
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -177,7 +177,7 @@ metadata:
   name: holdfast-system-store-operator-edit
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -199,7 +199,7 @@ metadata:
   name: holdfast-system-store-operator
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -211,7 +211,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: store-operator
-    namespace: holdfast-system
+    namespace: "holdfast-system"
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -220,7 +220,7 @@ metadata:
   name: holdfast-system-store-operator-nodes
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -232,7 +232,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: store-operator
-    namespace: holdfast-system
+    namespace: "holdfast-system"
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 # Leader election among the replicas.
@@ -240,10 +240,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: store-operator-lease
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -262,10 +262,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: store-operator-lease
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -277,17 +277,17 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: store-operator
-    namespace: holdfast-system
+    namespace: "holdfast-system"
 ---
 # Source: holdfast-operator/templates/deployment.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: store-operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -297,12 +297,12 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: holdfast-operator
-      app.kubernetes.io/instance: holdfast-operator
+      app.kubernetes.io/instance: "holdfast-operator"
   template:
     metadata:
       labels:
         app.kubernetes.io/name: holdfast-operator
-        app.kubernetes.io/instance: holdfast-operator
+        app.kubernetes.io/instance: "holdfast-operator"
         app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/part-of: holdfast
         app.kubernetes.io/managed-by: Helm
@@ -332,7 +332,7 @@ spec:
           imagePullPolicy: IfNotPresent
           args:
             - --lease-name=store-operator
-            - --workers=4
+            - --workers=32
             - --log-level=info
             - --cluster-domain=example.internal
             - --registry=registry.example/holdfast
@@ -400,10 +400,10 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: store-operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -413,7 +413,7 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: holdfast-operator
-      app.kubernetes.io/instance: holdfast-operator
+      app.kubernetes.io/instance: "holdfast-operator"
   podMetricsEndpoints:
     - port: metrics
       interval: 30s
@@ -425,10 +425,10 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: store-operator-clusters
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -453,10 +453,10 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: store-operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -847,10 +847,10 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: store-operator-trial
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -866,10 +866,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: store-operator-trial
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -892,10 +892,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: store-operator-trial
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -911,18 +911,18 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: store-operator-trial
-    namespace: holdfast-system
+    namespace: "holdfast-system"
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
 apiVersion: v1
 kind: Pod
 metadata:
   name: store-operator-trial
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     # Different from the labels that select the operator's pods.
     app.kubernetes.io/name: holdfast-operator-trial
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/part-of: holdfast
     example.com/team: store
   annotations:

@@ -4,10 +4,10 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: holdfast
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -20,10 +20,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: holdfast-operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -75,10 +75,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: holdfast-operator-lease
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -97,10 +97,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: holdfast-operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -112,17 +112,17 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: holdfast
-    namespace: holdfast-system
+    namespace: "holdfast-system"
 ---
 # Source: holdfast-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: holdfast-operator-lease
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -134,17 +134,17 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: holdfast
-    namespace: holdfast-system
+    namespace: "holdfast-system"
 ---
 # Source: holdfast-operator/templates/deployment.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: holdfast-operator
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -154,12 +154,12 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: holdfast-operator
-      app.kubernetes.io/instance: holdfast-operator
+      app.kubernetes.io/instance: "holdfast-operator"
   template:
     metadata:
       labels:
         app.kubernetes.io/name: holdfast-operator
-        app.kubernetes.io/instance: holdfast-operator
+        app.kubernetes.io/instance: "holdfast-operator"
         app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/part-of: holdfast
         app.kubernetes.io/managed-by: Helm
@@ -185,7 +185,7 @@ spec:
           args:
             - --namespace=holdfast-system
             - --lease-name=holdfast-operator
-            - --workers=4
+            - --workers=32
             - --log-level=info
           env:
             - name: POD_NAME
@@ -247,17 +247,17 @@ spec:
                 labelSelector:
                   matchLabels:
                     app.kubernetes.io/name: holdfast-operator
-                    app.kubernetes.io/instance: holdfast-operator
+                    app.kubernetes.io/instance: "holdfast-operator"
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: holdfast-operator-trial
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -273,10 +273,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: holdfast-operator-trial
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -299,10 +299,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: holdfast-operator-trial
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     app.kubernetes.io/name: holdfast-operator
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
@@ -318,18 +318,18 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: holdfast-operator-trial
-    namespace: holdfast-system
+    namespace: "holdfast-system"
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
 apiVersion: v1
 kind: Pod
 metadata:
   name: holdfast-operator-trial
-  namespace: holdfast-system
+  namespace: "holdfast-system"
   labels:
     # Different from the labels that select the operator's pods.
     app.kubernetes.io/name: holdfast-operator-trial
-    app.kubernetes.io/instance: holdfast-operator
+    app.kubernetes.io/instance: "holdfast-operator"
     app.kubernetes.io/part-of: holdfast
   annotations:
     helm.sh/hook: test
