@@ -227,7 +227,7 @@ impl<W: World> Follower<W> {
             )),
             None if has_alarm => not_now(
                 "this cluster could take no writes, because it has an alarm: see \
-                 `etcdctl alarm list`",
+                 `holdfast alarm list`",
             ),
             None => Ok(()),
         }
