@@ -41,7 +41,12 @@ impl Subject {
         cluster.ensure_not_paused()?;
         match self {
             Subject::Revert(request) => revert_stage(cluster, request),
-            Subject::Recovery(lost_id) => Ok(recovery_stage(cluster, lost_id.as_ref())),
+            Subject::Recovery(lost_id) => {
+                match cluster.condition(ConditionType::ClusterIDConsistent) {
+                    Some(consistent) if consistent.is_false() => bail!("{}", consistent.message),
+                    Some(_) | None => Ok(recovery_stage(cluster, lost_id.as_ref())),
+                }
+            }
         }
     }
 
@@ -64,10 +69,14 @@ impl Subject {
 
     /// Returns the command that continues.
     pub(crate) fn command(&self, cluster: &Cluster) -> String {
-        cluster.command(match self {
-            Subject::Revert(_) => "revert",
-            Subject::Recovery(_) => "recover",
-        })
+        match self {
+            Subject::Revert(_) => cluster.command("revert"),
+            Subject::Recovery(_) if cluster.spec.lost.is_empty() => cluster.command("recover"),
+            Subject::Recovery(_) => {
+                let lost = quoted(&cluster.spec.lost.join(","));
+                format!("{} --lost {lost}", cluster.command("recover"))
+            }
+        }
     }
 }
 
@@ -168,7 +177,12 @@ fn revert_stage(cluster: &Cluster, request: &RevertRequest) -> Result<Stage> {
 }
 
 /// Returns the change that declares members lost. Fails if there is nothing to recover.
-pub(crate) fn request_recovery(cluster: &Cluster, lost: &[String]) -> Result<Option<Value>> {
+/// `answering` are the members that answer at this moment.
+pub(crate) fn request_recovery(
+    cluster: &Cluster,
+    lost: &[String],
+    answering: &[String],
+) -> Result<Option<Value>> {
     cluster.ensure_awake()?;
     cluster.ensure_not_paused()?;
     let name = cluster.name();
@@ -176,11 +190,38 @@ pub(crate) fn request_recovery(cluster: &Cluster, lost: &[String]) -> Result<Opt
     let mut all = cluster.spec.lost.clone();
     for member in lost {
         let pod = cluster.pod_name(member)?;
+        ensure!(!answering.contains(&pod), "{pod} runs and answers, so it is not lost");
         if !all.contains(&pod) {
             all.push(pod);
         }
     }
-    Ok((all != cluster.spec.lost).then(|| json!({"lost": all})))
+    if all == cluster.spec.lost {
+        return Ok(None);
+    }
+    ensure!(cluster.status.recovery.is_none(), "a recovery is in progress: leave out --lost");
+    // The same facts give the same ID, so an old approval could match the new proposal.
+    Ok(Some(without_approval(cluster, "recover-", json!({"lost": all}))))
+}
+
+/// Fails if `spec.lost` names a member that answers. A survivor restarts to continue alone, and
+/// the operator would take that for its loss, and forget the cluster that it has begun.
+pub(crate) fn ensure_none_is_wrongly_lost(cluster: &Cluster, answering: &[String]) -> Result<()> {
+    let (wrong, rest): (Vec<_>, Vec<_>) =
+        cluster.spec.lost.iter().cloned().partition(|pod| answering.contains(pod));
+    ensure!(
+        wrong.is_empty(),
+        "spec.lost names {}, which runs and answers. First correct that: {}",
+        wrong.join(" and "),
+        cluster.patch_command(&json!({"lost": rest}))
+    );
+    Ok(())
+}
+
+/// Returns the change that puts `spec.lost` back to `before`, unless a recovery relies on it.
+pub(crate) fn take_back(cluster: &Cluster, before: &[String]) -> Option<Value> {
+    let is_approved = cluster.spec.approve.as_ref().is_some_and(|id| id.starts_with("recover-"));
+    let stays = is_approved || cluster.status.recovery.is_some() || cluster.spec.lost == before;
+    (!stays).then(|| json!({"lost": Some(before).filter(|before| !before.is_empty())}))
 }
 
 fn recovery_stage(cluster: &Cluster, lost_id: Option<&String>) -> Stage {

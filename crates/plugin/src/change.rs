@@ -45,6 +45,13 @@ pub(crate) fn restart(cluster: &Cluster, downtime: Downtime, now: Timestamp) -> 
     let voters = cluster.status.quorum.as_ref().map(|quorum| quorum.voters);
     let is_single = cluster.spec.replicas == 1 || voters == Some(1);
     ensure!(!is_single || downtime == Downtime::Accepted, Refusal::OnlyMember);
+    let (name, ready, all) = (cluster.name(), cluster.status.ready_members, cluster.spec.replicas);
+    ensure!(
+        ready >= all,
+        "only {ready} of {all} members of {name} are ready, so the restart would stop halfway: \
+         restart a single member, or see {}",
+        cluster.command("status")
+    );
     let annotations = json!({RESTARTED_AT: format!("{now:.3}")});
     Ok(json!({"podTemplate": {"metadata": {"annotations": annotations}}}))
 }
@@ -122,6 +129,7 @@ pub(crate) fn copy(
         "time": at,
         "revision": flags.revision.map(|revision| revision.to_string()),
         "backup": flags.backup,
+        "history": flags.history,
         "acceptLoss": flags.accept_loss.then_some(true),
     });
     if let Some(restore) = spec["restore"].as_object_mut() {

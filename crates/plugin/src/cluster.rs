@@ -283,10 +283,15 @@ impl Cluster {
     /// Returns a warning if the status does not list a moment as restorable.
     pub(crate) fn doubt_about(&self, at: Timestamp) -> Option<String> {
         let covers = |range: &Range| range.from <= at && (range.growing || at <= range.until);
-        let is_listed = self.ranges().iter().any(covers);
-        let backups = self.command("backups");
-        (!is_listed)
-            .then(|| format!("{at} is not among the restorable moments that {backups} shows"))
+        let (ranges, backups) = (self.ranges(), self.command("backups"));
+        if ranges.iter().any(covers) {
+            return None;
+        }
+        let is_late = ranges.last().is_some_and(|last| last.from <= at);
+        Some(match is_late && !self.is(ConditionType::Available) {
+            true => format!("no leader reports whether the backups reach {at}"),
+            false => format!("{at} is not among the restorable moments that {backups} shows"),
+        })
     }
 
     /// Returns the proposal of `spec.revert`, unless it is approved.

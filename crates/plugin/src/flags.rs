@@ -381,6 +381,9 @@ pub(crate) struct Restore {
     /// RaftBackup to restore
     #[arg(long, group = "state")]
     pub(crate) backup: Option<String>,
+    /// History to restore, if unrelated clusters have had this name
+    #[arg(long, value_name = "ID")]
+    pub(crate) history: Option<String>,
     /// Restore the last good moment before it if files are missing or damaged
     #[arg(long)]
     pub(crate) accept_loss: bool,

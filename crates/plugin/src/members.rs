@@ -10,6 +10,7 @@ use ctl::{Channel, Pem, Preset};
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::{StatusRequest, StatusResponse};
 use futures_util::StreamExt as _;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use http::Uri;
 use k8s_openapi::api::core::v1::{Pod, Secret};
@@ -111,6 +112,20 @@ impl Members {
         member: Option<&str>,
     ) -> Result<Members> {
         cluster.ensure_awake()?;
+        let members = Members::prepare(kubernetes, cluster, secret, member).await?;
+        let which =
+            member.map_or("no member runs".to_owned(), |it| format!("member {it} does not run"));
+        ensure!(!members.forwards.is_empty(), "{which}: see {}", cluster.command("check"));
+        Ok(members)
+    }
+
+    /// Does the same, also if no member runs.
+    pub(crate) async fn prepare(
+        kubernetes: &Kubernetes,
+        cluster: &Cluster,
+        secret: Option<&str>,
+        member: Option<&str>,
+    ) -> Result<Members> {
         let only = member.map(|member| cluster.pod_name(member)).transpose()?;
         let mut forwards = Vec::new();
         let mut pods = pods(kubernetes, cluster).await?;
@@ -120,8 +135,6 @@ impl Members {
                 forwards.push(Forward::open(kubernetes, cluster, &pod.name_any()).await?);
             }
         }
-        let which = only.map_or("no member runs".to_owned(), |pod| format!("{pod} does not run"));
-        ensure!(!forwards.is_empty(), "{which}: see {}", cluster.command("check"));
         let tls = certificate(kubernetes, cluster, secret).await?;
         let token = if secret.is_some() { None } else { token(kubernetes, cluster).await? };
         Ok(Members { forwards, credentials: Preset { endpoints: Vec::new(), tls, token } })
@@ -140,6 +153,12 @@ impl Members {
         });
         let cause = |error| forward.take_error().unwrap_or(error);
         answer.await.map_err(cause).with_context(|| forward.pod.clone())
+    }
+
+    /// Returns the pods whose members answer.
+    pub(crate) async fn answering(&self) -> Vec<String> {
+        let ask = async |it: &Forward| self.ask(it).await.ok().map(|_| it.pod.clone());
+        join_all(self.forwards.iter().map(ask)).await.into_iter().flatten().collect()
     }
 
     /// Returns the first member that answers and follows a leader, or else any that answers. The

@@ -185,7 +185,9 @@ fn problems(cluster: &Cluster) -> Vec<Problem> {
             |it: &Problem| it.reason == condition.reason || it.message.contains(&condition.message);
         if !problems.iter().any(is_same) {
             let next = next(cluster, kind, condition);
-            problems.push(problem(&condition.reason, &condition.message, next));
+            let subject = if kind == ConditionType::TLSReady { "Certificate" } else { "" };
+            let reason = format!("{subject}{}", condition.reason);
+            problems.push(problem(&reason, &condition.message, next));
         }
     }
     if let Some(proposal) = cluster.revert_proposal()
@@ -286,6 +288,11 @@ fn warnings(cluster: &Cluster) -> Vec<Problem> {
     if cluster.spec.replicas == 0 {
         let message = "the cluster serves nobody; its volumes are kept";
         warnings.push(problem("Hibernated", message, Some(cluster.command("wake"))));
+    }
+    // With a quorum, the condition `FieldsIgnored` says so.
+    if !cluster.spec.lost.is_empty() && !cluster.is(ConditionType::Available) {
+        let message = format!("spec.lost declares {} lost for good", cluster.spec.lost.join(", "));
+        warnings.push(problem("DeclaredLost", &message, None));
     }
     let ignored = cluster.condition(ConditionType::FieldsIgnored).filter(|it| it.is_true());
     let restored = cluster.condition(ConditionType::Restored);

@@ -12,6 +12,7 @@
 //! | `restore "demo copy --at …"` | prints the warnings, and the fields that differ |
 //! | `revert REVISION` or `TIME`, `recover [LOST]…` | prints the change, and follows that request |
 //! | `stage`, `approve ID`, `withdraw` | the steps of the request |
+//! | `guard`, `take-back [LOST]…` | checks and restores `spec.lost`; only `demo-2` answers |
 //! | `check "FACTS"`, `pre "FACTS"` | checks `platform.yaml` with this YAML merged in |
 
 use std::error::Error;
@@ -140,6 +141,7 @@ impl Runner {
         let created = cluster.metadata.creation_timestamp.unwrap_or(Timestamp::UNIX_EPOCH);
         let now = created + SignedDuration::from_mins(10);
         let detail = if first == "wide" { Detail::Wide } else { Detail::Normal };
+        let answering = ["demo-2".to_owned()];
         let subject = || self.subject.clone().context("nothing is requested");
         let change = match name {
             "status" => return Ok(summary::tree(&Summary::of(cluster), detail, now)),
@@ -166,11 +168,13 @@ impl Runner {
             }
             "recover" => {
                 self.subject = Some(Subject::Recovery(cluster.status.cluster_id.clone()));
-                approval::request_recovery(cluster, arguments)?
+                approval::request_recovery(cluster, arguments, &answering)?
             }
             "approve" => {
                 subject()?.approve(cluster, &Proposal { id: first.into(), text: String::new() })?
             }
+            "guard" => approval::ensure_none_is_wrongly_lost(cluster, &answering).map(|()| None)?,
+            "take-back" => approval::take_back(cluster, arguments),
             "withdraw" => subject()?.withdraw(cluster),
             _ => panic!("unknown command {name}"),
         };

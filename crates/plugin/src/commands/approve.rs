@@ -1,12 +1,13 @@
 //! `revert` and `recover`: show a proposal, ask, approve it, and wait for the result.
 
-use anyhow::{Context as _, Result, bail, ensure};
-use serde_json::json;
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::api::{self, Kubernetes, Progress};
 use crate::approval::{self, Stage, Subject};
 use crate::cluster::{Cluster, RevertRequest};
 use crate::flags::{Approval, Recover, Revert};
+use crate::members::Members;
 use crate::output::{confirm, note, print};
 use crate::text::{WARNING, paragraph};
 
@@ -81,26 +82,47 @@ async fn request(
 
 pub(super) async fn recover(kubernetes: &Kubernetes, flags: &Recover) -> Result<()> {
     let cluster = kubernetes.cluster(&flags.name).await?;
-    let declare = |it: &Cluster| approval::request_recovery(it, &flags.lost);
-    let declared = kubernetes.change(&cluster, declare).await?;
-    let subject = Subject::Recovery(cluster.status.cluster_id.clone());
-    match follow(kubernetes, &cluster, &subject, &flags.approval).await? {
-        End::Finished(text) => {
-            // The names in `spec.lost` now belong to new members.
-            kubernetes.change(&cluster, |it| Ok(subject.withdraw(it))).await?;
-            print(&format!(
-                "{text}\nWait for all members with: {} --wait",
-                cluster.command("status")
-            ))
-        }
-        End::Declined => {
-            if declared.is_some() {
-                let before = Some(&cluster.spec.lost).filter(|lost| !lost.is_empty());
-                kubernetes.change(&cluster, |_| Ok(Some(json!({"lost": before})))).await?;
-            }
-            bail!("the recovery is not approved")
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let result = tokio::select! {
+        result = recover_with(kubernetes, &cluster, flags) => result,
+        _ = interrupt.recv() => Err(anyhow!("interrupted")),
+        _ = terminate.recv() => Err(anyhow!("terminated")),
+    };
+    // The operator proposes nothing before members are declared lost, so that precedes the question.
+    if result.is_err() && !flags.lost.is_empty() {
+        let undo =
+            kubernetes.change(&cluster, |it| Ok(approval::take_back(it, &cluster.spec.lost)));
+        tokio::select! {
+            undone = undo => match undone {
+                Ok(Some(_)) => note("spec.lost is as it was before."),
+                Ok(None) => {}
+                Err(error) => note(&format!("Check spec.lost, which is not put back: {error:#}")),
+            },
+            _ = interrupt.recv() => note("Check spec.lost, which may not be put back."),
         }
     }
+    result
+}
+
+async fn recover_with(kubernetes: &Kubernetes, cluster: &Cluster, flags: &Recover) -> Result<()> {
+    let alive =
+        if flags.lost.is_empty() { Vec::new() } else { answering(kubernetes, cluster).await? };
+    kubernetes.change(cluster, |it| approval::request_recovery(it, &flags.lost, &alive)).await?;
+    let subject = Subject::Recovery(cluster.status.cluster_id.clone());
+    let End::Finished(text) = follow(kubernetes, cluster, &subject, &flags.approval).await? else {
+        bail!("the recovery is not approved");
+    };
+    // The names in `spec.lost` now belong to new members.
+    kubernetes.change(cluster, |it| Ok(subject.withdraw(it))).await?;
+    print(&format!("{text}\nWait for all members with: {} --wait", cluster.command("status")))
+}
+
+/// Returns the members that answer at this moment.
+async fn answering(kubernetes: &Kubernetes, cluster: &Cluster) -> Result<Vec<String>> {
+    note("… asking which members still answer");
+    let members = Members::prepare(kubernetes, cluster, None, None).await;
+    Ok(members.context("cannot check that the lost members do not answer")?.answering().await)
 }
 
 /// Shows each proposal and approves it if the user does, until it is over.
@@ -113,20 +135,24 @@ async fn follow(
     let mut is_first = true;
     loop {
         let look = async || {
-            Ok(match subject.stage(&kubernetes.again(cluster).await?)? {
+            let seen = kubernetes.again(cluster).await?;
+            Ok(match subject.stage(&seen)? {
                 Stage::Waiting(text) => Progress::Waiting(text),
-                Stage::Proposed(proposal) => Progress::Done(Ok(proposal)),
+                Stage::Proposed(proposal) => Progress::Done(Ok((proposal, seen))),
                 Stage::Finished(text) => Progress::Done(Err(text)),
             })
         };
-        let proposal = match api::wait(flags.timeout, look).await? {
-            Ok(proposal) => proposal,
+        let (proposal, seen) = match api::wait(flags.timeout, look).await? {
+            Ok(proposed) => proposed,
             Err(text) => return Ok(End::Finished(text)),
         };
+        if matches!(subject, Subject::Recovery(_)) && !seen.spec.lost.is_empty() {
+            approval::ensure_none_is_wrongly_lost(&seen, &answering(kubernetes, &seen).await?)?;
+        }
         print(&format!("Proposal {}:\n{}", proposal.id, paragraph("  ", &proposal.text)))?;
         // A second `yes` that was meant for an earlier proposal may still wait in the terminal.
         let word = if std::mem::take(&mut is_first) { "yes" } else { &proposal.id };
-        if !is_approved(cluster, subject, (&proposal.id, word), flags).await? {
+        if !is_approved(&seen, subject, (&proposal.id, word), flags).await? {
             return Ok(End::Declined);
         }
         match kubernetes.change(cluster, |it| subject.approve(it, &proposal)).await? {

@@ -42,8 +42,9 @@ pub(super) async fn run(kubernetes: &Kubernetes, flags: &Env) -> Result<()> {
         lines += "unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY\n";
     }
     if cluster.is(ConditionType::AuthEnabled) && flags.secret.is_none() {
-        notes += "Authentication is on: set ETCDCTL_USER, or add --secret for a client's own \
-                  certificate.\n";
+        let other =
+            if scheme == "https" { ", or add --secret for a client's certificate" } else { "" };
+        notes += &format!("Authentication is on: set ETCDCTL_USER{other}.\n");
     }
     print(&lines)?;
     note(&notes);

@@ -36,9 +36,13 @@ async fn settle(
     let look = async || {
         let cluster = kubernetes.again(cluster).await?;
         let is_done = cluster.is_observed() && is_done(&cluster);
-        Ok(if is_done { Progress::Done(cluster) } else { Progress::Waiting(cluster.activity()) })
+        let text = match cluster.spec.replicas {
+            0 if cluster.is_observed() => "waiting for the members to stop".to_owned(),
+            _ => cluster.activity(),
+        };
+        Ok(if is_done { Progress::Done(cluster) } else { Progress::Waiting(text) })
     };
-    api::wait(waiting.timeout, look).await
+    api::wait(waiting.timeout, look).await.context("the change stays requested")
 }
 
 /// A change of the specification, and how it ends.

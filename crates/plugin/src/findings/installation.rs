@@ -181,7 +181,7 @@ pub(crate) fn installation(platform: &Platform, namespaces: &[String]) -> Vec<Se
                 ),
                 [_] => {}
                 names => section.fail(
-                    format!("{} all manage namespace {namespace}", names.join(" and ")),
+                    format!("several operators manage namespace {namespace}: {}", names.join(", ")),
                     "uninstall all but one",
                 ),
             }
@@ -232,8 +232,12 @@ fn kubernetes(platform: &Platform) -> Section {
     if let Some(nodes) = section.known("nodes", &platform.nodes) {
         let usable = nodes.iter().filter(|node| takes_pods(node)).count();
         let message = format!("{usable} of {} nodes are ready for members", nodes.len());
+        let down: Vec<String> =
+            nodes.iter().filter(|it| !is_ready(it)).map(Node::name_any).collect();
         if usable >= 3 {
             section.pass(message);
+        } else if !down.is_empty() {
+            section.warn(message, format!("bring back {}", down.join(", ")));
         } else {
             let remedy =
                 "add nodes: a cluster survives the loss of a node only if it is spread over three";
@@ -243,11 +247,15 @@ fn kubernetes(platform: &Platform) -> Section {
     section
 }
 
+fn is_ready(node: &Node) -> bool {
+    let mut conditions = node.status.iter().flat_map(|it| it.conditions.iter().flatten());
+    conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
+}
+
 /// Returns whether a node takes pods that have no tolerations.
 fn takes_pods(node: &Node) -> bool {
-    let mut conditions = node.status.iter().flat_map(|it| it.conditions.iter().flatten());
     let mut taints = node.spec.iter().flat_map(|spec| spec.taints.iter().flatten());
-    conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
+    is_ready(node)
         && taints.all(|taint| taint.effect == "PreferNoSchedule")
         && node.labels().get("kubernetes.io/os").is_none_or(|system| system == "linux")
 }

@@ -17,6 +17,10 @@ pub(crate) enum Detail {
 pub(crate) fn tree(summary: &Summary, detail: Detail, now: Timestamp) -> String {
     let Summary { namespace, name, state, ready_members, replicas, .. } = summary;
     let mark = if summary.well { GOOD } else { BAD };
+    let state = match summary.problems.first() {
+        Some(first) if state == "Healthy" => format!("Serving, but {}", first.reason),
+        Some(_) | None => state.clone(),
+    };
     let mut text =
         format!("{mark} {namespace}/{name}: {state}, {ready_members}/{replicas} members ready");
     text.extend(summary.version.iter().map(|version| format!(", version {version}")));
@@ -35,6 +39,8 @@ pub(crate) fn tree(summary: &Summary, detail: Detail, now: Timestamp) -> String 
         text += &format!("\n{}", paragraph(&format!("{mark} "), &format!("{reason}: {message}")));
         steps.extend(next.as_ref().filter(|next| !steps.contains(next)));
     }
+    // Waiting helps only when nothing else is left to do.
+    steps.sort_by_key(|step| step.ends_with(" --wait"));
     if !steps.is_empty() {
         text += "\nNext:\n";
         text.extend(steps.iter().map(|step| format!("  {step}\n")));
@@ -93,8 +99,7 @@ fn facts(summary: &Summary, detail: Detail, now: Timestamp) -> String {
                     1 => ", and an earlier range".to_owned(),
                     earlier => format!(", and {earlier} earlier ranges"),
                 };
-                let later = if backup.ranges_confirmed || range.growing { "" } else { " or later" };
-                add("Restorable", &format!("{}{later}{more}", relative(range, now)));
+                add("Restorable", &format!("{}{more}", relative(range, backup, now)));
             }
         }
         None => add("Backups", "none: spec.backup is not set"),
@@ -116,8 +121,17 @@ fn backup_state(backup: &BackupSummary, now: Timestamp) -> String {
     format!("{}: {}{}", backup.url, backup.state, rehearsed.unwrap_or_default())
 }
 
-fn relative(range: &Range, now: Timestamp) -> String {
-    let until = if range.growing { "now".to_owned() } else { span(range.until, now) + " ago" };
+/// Returns whether the end of a range is unknown. The status has only an old one without a leader.
+fn is_open(range: &Range, backup: &BackupSummary) -> bool {
+    !backup.ranges_confirmed && backup.ranges.last() == Some(range)
+}
+
+fn relative(range: &Range, backup: &BackupSummary, now: Timestamp) -> String {
+    let until = match range.growing {
+        _ if is_open(range, backup) => "the last upload, which only a leader reports".to_owned(),
+        true => "now".to_owned(),
+        false => span(range.until, now) + " ago",
+    };
     format!("from {} ago until {until}", span(range.from, now))
 }
 
@@ -155,15 +169,16 @@ pub(crate) fn backups(restorable: &Restorable, detail: Detail, now: Timestamp) -
     let mut text = backup_state(&restorable.backup, now) + "\n";
     text.extend(restorable.message.iter().map(|message| paragraph("", message)));
     let ranges = restorable.backup.ranges.iter().map(|range| {
-        let until = if range.growing { "now".to_owned() } else { range.until.to_string() };
-        vec![range.from.to_string(), until, relative(range, now)]
+        let until = match range.growing {
+            _ if is_open(range, &restorable.backup) => "unknown".to_owned(),
+            true => "now".to_owned(),
+            false => range.until.to_string(),
+        };
+        vec![range.from.to_string(), until, relative(range, &restorable.backup, now)]
     });
     let rows: Vec<_> = [head("FROM UNTIL RESTORABLE")].into_iter().chain(ranges).collect();
     if rows.len() > 1 {
         text += &format!("\n{}\n", table(&rows).join("\n"));
-        if !restorable.backup.ranges_confirmed {
-            text += "No leader reports at present, so the last range may reach further.\n";
-        }
     }
     let mut rows = vec![head("BACKUP STATUS TIME REVISION SIZE EXPIRES MESSAGE")];
     rows.extend(restorable.snapshots.iter().map(|it| {

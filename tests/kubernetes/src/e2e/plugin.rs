@@ -217,7 +217,9 @@ fn lose_majority(run: &TestRun<'_>, target: &Target) -> Result<()> {
     let words = ["-n", super::helm::NAMESPACE, "get", "pods", "-o=jsonpath={..nodeName}"];
     let operators = target.kubectl.must(&words)?;
     pods.sort_by_key(|(node, _)| operators.contains(node));
-    let [(first, down), (second, other), _] = &pods[..] else { unreachable!("there are three") };
+    let [(first, down), (second, other), (_, survivor)] = &pods[..] else {
+        unreachable!("there are three")
+    };
 
     // While it is paused, the operator neither replaces the member nor stands in for the plugin.
     plugin.must(&["pause", NAME])?;
@@ -238,6 +240,7 @@ fn lose_majority(run: &TestRun<'_>, target: &Target) -> Result<()> {
         let text = serde_json::from_str::<Value>(&out)?["proposal"]["text"].to_string();
         Ok((text.matches("counts as lost").count() == 2).then_some(()))
     })?;
+    plugin.refuses(&["recover", NAME, "--lost", survivor], "runs and answers")?;
     let yes = plugin.proposal(&["recover", NAME])?;
     plugin.refuses(&["recover", NAME, "--yes=recover-00000000"], &yes)?;
     plugin.prints(&["recover", NAME, &yes], "serves again")?;
