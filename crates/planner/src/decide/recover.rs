@@ -98,6 +98,18 @@ impl<'a> LostCluster<'a> {
         self.others.iter().any(|(_, last)| self.report.last < *last)
     }
 
+    /// Says so if `spec.lost` names the chosen survivor. It restarts to begin the new cluster, and
+    /// would count as gone in that moment.
+    fn contradiction(&self, view: &View<'_>) -> Option<String> {
+        let name = view.pod_name(self.chosen.ordinal);
+        view.spec.lost.contains(&name).then(|| {
+            format!(
+                "spec.lost names {name}, but it runs and has the newest data: remove it from \
+                 spec.lost, or stop it"
+            )
+        })
+    }
+
     /// Returns revision and time of the backups, if they reach further than the survivor's data.
     fn newer_backup(&self) -> Option<(i64, Timestamp)> {
         let (revision, until) = self.backup?.stored().ok()?;
@@ -188,6 +200,9 @@ pub(crate) fn assess(view: &View<'_>) -> Assessment {
             "it copies another cluster: delete it with its volumes, and create it again".to_owned(),
         );
     }
+    if let Some(text) = lost.contradiction(view) {
+        return Assessment::Uncertain(text);
+    }
     if lost.guard.could_return() {
         return Assessment::Uncertain(lost.uncertainty(view));
     }
@@ -227,6 +242,9 @@ pub(crate) fn step(view: &View<'_>) -> Next {
     };
     if is_void(view, recovery, Some(&lost)) {
         return Next::WaitFor("the approved recovery does not fit any more".to_owned());
+    }
+    if let Some(text) = lost.contradiction(view) {
+        return Next::WaitFor(text);
     }
     if let Some((other, _)) = lost.others.first() {
         return Next::Step(Step::Recover(RecoverStep::Retire(*other)));

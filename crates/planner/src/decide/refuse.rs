@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::versions;
 use crate::crd::{BucketLookup, Reason};
-use crate::observed::{ClusterId, Identity, RootUser, View};
+use crate::observed::{ClusterId, Identity, Ordinal, RootUser, View};
 
 /// Why the operator does not follow the specification.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl Refusal {
 /// Returns the most severe reason not to follow the specification.
 pub(super) fn refusal(view: &View<'_>) -> Option<Refusal> {
     if let Identity::Mixed(ids) = &view.identity {
-        return Some(Refusal::Mismatch(mismatch(ids)));
+        return Some(Refusal::Mismatch(mismatch(view, ids)));
     }
     let replicas = view.spec.replicas;
     if replicas > 9 || (replicas != 0 && replicas.is_multiple_of(2)) {
@@ -129,11 +129,21 @@ fn tls_over_volumes(view: &View<'_>) -> Option<Refusal> {
     )))
 }
 
-fn mismatch(ids: &BTreeSet<ClusterId>) -> String {
-    let ids: Vec<String> = ids.iter().map(ClusterId::to_string).collect();
+fn mismatch(view: &View<'_>, ids: &BTreeSet<ClusterId>) -> String {
+    let holders = |id: &ClusterId| {
+        let holds = |ordinal: &&Ordinal| {
+            let running = view.pod(**ordinal).and_then(|pod| pod.membership.cluster_id());
+            let marked = view.volume(**ordinal).and_then(|volume| volume.mark.cluster_id);
+            [running, marked].contains(&Some(*id))
+        };
+        let ordinals = view.observed.volumes.keys().filter(holds);
+        let pods: Vec<String> = ordinals.map(|ordinal| view.pod_name(*ordinal)).collect();
+        if pods.is_empty() { id.to_string() } else { format!("{id} on {}", pods.join(", ")) }
+    };
+    let ids: Vec<String> = ids.iter().map(holders).collect();
     format!(
         "members and volumes belong to different clusters ({}): remove the foreign volumes; until \
          then the operator changes nothing",
-        ids.join(", ")
+        ids.join("; ")
     )
 }
