@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Each line runs in a shell of its own, in which `c` is etcdctl or holdfast.
 
 # Keys
@@ -74,17 +75,17 @@ for w in simple json fields table; do c endpoint hashkv --cluster -w $w; done
 # Leases. The remaining time is masked.
 c lease list -w json
 c lease grant 900 # sets ID
-c put l 1 --lease $ID
+c put l 1 --lease "$ID"
 c get l -w json
 c get l -w fields --hex
-for w in simple json fields; do c lease timetolive $ID --keys -w $w | sed 's/\([( :]\)\(8[0-9][0-9]\|900\)\([^0-9]\|$\)/\1TTL\3/g'; done
-for w in simple json fields; do c lease list -w $w; c lease keep-alive --once $ID -w $w; done
-c lease revoke $ID
-c lease revoke $ID
-c lease timetolive $ID
-c lease timetolive $ID -w json
-c lease keep-alive $ID
-c lease keep-alive $ID --once
+for w in simple json fields; do c lease timetolive "$ID" --keys -w $w | sed 's/\([( :]\)\(8[0-9][0-9]\|900\)\([^0-9]\|$\)/\1TTL\3/g'; done
+for w in simple json fields; do c lease list -w $w; c lease keep-alive --once "$ID" -w $w; done
+c lease revoke "$ID"
+c lease revoke "$ID"
+c lease timetolive "$ID"
+c lease timetolive "$ID" -w json
+c lease keep-alive "$ID"
+c lease keep-alive "$ID" --once
 for w in json fields; do c lease grant 900 -w $w | sed 's/\("ID" *: *\)[0-9]*/\1/'; done
 c lease grant soon
 c lease revoke xyz
@@ -98,14 +99,14 @@ c defrag | sed 's/took.*//'
 for w in simple json fields; do c alarm list -w $w; c alarm disarm -w $w; done
 c member add new --learner --peer-urls http://127.0.0.1:1 | sed '/CLUSTER=/s/[",]/\n/g' | sort # sets ID
 c member list | grep unstarted
-c member update $ID --peer-urls http://127.0.0.1:2
-c member promote $ID
-c move-leader $ID
-c member remove $ID
-c member remove $ID
+c member update "$ID" --peer-urls http://127.0.0.1:2
+c member promote "$ID"
+c move-leader "$ID"
+c member remove "$ID"
+c member remove "$ID"
 c member remove xyz
 c member add new
-c move-leader $(c member list | cut -d , -f 1)
+c move-leader "$(c member list | cut -d , -f 1)"
 
 # Users and roles
 c auth enable
