@@ -89,7 +89,7 @@ pub(super) async fn recover(kubernetes: &Kubernetes, flags: &Recover) -> Result<
         _ = interrupt.recv() => Err(anyhow!("interrupted")),
         _ = terminate.recv() => Err(anyhow!("terminated")),
     };
-    // The operator proposes nothing before members are declared lost, so that precedes the question.
+    // Members are declared lost before the question, because the proposal depends on that.
     if result.is_err() && !flags.lost.is_empty() {
         let undo =
             kubernetes.change(&cluster, |it| Ok(approval::take_back(it, &cluster.spec.lost)));
