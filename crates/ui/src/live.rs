@@ -2,7 +2,7 @@
 //!
 //! `live/js/main.js` polls the member's overview, and passes it to the view that is open. Each view
 //! is a module. The view of elections converts the members' records to a trace, and shows the
-//! [timeline](crate::timeline) in a frame. All addresses are relative, so the page also works below
+//! [`timeline`] in a frame. All addresses are relative, so the page also works below
 //! another path of a proxy.
 
 use std::sync::LazyLock;
