@@ -41,6 +41,7 @@ pub(super) const PLANNER: Suite = Suite {
     root: "tests/main.rs",
     hunters: &[
         "scripts_print",
+        "model_of_operators",
         "without_faults",
         "survivor_that_missed",
         "recovered_only_if",
