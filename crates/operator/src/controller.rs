@@ -262,7 +262,7 @@ impl Context {
         observe(&self.client, &self.caches, &self.dialer, (cluster, site, &self.image), known).await
     }
 
-    /// Observes a cluster and plans. Whatever is to be done rests on new answers of all members.
+    /// Observes a cluster and plans. Asks all members again before a step or a new status.
     async fn plan(&self, cluster: &RaftCluster, site: &Site) -> Result<(View, Plan)> {
         let mut earlier = self.calm.take(site);
         loop {
@@ -275,7 +275,7 @@ impl Context {
         }
     }
 
-    /// Returns how long a cluster may wait, if this process has not seen it before.
+    /// Returns the delay before this process observes a cluster for the first time.
     fn first_delay(&self, cluster: &RaftCluster, site: &Site) -> Option<Duration> {
         let status = cluster.status.as_ref().filter(|_| self.calm.is_new(site))?;
         let pods = self.caches.pods.of_cluster(site).into_iter().map(|(_, pod)| pod.observed);

@@ -83,6 +83,6 @@ pub mod step;
 
 pub use decide::certificate::step_for as certificate_step;
 pub use decide::on_demand::{BackupAnswer, BackupRequest, backup_request, backup_status};
-pub use ownership::{CLAIM_PATIENCE, Contest, Turn};
+pub use ownership::{CLAIM_PATIENCE, Contest, ContestStep};
 pub use plan::{Pause, Plan, is_calm, plan};
 pub use status::unknown;

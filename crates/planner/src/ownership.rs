@@ -16,12 +16,12 @@ pub const CLAIM_PATIENCE: Duration = Duration::from_secs(45);
 
 /// What an operator does with a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Turn {
+pub enum ContestStep {
     /// It plans, and executes the plan.
     Manage,
     /// It writes a claim.
     Claim,
-    /// It does nothing for so long, or until the object changes.
+    /// It waits for this duration, or until the object changes.
     Wait(Duration),
 }
 
@@ -33,23 +33,29 @@ pub struct Contest {
 }
 
 impl Contest {
+    /// Returns whether another operator managed the cluster at the last step.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        self.seen.is_some()
+    }
+
     /// Decides for the operator `me`. `now` is read from a monotonic clock of this process; the
     /// clocks of different operators are never compared.
-    pub fn turn(&mut self, status: &RaftClusterStatus, me: &str, now: Duration) -> Turn {
+    pub fn step(&mut self, status: &RaftClusterStatus, me: &str, now: Duration) -> ContestStep {
         if status.operator.as_deref().is_none_or(|operator| operator == me) {
             self.seen = None;
-            return Turn::Manage;
+            return ContestStep::Manage;
         }
         let is_first = self.seen.is_none();
         let same = self.seen.take().filter(|(claim, _)| *claim == status.claim);
         let since = same.map_or(now, |(_, since)| since);
         let left = CLAIM_PATIENCE.saturating_sub(now.saturating_sub(since));
-        let (turn, since) = match &status.claim {
-            Some(_) if left.is_zero() => (Turn::Manage, since),
-            None if left.is_zero() || is_first => (Turn::Claim, now),
-            Some(_) | None => (Turn::Wait(left), since),
+        let (step, since) = match &status.claim {
+            Some(_) if left.is_zero() => (ContestStep::Manage, since),
+            None if left.is_zero() || is_first => (ContestStep::Claim, now),
+            Some(_) | None => (ContestStep::Wait(left), since),
         };
         self.seen = Some((status.claim.clone(), since));
-        turn
+        step
     }
 }

@@ -91,8 +91,8 @@ pub fn is_calm(status: &RaftClusterStatus) -> bool {
             | ConditionType::FieldsIgnored => true,
         }
     };
-    let is_idle = status.operation.is_none() && status.claim.is_none();
-    is_idle && !status.conditions.is_empty() && status.conditions.iter().all(is_settled)
+    let is_busy = status.operation.is_some() || status.claim.is_some();
+    !is_busy && !status.conditions.is_empty() && status.conditions.iter().all(is_settled)
 }
 
 fn pause(observed: &Observed, operation: Option<&Operation>) -> Pause {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use planner::crd::{Claim, RaftClusterStatus};
-use planner::{CLAIM_PATIENCE, Contest, Turn};
+use planner::{CLAIM_PATIENCE, Contest, ContestStep};
 
 /// Most seconds by which a cache is behind.
 const LAG_MAX: u64 = 5;
@@ -44,13 +44,13 @@ impl World {
     fn act(&mut self, at: usize) {
         let ((contest, version), me) = (&mut self.operators[at], at.to_string());
         let mut status = self.versions[*version].clone();
-        match contest.turn(&status, &me, Duration::from_secs(self.second + 1000 * at as u64)) {
-            Turn::Manage => (status.operator, status.claim) = (Some(me), None),
-            Turn::Claim => {
+        match contest.step(&status, &me, Duration::from_secs(self.second + 1000 * at as u64)) {
+            ContestStep::Manage => (status.operator, status.claim) = (Some(me), None),
+            ContestStep::Claim => {
                 let time = Time(Timestamp::from_second(self.second.cast_signed()).unwrap());
                 status.claim = Some(Claim { operator: me, time });
             }
-            Turn::Wait(_) => {}
+            ContestStep::Wait(_) => {}
         }
         if *version + 1 == self.versions.len() && status != self.versions[*version] {
             self.versions.push(status);

@@ -7,7 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use parking_lot::Mutex;
 use planner::crd::{Claim, RaftCluster, RaftClusterStatus};
-use planner::{CLAIM_PATIENCE, Contest, Turn};
+use planner::{CLAIM_PATIENCE, Contest, ContestStep};
 use tracing::warn;
 
 use super::{Context, Failure, write_status};
@@ -26,15 +26,15 @@ impl Ownership {
         Ownership { name, started: Instant::now(), contests: Mutex::default() }
     }
 
-    fn turn(&self, site: &Site, status: &RaftClusterStatus) -> Turn {
+    fn step(&self, site: &Site, status: &RaftClusterStatus) -> ContestStep {
         let (key, mut contests) =
             ((site.namespace.clone(), site.name.clone()), self.contests.lock());
         let mut contest = contests.remove(&key).unwrap_or_default();
-        let turn = contest.turn(status, &self.name, self.started.elapsed());
-        if status.operator.as_ref().is_some_and(|operator| *operator != self.name) {
+        let step = contest.step(status, &self.name, self.started.elapsed());
+        if contest.is_open() {
             contests.insert(key, contest);
         }
-        turn
+        step
     }
 
     /// Forgets a deleted cluster.
@@ -51,10 +51,10 @@ pub(super) async fn wait(
 ) -> Result<Option<Duration>, Failure> {
     let Some(status) = &cluster.status else { return Ok(None) };
     let Site { namespace, name, .. } = site;
-    let pause = match context.ownership.turn(site, status) {
-        Turn::Manage => return Ok(None),
-        Turn::Wait(pause) => pause,
-        Turn::Claim => {
+    let pause = match context.ownership.step(site, status) {
+        ContestStep::Manage => return Ok(None),
+        ContestStep::Wait(pause) => pause,
+        ContestStep::Claim => {
             warn!(namespace, name, other = status.operator, "another operator manages the cluster");
             let claim =
                 Claim { operator: context.ownership.name.clone(), time: Time(Timestamp::now()) };
