@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use mvcc::{EventFilter, EventLimits, KeyRange, Kind, Previous, Revision, Store, Version, View};
+use mvcc::{EventFilter, EventLimits, KeyRange, Previous, Revision, Version, View};
 use store::{FollowChange, Record, Rejection};
 
 use crate::error::Error;
@@ -162,15 +162,11 @@ fn check_known(view: &View, changes: &Changes) -> Result<(), Error> {
         return Ok(());
     };
     let is_same = |record: &Record, version: &Version| {
-        let encoded = match version.kind() {
-            Kind::Put => version.encoded().bytes(),
-            Kind::Delete => version.encoded_key(),
-        };
-        record.kind == version.kind() && record.message == encoded
+        record.kind == version.kind() && version.has_record(&record.message)
     };
     // The source may have dropped some of them by a compaction.
     let is_known =
-        |record: &&Record| known.events.iter().any(|event| is_same(record, event.version));
+        |record: &&Record| known.events.iter().any(|event| is_same(record, &event.version));
     match changes.records.iter().find(|record| !is_known(record)) {
         None => Ok(()),
         Some(record) => Err(Error::Diverged(format!(
@@ -184,17 +180,13 @@ fn check_known(view: &View, changes: &Changes) -> Result<(), Error> {
 
 /// Describes the first change that does not fit.
 fn misfit(view: &View, records: &[Record]) -> String {
-    let mut store = Store::from(view.clone());
-    for records in records.chunk_by(|a, b| a.change.revision == b.change.revision) {
-        let mut transaction = store.write();
-        for record in records {
-            if let Err(error) = transaction.replay(record.change, record.kind, &record.message) {
-                return format!("a change of the source does not fit: {error}, {}", key_of(record));
-            }
-        }
-        let _committed = transaction.commit();
-    }
-    "a change of the source names a lease that does not exist".to_owned()
+    let changes = records.iter().map(|record| (record.change, record.kind, &record.message[..]));
+    let Err(error) = view.check_replay(changes, |_| true) else {
+        return "a change of the source names a lease that does not exist".to_owned();
+    };
+    let record = records.iter().rfind(|record| record.change == error.change());
+    let key = record.map(key_of).unwrap_or_default();
+    format!("a change of the source does not fit: {error}, {key}")
 }
 
 /// Names the key of a record. It is the first field of the message: a tag, its length, its bytes.

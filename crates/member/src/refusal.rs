@@ -40,6 +40,7 @@ impl IntoRefusal for Rejection {
             Rejection::LeaseTtlTooLarge => Refusal::LeaseTtlTooLarge,
             Rejection::NoSpace => Refusal::NoSpace,
             Rejection::Corrupt => Refusal::Corrupt,
+            Rejection::Unreadable(_) => Refusal::Timeout,
             Rejection::MemberNotFound => Refusal::MemberNotFound,
             Rejection::PeerUrlExists => Refusal::PeerUrlExists,
             Rejection::DowngradeInProgress => Refusal::DowngradeInProgress,

@@ -190,7 +190,7 @@ fn reads(store: &Store, keys: u64) {
     let view = store.view();
     measure("store: get", 200_000, |rng| {
         for _ in 0..200_000 {
-            black_box(view.get(&key(rng.u64(..keys))).map(|version| version.encoded().bytes()[0]));
+            black_box(view.get(&key(rng.u64(..keys))).map(|version| version.encoded_key()[0]));
         }
     });
     measure("store: range of 100, one byte of each", 20_000, |rng| {
@@ -199,7 +199,7 @@ fn reads(store: &Store, keys: u64) {
             let limit = NonZeroUsize::new(100);
             let request = RangeRequest { limit, ..RangeRequest::of(KeyRange::From(&start)) };
             let result = view.range(&request).expect("the current revision can be read");
-            let bytes = result.versions.iter().map(|version| version.encoded().bytes()[0]);
+            let bytes = result.versions.iter().map(|version| version.encoded_key()[0]);
             black_box(bytes.fold(0, |sum, byte| sum + u64::from(byte)));
         }
     });
@@ -255,11 +255,16 @@ fn history(store: &mut Store, keys: u64) {
 }
 
 fn snapshot(store: &Store, keys: u64) {
-    let chunks: Vec<Vec<u8>> = Snapshot::new(store.view(), 1 << 20).collect();
+    let chunks: Vec<Vec<u8>> = Snapshot::new(store.view(), 1 << 20).map(Result::unwrap).collect();
     let bytes: usize = chunks.iter().map(Vec::len).sum();
     println!("{:44} {:>12.0} bytes", "snapshot: of one key", bytes as f64 / keys as f64);
     measure("snapshot: write one key", keys, |_| {
-        black_box(Snapshot::new(store.view(), 1 << 20).map(|chunk| chunk.len()).sum::<usize>());
+        black_box(
+            Snapshot::new(store.view(), 1 << 20)
+                .map(Result::unwrap)
+                .map(|chunk| chunk.len())
+                .sum::<usize>(),
+        );
     });
     measure("snapshot: load one key", keys, |_| {
         let mut loader = Loader::new();

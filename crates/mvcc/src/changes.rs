@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::key_range::KeyRange;
 use crate::revision::{Change, Revision};
-use crate::tree::Probe;
+use crate::slot::Slot;
 use crate::version::Version;
 use crate::view::View;
 
@@ -12,10 +12,10 @@ use crate::view::View;
 /// still in force there are left.
 pub struct Changes {
     view: View,
-    /// The changes before the compacted revision.
-    older: Vec<Version>,
-    /// Position in the log of the first change that is not before the compacted revision.
-    log_from: usize,
+    /// The changes before the compacted revision, each with its key.
+    older: Vec<(Change, Slot)>,
+    /// The first row that is not before the compacted revision.
+    log_from: u64,
 }
 
 impl Changes {
@@ -24,21 +24,18 @@ impl Changes {
     pub fn of(view: View) -> Changes {
         let mut older = Vec::new();
         if let Some(compacted) = view.compacted {
-            view.for_each_at(KeyRange::all(), compacted, |version| {
-                if version.mod_revision() < compacted {
-                    older.push(version.clone());
-                }
-            });
+            let all = view.all_at(KeyRange::all(), compacted);
+            let before = all.filter(|(_, stored)| stored.meta.mod_revision() < compacted);
+            older.extend(before.map(|(slot, stored)| (stored.meta.change(), slot.clone())));
         }
-        older.sort_unstable_by_key(Version::change);
-        let first = view.compacted.map_or(Change::MIN, Change::first_of);
-        let log_from = view.log.rank(Probe::change(first));
-        Changes { view, older, log_from }
+        older.sort_unstable_by_key(|(change, _)| *change);
+        Changes { log_from: view.first_kept(), view, older }
     }
 
     /// Returns the number of changes.
     pub fn len(&self) -> usize {
-        self.older.len() + self.view.log.len() - self.log_from
+        let newer = usize::try_from(self.view.log.end() - self.log_from);
+        self.older.len() + newer.expect("the rows are in memory")
     }
 
     /// Returns whether there are no changes.
@@ -48,18 +45,24 @@ impl Changes {
 
     /// Returns the revision of the last change.
     pub fn last(&self) -> Option<Revision> {
-        self.len()
-            .checked_sub(1)
-            .and_then(|at| self.iter_from(at).next())
-            .map(Version::mod_revision)
+        Some(self.iter_from(self.len().checked_sub(1)?).next()?.mod_revision())
     }
 
-    /// Iterates over the changes, from the one at this position on.
-    pub fn iter_from(&self, at: usize) -> impl Iterator<Item = &Version> {
-        let (older, log) = (&self.older, &self.view.log);
-        let begin = (self.log_from + at.saturating_sub(older.len())).min(log.len());
-        let newer = log.range(begin..log.len()).map(|entry| &entry.0);
-        older[at.min(older.len())..].iter().chain(newer)
+    /// Returns the version that a change wrote, if it is one of these.
+    pub fn find(&self, change: Change) -> Option<Version> {
+        let older = self.older.partition_point(|(older, _)| *older < change);
+        let newer = self.view.log.position(change).saturating_sub(self.log_from);
+        let found = self.iter_from(older + usize::try_from(newer).ok()?).next();
+        found.filter(|found| found.change() == change)
+    }
+
+    /// Iterates over the changes, from the one at this position on. They may be cold.
+    pub fn iter_from(&self, at: usize) -> impl Iterator<Item = Version> {
+        let Changes { view, older, log_from } = self;
+        let begin = log_from + at.saturating_sub(older.len()) as u64;
+        let older = older[at.min(older.len())..].iter();
+        let older = older.map(|(_, slot)| view.version(slot, view.log.find(slot, *log_from).0));
+        older.chain(view.written(begin..view.log.end()))
     }
 }
 

@@ -39,6 +39,16 @@ impl<'a> KeyValue<'a> {
         put_number(out, LEASE, self.lease.cast_unsigned());
     }
 
+    /// Returns the length of the value with which these fields are encoded in `encoded_len` bytes.
+    pub(crate) fn value_len(&self, encoded_len: usize) -> usize {
+        let mut others = Vec::new();
+        KeyValue { value: &[], ..*self }.encode(&mut others);
+        let after_tag = encoded_len.saturating_sub(others.len() + 1);
+        // The length of the value takes a byte for every seven bits.
+        let mut lens = (1..=5).map(|bytes| (bytes, after_tag.saturating_sub(bytes)));
+        lens.find(|(bytes, len)| (*len as u64) >> (7 * bytes) == 0).map_or(0, |(_, len)| len)
+    }
+
     /// Decodes a message. Returns `None` unless the bytes are exactly what [`KeyValue::encode`]
     /// writes.
     pub(crate) fn decode(bytes: &'a [u8]) -> Option<KeyValue<'a>> {
@@ -205,6 +215,8 @@ mod tests {
             assert_eq!(KeyValue::decode(&bytes), Some(message));
             assert_eq!(split_key(&bytes), (&key[..], &[0x18, 0xac, 2][..]), "{len} bytes");
             assert_eq!(mod_revision(split_key(&bytes).1), 300);
+            let with_value = KeyValue { value: &key, lease: -1, ..message };
+            assert_eq!(with_value.value_len(encoded(&with_value).len()), len);
         }
     }
 

@@ -87,15 +87,22 @@
 //! References: etcd's documentation of its API guarantees; `mvccpb/kv.proto` for the message.
 
 mod changes;
+mod crc;
 mod encoding;
 mod hash;
+mod hints;
 mod key_range;
 mod key_set;
+mod log;
+mod meta;
 mod range;
 mod recent;
 mod replay;
 mod retained;
 mod revision;
+mod save;
+mod segment;
+mod slot;
 mod snapshot;
 mod store;
 mod tree;
@@ -108,13 +115,18 @@ pub use changes::Changes;
 pub use hash::hash;
 pub use key_range::{KeyRange, prefix_end};
 pub use key_set::KeySet;
+pub use meta::{Kind, Meta};
 pub use range::{Answer, Filter, RangeRequest, RangeResult, SortOrder, SortTarget};
 pub use recent::RecentViews;
 pub use replay::{Difference, ReplayError, Replayed};
 pub use revision::{Change, Revision};
-pub use snapshot::{LoadError, Loader, Records, RecordsError, Snapshot};
-pub use store::{Commit, CompactError, Progress, Store, Transaction};
+pub use save::{Save, Saved};
+pub use segment::{Finding, Segment, SegmentFile, SegmentSink, Unreadable};
+pub use snapshot::{
+    LoadError, Loader, Records, RecordsError, SegmentFiles, Snapshot, segment_named_by,
+};
+pub use store::{CompactError, Footprint, Progress, Store, Transaction};
 pub use usage::{Amount, Depth, RowKind, UsageRow};
-pub use version::{Kind, ValueRef, Version};
+pub use version::{Resident, Version};
 pub use view::{CompactionHash, HashKv, Other, ReadError, Sizes, View};
 pub use watch::{Event, EventFilter, EventLimits, Events, Previous};

@@ -4,10 +4,16 @@ use std::cmp::Ordering;
 use std::num::NonZeroUsize;
 
 use crate::key_range::KeyRange;
-use crate::revision::{Change, Revision};
-use crate::tree::{ByKey, Probe, Tree};
+use crate::meta::Meta;
+use crate::revision::Revision;
+use crate::segment::Unreadable;
+use crate::slot::Slot;
+use crate::tree::{Entry, Probe, Tree};
 use crate::version::Version;
 use crate::view::{ReadError, View};
+
+/// Number of slots that are loaded into the processor's cache together.
+const PREFETCHED: usize = 32;
 
 /// A request to read a range of keys.
 #[derive(Clone, Copy, Debug)]
@@ -80,7 +86,7 @@ pub struct Filter {
 
 /// The result of a range request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RangeResult<'v> {
+pub struct RangeResult {
     /// The view's current revision, independent of the requested one.
     pub revision: Revision,
     /// Number of keys in the range at the requested revision, independent of limit and filter.
@@ -88,7 +94,7 @@ pub struct RangeResult<'v> {
     /// Whether the limit omitted versions.
     pub more: bool,
     /// The versions, sorted.
-    pub versions: Vec<&'v Version>,
+    pub versions: Vec<Version>,
 }
 
 impl<'a> RangeRequest<'a> {
@@ -103,27 +109,6 @@ impl<'a> RangeRequest<'a> {
             order: None,
             filter: Filter::default(),
         }
-    }
-
-    /// Executes the request on a tree of the keys that existed at the requested revision. `current`
-    /// is the store's current revision.
-    pub(crate) fn answer_from<'v>(
-        &self,
-        live: &'v Tree<ByKey>,
-        current: Revision,
-    ) -> RangeResult<'v> {
-        let ranks = self.keys.ranks(live);
-        let count = ranks.len();
-        let entries = live.range(ranks).map(|entry| &entry.0);
-        let mut versions: Vec<&Version> = match self.answer {
-            Answer::Count => Vec::new(),
-            Answer::Versions if self.sorts_backwards() => {
-                entries.rev().take(self.needed()).collect()
-            }
-            Answer::Versions => entries.take(self.needed()).collect(),
-        };
-        let more = self.finish(&mut versions);
-        RangeResult { revision: current, count, more, versions }
     }
 
     /// Returns how many versions to read in the order of keys: one more than the limit, to find out
@@ -147,21 +132,25 @@ impl<'a> RangeRequest<'a> {
 
     /// Filters, sorts and truncates the versions. Returns whether the limit omitted any. The
     /// versions must be in the order of their keys, or in reverse order if that was requested.
-    fn finish<'v>(&self, versions: &mut Vec<&'v Version>) -> bool {
+    fn finish(&self, versions: &mut Vec<Version>) -> Result<bool, Unreadable> {
         if self.filter != Filter::default() {
-            versions.retain(|version| self.filter.admits(version));
+            versions.retain(|version| self.filter.admits(&version.meta()));
+        }
+        if self.target == SortTarget::Value {
+            Version::load_all(&mut *versions)?;
         }
         if self.target != SortTarget::Key {
-            let compare = |a: &&'v Version, b: &&'v Version| self.target.compare(a, b);
             match self.order {
-                None | Some(SortOrder::Ascending) => versions.sort_by(compare),
-                Some(SortOrder::Descending) => versions.sort_by(|a, b| compare(b, a)),
+                None | Some(SortOrder::Ascending) => {
+                    versions.sort_by(|a, b| self.target.compare(a, b));
+                }
+                Some(SortOrder::Descending) => versions.sort_by(|a, b| self.target.compare(b, a)),
             }
         }
         let limit = self.limit.map_or(usize::MAX, NonZeroUsize::get);
         let more = limit < versions.len();
         versions.truncate(limit);
-        more
+        Ok(more)
     }
 }
 
@@ -172,13 +161,13 @@ impl SortTarget {
             SortTarget::Version => a.version().cmp(&b.version()),
             SortTarget::CreateRevision => a.create_revision().cmp(&b.create_revision()),
             SortTarget::ModRevision => a.mod_revision().cmp(&b.mod_revision()),
-            SortTarget::Value => a.value().bytes().cmp(b.value().bytes()),
+            SortTarget::Value => a.value().cmp(&b.value()),
         }
     }
 }
 
 impl Filter {
-    fn admits(&self, version: &Version) -> bool {
+    fn admits(&self, version: &Meta) -> bool {
         let between = |revision, min: Option<Revision>, max: Option<Revision>| {
             min.is_none_or(|min| min <= revision) && max.is_none_or(|max| revision <= max)
         };
@@ -192,7 +181,8 @@ impl Filter {
 }
 
 impl View {
-    /// Reads a range of keys.
+    /// Reads a range of keys. The versions may be cold. **Sorting by value waits for the disk**, and
+    /// loads all values of the range.
     ///
     /// At the view's current revision, counting keys and finding the first one take O(log n). At an
     /// earlier revision, both take time proportional to the range, even with a small limit.
@@ -200,79 +190,78 @@ impl View {
     ///
     /// # Errors
     ///
-    /// The revision is below the compacted one, or in the future.
-    pub fn range(&self, request: &RangeRequest<'_>) -> Result<RangeResult<'_>, ReadError> {
+    /// The revision is below the compacted one, or in the future, or a value to sort by cannot be
+    /// read.
+    pub fn range(&self, request: &RangeRequest<'_>) -> Result<RangeResult, ReadError> {
+        let is_now = request.revision.is_none_or(|revision| revision == self.revision);
+        self.range_with(is_now.then_some(&self.live), request)
+    }
+
+    /// Reads a range. `live` has the keys that existed at the requested revision, if that is known.
+    pub(crate) fn range_with(
+        &self,
+        live: Option<&Tree<Slot>>,
+        request: &RangeRequest<'_>,
+    ) -> Result<RangeResult, ReadError> {
         let revision = request.revision.unwrap_or(self.revision);
         self.admit(revision)?;
-        let (count, mut versions) = if revision == self.revision {
-            self.range_now(request)
-        } else {
-            self.range_then(request, revision)
+        let (count, mut versions) = match live {
+            Some(live) => self.range_of(live, request, self.end_of(revision)),
+            None => self.range_then(request, revision),
         };
-        let more = request.finish(&mut versions);
+        let more = request.finish(&mut versions)?;
         Ok(RangeResult { revision: self.revision, count, more, versions })
     }
 
-    fn range_now(&self, request: &RangeRequest<'_>) -> (usize, Vec<&Version>) {
-        let ranks = request.keys.ranks(&self.live);
+    fn range_of(
+        &self,
+        live: &Tree<Slot>,
+        request: &RangeRequest<'_>,
+        end: u64,
+    ) -> (usize, Vec<Version>) {
+        if let KeyRange::Single(key) = request.keys {
+            let slot = live.get(Probe::key(key));
+            let wanted = slot.filter(|_| request.answer == Answer::Versions);
+            let version = wanted.map(|slot| self.version(slot, self.log.find_used(slot, end)));
+            return (usize::from(slot.is_some()), version.into_iter().collect());
+        }
+        let ranks = request.keys.ranks(live);
         let count = ranks.len();
-        let entries = self.live.range(ranks);
-        let versions = match request.answer {
-            Answer::Count => Vec::new(),
-            Answer::Versions if request.sorts_backwards() => {
-                entries.rev().take(request.needed()).map(|entry| &entry.0).collect()
-            }
-            Answer::Versions => entries.take(request.needed()).map(|entry| &entry.0).collect(),
+        let len = match request.answer {
+            Answer::Count => 0,
+            Answer::Versions => request.needed().min(count),
         };
-        (count, versions)
-    }
-
-    fn range_then(&self, request: &RangeRequest<'_>, revision: Revision) -> (usize, Vec<&Version>) {
-        let mut count = 0;
-        let mut versions = Vec::new();
-        let needed = if request.sorts_backwards() { usize::MAX } else { request.needed() };
-        self.for_each_at(request.keys, revision, |version| {
-            count += 1;
-            if request.answer == Answer::Versions && versions.len() < needed {
-                versions.push(version);
+        let first = if request.sorts_backwards() { ranks.end - len } else { ranks.start };
+        let [mut ahead, slots] = [(); 2].map(|()| live.range(first..first + len));
+        let mut versions = Vec::with_capacity(len);
+        for slot in slots {
+            if versions.len().is_multiple_of(PREFETCHED) {
+                // Each lock would wait for its memory in turn. Plain reads load it in parallel.
+                std::hint::black_box(
+                    ahead.by_ref().take(PREFETCHED).map(Slot::touch).sum::<usize>(),
+                );
             }
-        });
+            versions.push(self.version(slot, self.log.find(slot, end).0));
+        }
         if request.sorts_backwards() {
             versions.reverse();
         }
         (count, versions)
     }
 
-    /// Calls `visit` for each version in a range that was in force at an earlier revision, in the
-    /// order of keys.
-    pub(crate) fn for_each_at<'v>(
-        &'v self,
-        keys: KeyRange<'_>,
-        revision: Revision,
-        mut visit: impl FnMut(&'v Version),
-    ) {
-        let mut live = self.live.range(keys.ranks(&self.live)).map(|entry| &entry.0).peekable();
-        let past = keys.ranks(&self.past);
-        let mut at = past.start;
-        while at < past.end {
-            let key = self.past.nth(at).expect("ranks of a range exist").0.key();
-            while let Some(version) = live.next_if(|version| version.key() < key) {
-                if version.mod_revision() <= revision {
-                    visit(version);
-                }
+    fn range_then(&self, request: &RangeRequest<'_>, revision: Revision) -> (usize, Vec<Version>) {
+        let mut count = 0;
+        let mut versions = Vec::new();
+        let needed = if request.sorts_backwards() { usize::MAX } else { request.needed() };
+        for (slot, stored) in self.all_at(request.keys, revision) {
+            count += 1;
+            if request.answer == Answer::Versions && versions.len() < needed {
+                versions.push(self.version(slot, stored));
             }
-            let latest = live.next_if(|version| version.key() == key);
-            if let Some(version) = latest.filter(|version| version.mod_revision() <= revision) {
-                visit(version);
-            } else {
-                let behind = self.past.rank(Probe { key, change: Change::end_of(revision) });
-                let then = (at..behind).next_back().and_then(|rank| self.past.nth(rank));
-                if let Some(entry) = then.filter(|entry| !entry.0.is_tombstone()) {
-                    visit(&entry.0);
-                }
-            }
-            at = self.past.rank(Probe { key, change: Change::MAX });
         }
-        live.filter(|version| version.mod_revision() <= revision).for_each(visit);
+        if request.sorts_backwards() {
+            versions.reverse();
+        }
+        (count, versions)
     }
 }

@@ -6,26 +6,35 @@ use std::fmt;
 
 use crate::range::{RangeRequest, RangeResult};
 use crate::revision::Revision;
-use crate::tree::{ByKey, Tree};
+use crate::slot::Slot;
+use crate::tree::Tree;
+use crate::version::Kept;
 use crate::view::{ReadError, View};
 
 /// The trees of existing keys of some revisions of one store, without its history.
 ///
-/// Each tree keeps all nodes alive that have changed since: about 5 KiB for a transaction with one
-/// change among a million keys. It also keeps the versions in these nodes alive, even after
-/// compaction. So push only views that clients may read again.
+/// Each tree keeps the nodes alive that creations and deletions have changed since: about 5 KiB for
+/// each among a million keys. So push only views that clients may read again.
 ///
 /// The revisions ascend.
 #[derive(Clone, Default)]
 pub struct RecentViews {
-    roots: VecDeque<(Revision, Tree<ByKey>)>,
+    roots: VecDeque<(Revision, Keys)>,
+}
+
+/// The slots of the keys at one revision. They fit only the log of their own store.
+#[derive(Clone)]
+struct Keys {
+    live: Tree<Slot>,
+    store: Kept,
 }
 
 impl RecentViews {
     /// Adds the keys of a view, if it is newer than all others.
     pub fn push(&mut self, view: &View) {
         if self.roots.back().is_none_or(|(newest, _)| *newest < view.revision) {
-            self.roots.push_back((view.revision, view.live.clone()));
+            let keys = Keys { live: view.live.clone(), store: view.kept.clone() };
+            self.roots.push_back((view.revision, keys));
         }
     }
 
@@ -39,7 +48,7 @@ impl RecentViews {
 
     /// Returns a copy with only this revision, so that its reader need not block others.
     pub fn excerpt(&self, revision: Revision) -> RecentViews {
-        let root = self.find(revision).map(|live| (revision, live.clone()));
+        let root = self.find(revision).map(|keys| (revision, keys.clone()));
         RecentViews { roots: root.into_iter().collect() }
     }
 
@@ -54,21 +63,16 @@ impl RecentViews {
     ///
     /// # Errors
     ///
-    /// The revision is below the view's compacted one, or in its future.
-    pub fn range<'v>(
-        &'v self,
-        view: &'v View,
-        request: &RangeRequest<'_>,
-    ) -> Result<RangeResult<'v>, ReadError> {
-        let revision = request.revision.unwrap_or(view.revision);
-        view.admit(revision)?;
-        match self.find(revision) {
-            Some(live) => Ok(request.answer_from(live, view.revision)),
+    /// As [`View::range`].
+    pub fn range(&self, view: &View, request: &RangeRequest<'_>) -> Result<RangeResult, ReadError> {
+        let found = self.find(request.revision.unwrap_or(view.revision));
+        match found.filter(|keys| keys.store.is_same(&view.kept)) {
+            Some(keys) => view.range_with(Some(&keys.live), request),
             None => view.range(request),
         }
     }
 
-    fn find(&self, revision: Revision) -> Option<&Tree<ByKey>> {
+    fn find(&self, revision: Revision) -> Option<&Keys> {
         let at = self.roots.binary_search_by_key(&revision, |(revision, _)| *revision).ok()?;
         Some(&self.roots[at].1)
     }

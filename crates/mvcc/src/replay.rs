@@ -5,14 +5,16 @@
 //! every store computes create revisions and versions in the same way, a change fits only if
 //! nothing was lost before it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::encoding::KeyValue;
 use crate::key_range::KeyRange;
+use crate::meta::{Kind, Meta};
 use crate::revision::{Change, Revision};
+use crate::segment::Unreadable;
 use crate::store::Transaction;
-use crate::tree::Probe;
-use crate::version::{Kind, Version};
+use crate::version::{Resident, Version};
 use crate::view::View;
 
 /// Why a change of another store cannot be made.
@@ -27,8 +29,19 @@ pub enum ReplayError {
         /// The next change of this store.
         next: Change,
     },
-    /// The put has another create revision or version than here, or the deleted key does not exist.
+    /// The put has another create revision or version than here, or its lease or the deleted key does not exist.
     Contradiction(Change),
+}
+
+impl ReplayError {
+    /// Returns the change that does not fit.
+    pub fn change(&self) -> Change {
+        match *self {
+            ReplayError::Record(change)
+            | ReplayError::NotNext { change, .. }
+            | ReplayError::Contradiction(change) => change,
+        }
+    }
 }
 
 impl fmt::Display for ReplayError {
@@ -57,58 +70,86 @@ pub struct Replayed<'a> {
     /// The key.
     pub key: &'a [u8],
     /// The version that the change has superseded, if the key existed.
-    pub before: Option<Version>,
+    pub before: Option<Meta>,
     /// The lease that the key is attached to now.
     pub lease: Option<i64>,
 }
 
-impl Transaction<'_> {
-    /// Makes a change exactly as another store made it.
+impl View {
+    /// Checks that changes of another store can be made here, one transaction for each revision.
     ///
     /// # Errors
     ///
-    /// The change does not fit. It has had no effect, but earlier changes of the transaction have.
-    pub fn replay<'a>(
-        &mut self,
-        change: Change,
-        kind: Kind,
-        encoded: &'a [u8],
-    ) -> Result<Replayed<'a>, ReplayError> {
-        let next = self.next();
-        if change != next {
-            return Err(ReplayError::NotNext { change, next });
-        }
-        let fields = KeyValue::decode(encoded).filter(|fields| !fields.key.is_empty());
-        let fields = fields.ok_or(ReplayError::Record(change))?;
-        let contradiction = ReplayError::Contradiction(change);
-        let before = self.now().get(fields.key);
-        match kind {
-            Kind::Put => {
-                let created = before.map_or(change.revision, Version::create_revision);
-                let expected = KeyValue {
-                    create_revision: created.0,
-                    mod_revision: change.revision.0,
-                    version: before.map_or(0, Version::version) + 1,
-                    ..fields
-                };
-                if fields != expected {
-                    return Err(contradiction);
+    /// One of them does not fit.
+    pub fn check_replay<'a>(
+        &self,
+        changes: impl IntoIterator<Item = (Change, Kind, &'a [u8])>,
+        has_lease: impl Fn(i64) -> bool,
+    ) -> Result<(), ReplayError> {
+        // The create revision and the version of each changed key; `None` if it is deleted.
+        let mut changed: BTreeMap<&[u8], Option<(u64, u64)>> = BTreeMap::new();
+        let mut last: Option<Change> = None;
+        for (change, kind, encoded) in changes {
+            let next = match last.replace(change) {
+                Some(last) if last.revision == change.revision => {
+                    Change { sub: last.sub + 1, ..last }
                 }
-                let lease = Some(fields.lease).filter(|lease| *lease != 0);
-                let before = self.put(fields.key, fields.value, lease);
-                Ok(Replayed { key: fields.key, before, lease })
+                Some(last) => Change::first_of(last.revision.next()),
+                None => Change::first_of(self.revision.next()),
+            };
+            if change != next {
+                return Err(ReplayError::NotNext { change, next });
             }
-            Kind::Delete if fields != (KeyValue { key: fields.key, ..KeyValue::default() }) => {
-                Err(ReplayError::Record(change))
+            let fields = KeyValue::decode(encoded).filter(|fields| !fields.key.is_empty());
+            let fields = fields.ok_or(ReplayError::Record(change))?;
+            let stored = || self.meta(fields.key).map(|it| (it.create_revision().0, it.version()));
+            let before = changed.get(fields.key).copied().unwrap_or_else(stored);
+            let after = check_change(change, kind, &fields, before)?;
+            if fields.lease != 0 && !has_lease(fields.lease) {
+                return Err(ReplayError::Contradiction(change));
             }
-            Kind::Delete => {
-                let before = self.delete(KeyRange::Single(fields.key)).pop();
-                if before.is_none() {
-                    return Err(contradiction);
-                }
-                Ok(Replayed { key: fields.key, before, lease: None })
-            }
+            changed.insert(fields.key, after);
         }
+        Ok(())
+    }
+}
+
+/// Checks a change, given the create revision and the version of its key. Returns those afterwards.
+fn check_change(
+    change: Change,
+    kind: Kind,
+    fields: &KeyValue<'_>,
+    before: Option<(u64, u64)>,
+) -> Result<Option<(u64, u64)>, ReplayError> {
+    let contradiction = ReplayError::Contradiction(change);
+    match kind {
+        Kind::Put => {
+            let mod_revision = change.revision.0;
+            let (create_revision, version) = before.unwrap_or((mod_revision, 0));
+            let expected =
+                KeyValue { create_revision, mod_revision, version: version + 1, ..*fields };
+            if *fields != expected {
+                return Err(contradiction);
+            }
+            Ok(Some((create_revision, version + 1)))
+        }
+        Kind::Delete if *fields != (KeyValue { key: fields.key, ..KeyValue::default() }) => {
+            Err(ReplayError::Record(change))
+        }
+        Kind::Delete => before.map(|_| None).ok_or(contradiction),
+    }
+}
+
+impl Transaction<'_> {
+    /// Makes a change of another store that [`View::check_replay`] has accepted.
+    pub fn replay<'a>(&mut self, kind: Kind, encoded: &'a [u8]) -> Replayed<'a> {
+        let fields = KeyValue::decode(encoded).expect("the change was checked");
+        let lease = Some(fields.lease).filter(|lease| *lease != 0);
+        let before = match kind {
+            Kind::Put => self.put(fields.key, fields.value, lease),
+            Kind::Delete => self.delete(KeyRange::Single(fields.key)).first().map(Version::meta),
+        };
+        Replayed { key: fields.key, before, lease }
     }
 }
 
@@ -129,6 +170,14 @@ pub enum Difference {
         /// The latest change that only one of the stores has, or that differs.
         revision: Revision,
     },
+    /// It is not known, because this member cannot read a value.
+    Unknown(Unreadable),
+}
+
+impl From<Unreadable> for Difference {
+    fn from(lost: Unreadable) -> Difference {
+        Difference::Unknown(lost)
+    }
 }
 
 impl fmt::Display for Difference {
@@ -141,13 +190,14 @@ impl fmt::Display for Difference {
                 let key = key.escape_ascii();
                 write!(f, "the key \"{key}\" has another history up to revision {revision}")
             }
+            Difference::Unknown(lost) => lost.fmt(f),
         }
     }
 }
 
 impl View {
     /// Checks that this is a later state of the same store as `earlier`, as far as the histories
-    /// that both still have can tell. Leases are not compared. Takes time and memory for each key.
+    /// that both still have can tell. Leases are not compared. Takes time for each key, and **waits for the disk**.
     ///
     /// # Errors
     ///
@@ -161,58 +211,55 @@ impl View {
         if last < shared {
             return self.check_unchanged_since(earlier);
         }
-        same_changes(self.in_force(shared), earlier.in_force(shared))?;
-        let after = |view: &View| {
-            let rank = |change| view.log.rank(Probe::change(change));
-            let changes = rank(Change::first_of(shared.next()))..rank(Change::end_of(last));
-            view.log.range(changes).map(|entry| entry.0.clone()).collect::<Vec<Version>>()
-        };
-        let (ours, theirs) = (after(self), after(earlier));
-        same_changes(ours.iter().collect(), theirs.iter().collect())
+        same_changes(self.puts_at(shared), earlier.puts_at(shared))?;
+        let [ours, theirs] =
+            [self, earlier].map(|view| view.written(view.end_of(shared)..view.end_of(last)));
+        same_changes(ours, theirs)
     }
 
     /// Checks the keys that have not changed since the revision of `earlier`: it must have them.
     fn check_unchanged_since(&self, earlier: &View) -> Result<(), Difference> {
-        let unchanged = |version: &&Version| version.mod_revision() <= earlier.revision;
-        for version in self.in_force(self.revision).into_iter().filter(unchanged) {
-            let is_there = earlier.get(version.key()).is_some_and(|other| is_same(version, other));
-            if !is_there {
-                return Err(difference(version));
+        let unchanged = |version: &Version| version.mod_revision() <= earlier.revision;
+        for version in Resident::stream(self.puts_at(self.revision).filter(unchanged)) {
+            let version = version?;
+            let other = earlier.get(version.key()).map(|other| other.load()).transpose()?;
+            if !other.is_some_and(|other| is_same(&version, &other)) {
+                return Err(difference(&version));
             }
         }
         Ok(())
     }
 
-    /// Returns the versions that were in force at a revision, in the order of keys.
-    fn in_force(&self, revision: Revision) -> Vec<&Version> {
-        let mut versions = Vec::new();
-        self.for_each_at(KeyRange::all(), revision, |version| versions.push(version));
-        versions
+    /// Iterates over the versions that were in force at a revision, in the order of keys.
+    fn puts_at(&self, revision: Revision) -> impl Iterator<Item = Version> {
+        self.all_at(KeyRange::all(), revision).map(|(slot, stored)| self.version(slot, stored))
     }
 }
 
-fn same_changes(ours: Vec<&Version>, theirs: Vec<&Version>) -> Result<(), Difference> {
-    let differing = ours.iter().zip(&theirs).find(|(a, b)| !is_same(a, b));
-    match differing {
-        Some((a, b)) => Err(difference(if a.change() < b.change() { b } else { a })),
-        None => {
-            let both = ours.len().min(theirs.len());
-            match ours.get(both).or(theirs.get(both)) {
-                Some(version) => Err(difference(version)),
-                None => Ok(()),
+fn same_changes(
+    ours: impl Iterator<Item = Version>,
+    theirs: impl Iterator<Item = Version>,
+) -> Result<(), Difference> {
+    let (mut ours, mut theirs) = (Resident::stream(ours), Resident::stream(theirs));
+    loop {
+        match (ours.next().transpose()?, theirs.next().transpose()?) {
+            (None, None) => return Ok(()),
+            (Some(a), Some(b)) if is_same(&a, &b) => {}
+            (Some(a), Some(b)) => {
+                return Err(difference(if a.change() < b.change() { &b } else { &a }));
             }
+            (Some(only), None) | (None, Some(only)) => return Err(difference(&only)),
         }
     }
 }
 
 /// Returns whether two versions are equal apart from their lease.
-fn is_same(a: &Version, b: &Version) -> bool {
-    a == b
-        || (a.change() == b.change()
-            && a.kind() == b.kind()
-            && a.key() == b.key()
-            && a.version() == b.version()
-            && a.value() == b.value())
+fn is_same(a: &Resident, b: &Resident) -> bool {
+    a.change() == b.change()
+        && a.kind() == b.kind()
+        && a.key() == b.key()
+        && a.version() == b.version()
+        && a.value() == b.value()
 }
 
 fn difference(version: &Version) -> Difference {
@@ -252,21 +299,23 @@ mod tests {
 
     /// Returns the changes of a store as another one gets them.
     fn records(store: &Store) -> Vec<(Change, Kind, Vec<u8>)> {
-        let encoded = |version: &Version| match version.kind() {
-            Kind::Put => version.encoded().bytes().to_vec(),
-            Kind::Delete => version.encoded_key().to_vec(),
-        };
-        let changes = Changes::of(store.view());
-        changes.iter_from(0).map(|one| (one.change(), one.kind(), encoded(one))).collect()
+        let record =
+            |one: Version| (one.change(), one.kind(), one.load().unwrap().record().to_vec());
+        Changes::of(store.view()).iter_from(0).map(record).collect()
+    }
+
+    fn check(store: &Store, change: Change, kind: Kind, encoded: &[u8]) -> Result<(), ReplayError> {
+        store.now().check_replay([(change, kind, encoded)], |_| true)
     }
 
     fn replay(store: &mut Store, changes: &[(Change, Kind, Vec<u8>)]) -> Result<(), ReplayError> {
+        let all = changes.iter().map(|(change, kind, encoded)| (*change, *kind, &encoded[..]));
+        store.now().check_replay(all, |lease| lease == 7)?;
         for changes in changes.chunk_by(|a, b| a.0.revision == b.0.revision) {
             let mut transaction = store.write();
-            for (change, kind, encoded) in changes {
-                transaction.replay(*change, *kind, encoded)?;
+            for (_, kind, encoded) in changes {
+                transaction.replay(*kind, encoded);
             }
-            let _committed = transaction.commit();
         }
         Ok(())
     }
@@ -288,20 +337,20 @@ mod tests {
         let next = Change { revision: Revision(4), sub: 0 };
         for at in [0, 1, 3] {
             let change = records[at].0;
-            let refused = copy.write().replay(change, records[at].1, &records[at].2);
+            let refused = check(&copy, change, records[at].1, &records[at].2);
             assert_eq!(refused, Err(ReplayError::NotNext { change, next }), "record {at}");
         }
         let (_, kind, encoded) = &records[2];
         let mut other = Store::new();
         put(&mut other, "b", "2");
         put(&mut other, "c", "2");
-        let refused = other.write().replay(next, *kind, encoded);
+        let refused = check(&other, next, *kind, encoded);
         assert_eq!(refused, Err(ReplayError::Contradiction(next)), "the key does not exist");
-        let refused = other.write().replay(next, Kind::Delete, &[0x0a, 1, b'a']);
+        let refused = check(&other, next, Kind::Delete, &[0x0a, 1, b'a']);
         assert_eq!(refused, Err(ReplayError::Contradiction(next)), "the key does not exist");
-        let refused = other.write().replay(next, Kind::Delete, encoded);
+        let refused = check(&other, next, Kind::Delete, encoded);
         assert_eq!(refused, Err(ReplayError::Record(next)), "a deletion has only a key");
-        let refused = other.write().replay(next, Kind::Put, &[]);
+        let refused = check(&other, next, Kind::Put, &[]);
         assert_eq!(refused, Err(ReplayError::Record(next)));
     }
 

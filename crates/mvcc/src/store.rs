@@ -1,24 +1,43 @@
 //! The store and its transactions.
 
+mod builder;
 mod compaction;
+mod eviction;
+mod saving;
 
-use self::compaction::Compaction;
+use std::fmt;
+
+pub(crate) use self::builder::{ByChange, ByKey};
 pub use self::compaction::{CompactError, Progress};
+pub use self::eviction::Footprint;
+use self::eviction::Memory;
+use self::saving::Saving;
 use crate::encoding::KeyValue;
+use crate::hints::Hints;
 use crate::key_range::KeyRange;
+use crate::log::Appender;
+use crate::meta::{Kind, Meta, Stored, word_of};
 use crate::revision::{Change, Revision};
-use crate::tree::{ByChange, ByKey, ByKeyAndChange, Probe};
-use crate::version::{Kind, Version};
+use crate::slot::Slot;
+use crate::tree::Probe;
+use crate::version::{self, Version};
 use crate::view::View;
 
-/// A multi-version key-value store. Cloning it costs as much as a [`View`].
-#[derive(Clone, Debug)]
+/// A multi-version key-value store. It is the only writer of its slots, so it cannot be cloned:
+/// see [`Store::copy_of`] and [`Store::lend`].
 pub struct Store {
     pub(crate) now: View,
-    /// The compaction in progress, if any.
-    compaction: Option<Compaction>,
+    appender: Appender,
+    hints: Hints,
+    /// The first row whose previous version a compaction has not looked at.
+    released: u64,
     /// Number of versions that compactions have dropped since the store was created or loaded.
-    pub(crate) dropped: u64,
+    dropped: u64,
+    memory: Memory,
+    /// `None` until the first save begins.
+    saving: Option<Saving>,
+    /// If this only stands in for a store that is lent: the footprint of that store.
+    lent: Option<Footprint>,
     /// A buffer to encode versions in.
     scratch: Vec<u8>,
 }
@@ -28,22 +47,11 @@ pub struct Store {
 /// No view can see it before it is committed, because it borrows the store. It cannot fail and
 /// cannot be rolled back, so the caller must check everything that could fail before the first
 /// change. Dropping a transaction does not undo it: its changes stay, at its revision.
-#[must_use = "a transaction returns its events when it is committed"]
 #[derive(Debug)]
 pub struct Transaction<'s> {
     store: &'s mut Store,
     /// The next change.
     next: Change,
-    events: Vec<Version>,
-}
-
-/// The result of a transaction.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Commit {
-    /// The store's revision. It is the transaction's own if the transaction changed anything.
-    pub revision: Revision,
-    /// The changes, in order.
-    pub events: Vec<Version>,
 }
 
 impl Default for Store {
@@ -52,11 +60,9 @@ impl Default for Store {
     }
 }
 
-impl From<View> for Store {
-    /// Creates a store that continues from a view. If a compaction was in progress, the versions
-    /// that it had not dropped yet stay until the next compaction.
-    fn from(view: View) -> Store {
-        Store::of(view)
+impl fmt::Debug for Store {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Store").field("now", &self.now).finish_non_exhaustive()
     }
 }
 
@@ -66,8 +72,27 @@ impl Store {
         Store::of(View::empty())
     }
 
-    pub(crate) fn of(now: View) -> Store {
-        Store { now, compaction: None, dropped: 0, scratch: Vec::new() }
+    fn of(now: View) -> Store {
+        Store {
+            appender: Appender::default(),
+            hints: Hints::default(),
+            released: now.log.start(),
+            dropped: 0,
+            memory: Memory::new(now.log.start()),
+            saving: None,
+            lent: None,
+            scratch: Vec::new(),
+            now,
+        }
+    }
+
+    /// Moves the store out, for a write on another thread. What stays here can only be read, and
+    /// shows the contents before that write.
+    #[must_use]
+    pub fn lend(&mut self) -> Store {
+        self.assert_writable();
+        let (lent, dropped) = (Some(self.footprint()), self.dropped);
+        std::mem::replace(self, Store { lent, dropped, ..Store::of(self.view()) })
     }
 
     /// Returns the current contents, for reading while the store is borrowed.
@@ -75,10 +100,20 @@ impl Store {
         &self.now
     }
 
-    /// Returns an independent view of the current contents. This is cheap, but the next change to
-    /// each tree node must then copy the node.
+    /// Returns an independent view of the current contents.
     pub fn view(&self) -> View {
         self.now.clone()
+    }
+
+    /// Like [`View::meta`], but mostly without a search.
+    pub fn meta(&self, key: &[u8]) -> Option<Meta> {
+        self.hints.get(key).map(|(_, meta)| meta).or_else(|| self.now.meta(key))
+    }
+
+    /// Like [`View::get`], but mostly without a search.
+    pub fn get(&self, key: &[u8]) -> Option<Version> {
+        let Some((slot, _)) = self.hints.get(key) else { return self.now.get(key) };
+        Some(self.now.version(slot, self.now.log.find_used(slot, self.now.log.end())))
     }
 
     /// Returns the number of versions that compactions have dropped since the store was created or
@@ -89,8 +124,9 @@ impl Store {
 
     /// Starts a transaction.
     pub fn write(&mut self) -> Transaction<'_> {
+        self.assert_writable();
         let next = Change::first_of(self.now.revision.next());
-        Transaction { store: self, next, events: Vec::new() }
+        Transaction { store: self, next }
     }
 
     /// Skips `revisions` revisions, which no transaction will ever have. Used after restoring a
@@ -105,99 +141,126 @@ impl Store {
         self.now.revision = Revision(revision.expect("revisions are counted in 64 bits"));
     }
 
-    /// Appends a version to the log.
-    fn record(&mut self, version: &Version) {
-        self.now.log.push(ByChange(version.clone()));
-        self.now.digest = version.hash(self.now.digest, &mut self.scratch);
+    fn assert_writable(&self) {
+        assert!(self.lent.is_none(), "the store is lent");
     }
 
-    /// Moves a superseded version to the past.
-    fn supersede(&mut self, old: &Version, version: &Version) {
-        assert!(old.change() < version.change(), "{version:?} supersedes {old:?}");
-        self.now.live_bytes -= old.memory_bytes();
-        self.now.past_bytes += old.memory_bytes();
-        let there = self.now.past.insert(ByKeyAndChange(old.clone()));
-        assert!(there.is_none(), "two versions of a key have the same change");
+    /// Returns the slot in `live` for a put, and the key's latest version if it exists.
+    fn slot_for_put(&mut self, key: &[u8]) -> (Slot, Option<Meta>) {
+        if let Some((slot, meta)) = self.hints.get(key) {
+            return (slot.clone(), Some(meta));
+        }
+        let (slot, meta) = match self.now.live.get(Probe::key(key)) {
+            Some(slot) => (slot.clone(), Some(slot.lock().stored.meta)),
+            None => {
+                let slot = self.now.deleted.remove(Probe::key(key)).unwrap_or_else(|| {
+                    let slot = Slot::new(key);
+                    self.memory.slot_bytes += slot.index_bytes();
+                    slot
+                });
+                self.now.live.insert(slot.clone());
+                (slot, None)
+            }
+        };
+        self.hints.insert(&slot, self.now.live.len());
+        (slot, meta)
+    }
+
+    /// Encodes a new version, adds it to the digest, and appends it.
+    fn record(&mut self, slot: &Slot, change: Change, kind: Kind, fields: KeyValue<'_>) {
+        let fields = KeyValue { mod_revision: change.revision.0, ..fields };
+        let word = word_of(change.sub, kind);
+        let stored;
+        (stored, self.now.digest) =
+            version::encode(word, &fields, self.now.digest, &mut self.scratch);
+        self.append(slot, stored);
+    }
+
+    /// Appends a version to the log, and counts it.
+    fn append(&mut self, slot: &Slot, own: Stored) {
+        let (now, meta) = (&mut self.now, own.meta);
+        self.memory.on_append(own.resident_bytes());
+        if let Some(saving) = &mut self.saving {
+            saving.on_append(&meta);
+        }
+        let before = now.log.append(&mut self.appender, slot, own);
+        if !before.is_tombstone() {
+            now.live_bytes -= before.counted_bytes();
+            now.past_bytes += before.counted_bytes();
+            now.past_versions += 1;
+        }
+        if meta.is_tombstone() {
+            now.past_bytes += meta.counted_bytes();
+            now.past_versions += 1;
+        } else {
+            now.live_bytes += meta.counted_bytes();
+        }
     }
 }
 
 impl Transaction<'_> {
     /// Returns the store with the changes that this transaction has made so far.
+    pub fn store(&self) -> &Store {
+        self.store
+    }
+
+    /// Returns the contents with the changes that this transaction has made so far.
     pub fn now(&self) -> &View {
         &self.store.now
     }
 
-    /// Returns the change that the transaction makes next.
-    pub(crate) fn next(&self) -> Change {
-        self.next
-    }
-
-    /// Writes a key and returns its previous version, if the key existed. The key must not be
-    /// empty.
+    /// Writes a key, and returns the numbers of its previous version if the key existed. The key
+    /// must not be empty.
     ///
     /// If `lease` is `None`, the key is detached from its current lease.
-    pub fn put(&mut self, key: &[u8], value: &[u8], lease: Option<i64>) -> Option<Version> {
+    pub fn put(&mut self, key: &[u8], value: &[u8], lease: Option<i64>) -> Option<Meta> {
         let change = self.take_change();
-        let before = self.store.now.get(key);
+        let (slot, before) = self.store.slot_for_put(key);
         let fields = KeyValue {
             key,
-            create_revision: before.map_or(change.revision, Version::create_revision).0,
-            version: before.map_or(0, Version::version) + 1,
+            create_revision: before.map_or(change.revision, |before| before.create_revision()).0,
+            version: before.map_or(0, |before| before.version()) + 1,
             value,
             lease: lease.unwrap_or(0),
             ..KeyValue::default()
         };
-        let version = Version::new(change, Kind::Put, fields, &mut self.store.scratch);
-        self.store.now.live_bytes += version.memory_bytes();
-        let before = self.store.now.live.insert(ByKey(version.clone())).map(|entry| entry.0);
-        self.store.record(&version);
-        if let Some(before) = &before {
-            self.store.supersede(before, &version);
-        }
-        self.events.push(version);
+        self.store.record(&slot, change, Kind::Put, fields);
         before
     }
 
     /// Deletes a range of keys and returns their last versions, in the order of keys.
     pub fn delete(&mut self, keys: KeyRange<'_>) -> Vec<Version> {
-        let live = &mut self.store.now.live;
-        let ranks = keys.ranks(live);
-        let deleted: Vec<Version> =
-            live.range(ranks.clone()).map(|entry| entry.0.clone()).collect();
-        live.remove_range(ranks);
-        self.add_tombstones(&deleted);
+        let now = &mut self.store.now;
+        let ranks = keys.ranks(&now.live);
+        let slots: Vec<Slot> = now.live.range(ranks.clone()).cloned().collect();
+        let last = |slot| now.version(slot, now.log.find(slot, now.log.end()).0);
+        let deleted = slots.iter().map(last).collect();
+        now.live.remove_range(ranks);
+        self.add_tombstones(slots);
         deleted
     }
 
-    /// Deletes keys and returns their last versions. The keys must exist and be in ascending order.
-    pub fn delete_each<'k>(&mut self, keys: impl Iterator<Item = &'k [u8]>) -> Vec<Version> {
+    /// Deletes keys. They must exist and be in ascending order.
+    pub fn delete_each<'k>(&mut self, keys: impl Iterator<Item = &'k [u8]>) {
         let live = &mut self.store.now.live;
-        let removed = keys.map(|key| live.remove(Probe::key(key)).expect("the key exists").0);
-        let deleted: Vec<Version> = removed.collect();
-        self.add_tombstones(&deleted);
-        deleted
+        let slots = keys.map(|key| live.remove(Probe::key(key)).expect("the key exists")).collect();
+        self.add_tombstones(slots);
     }
 
     /// Records the tombstones of keys that were just removed from `live`, given in ascending order.
-    fn add_tombstones(&mut self, deleted: &[Version]) {
-        let mut past = Vec::with_capacity(2 * deleted.len());
-        for version in deleted {
+    fn add_tombstones(&mut self, slots: Vec<Slot>) {
+        for slot in &slots {
             let change = self.take_change();
-            let fields = KeyValue { key: version.key(), ..KeyValue::default() };
-            let tombstone = Version::new(change, Kind::Delete, fields, &mut self.store.scratch);
-            assert!(version.change() < change, "{tombstone:?} supersedes {version:?}");
-            self.store.record(&tombstone);
-            self.store.now.live_bytes -= version.memory_bytes();
-            self.store.now.past_bytes += version.memory_bytes() + tombstone.memory_bytes();
-            past.extend([version, &tombstone].map(|version| ByKeyAndChange(version.clone())));
-            self.events.push(tombstone);
+            let fields = KeyValue { key: slot.key(), ..KeyValue::default() };
+            self.store.record(slot, change, Kind::Delete, fields);
         }
-        self.store.now.past.insert_sorted(past);
+        self.store.now.deleted.insert_sorted(slots);
     }
 
-    /// Ends the transaction. If it made no changes, the revision stays the same.
-    pub fn commit(self) -> Commit {
-        Commit { revision: self.store.now.revision, events: self.events }
+    /// Ends the transaction, and returns the store's revision. It stays the same if the transaction
+    /// made no changes.
+    pub fn commit(self) -> Revision {
+        self.store.now.revision
     }
 
     fn take_change(&mut self) -> Change {
@@ -217,16 +280,19 @@ mod tests {
         let mut store = Store::new();
         let mut transaction = store.write();
         transaction.put(b"a", b"1", None);
-        assert_eq!(transaction.commit().revision, Revision(2));
+        assert_eq!(transaction.commit(), Revision(2));
         store.skip_revisions(100);
         assert_eq!(store.now().revision(), Revision(102));
         let version = store.now().get_at(b"a", Revision(50)).unwrap().unwrap();
         assert_eq!(version.mod_revision(), Revision(2));
         let mut transaction = store.write();
         transaction.put(b"a", b"2", None);
-        assert_eq!(transaction.commit().revision, Revision(103));
+        assert_eq!(transaction.commit(), Revision(103));
         store.compact(Revision(102)).unwrap();
         assert!(store.now().get_at(b"a", Revision(101)).is_err());
-        assert_eq!(store.now().get_at(b"a", Revision(102)).unwrap().unwrap().value().bytes(), b"1");
+        assert_eq!(
+            store.now().get_at(b"a", Revision(102)).unwrap().unwrap().value().unwrap(),
+            b"1"
+        );
     }
 }

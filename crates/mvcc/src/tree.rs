@@ -5,8 +5,7 @@
 //! unchanged. Each inner node stores the number of entries below each child, so that entries can be
 //! counted and found by rank in O(log n).
 //!
-//! Entries are versions of keys. Their type determines how they are sorted: [`ByKey`],
-//! [`ByKeyAndChange`] or [`ByChange`].
+//! The type of the entries determines how they are sorted: by key, by change, or by both.
 
 mod builder;
 mod keys;
@@ -16,11 +15,10 @@ mod tests;
 
 use std::ops::Range;
 
-pub(crate) use self::builder::Builder;
+use self::builder::Builder;
 use self::keys::Keys;
 use self::node::{Node, Spine};
 use crate::revision::Change;
-use crate::version::Version;
 
 /// Maximum number of entries in a leaf, and of children of an inner node. A larger value makes
 /// copying nodes slower and searching faster.
@@ -76,48 +74,6 @@ pub(crate) trait Entry: Clone {
     /// Reads from the memory that the entry shares with its clones, to load it into the CPU's
     /// cache.
     fn touch(&self) -> usize;
-}
-
-/// A version in a tree with one version per key.
-#[derive(Clone)]
-pub(crate) struct ByKey(pub(crate) Version);
-
-/// A version in a tree with many versions per key, oldest first.
-#[derive(Clone, Debug)]
-pub(crate) struct ByKeyAndChange(pub(crate) Version);
-
-/// A version in a tree sorted by change.
-#[derive(Clone)]
-pub(crate) struct ByChange(pub(crate) Version);
-
-impl Entry for ByKey {
-    fn probe(&self) -> Probe<'_> {
-        Probe::key(self.0.key())
-    }
-
-    fn touch(&self) -> usize {
-        self.0.touch()
-    }
-}
-
-impl Entry for ByKeyAndChange {
-    fn probe(&self) -> Probe<'_> {
-        Probe { key: self.0.key(), change: self.0.change() }
-    }
-
-    fn touch(&self) -> usize {
-        self.0.touch()
-    }
-}
-
-impl Entry for ByChange {
-    fn probe(&self) -> Probe<'_> {
-        Probe::change(self.0.change())
-    }
-
-    fn touch(&self) -> usize {
-        self.0.touch()
-    }
 }
 
 /// A sorted map that shares nodes with its clones.

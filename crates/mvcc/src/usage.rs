@@ -7,7 +7,8 @@ use std::iter;
 use std::ops::{AddAssign, SubAssign};
 
 use crate::key_range::{KeyRange, prefix_end};
-use crate::version::Version;
+use crate::meta::Meta;
+use crate::slot::Slot;
 use crate::view::View;
 
 const SEPARATOR: u8 = b'/';
@@ -134,23 +135,15 @@ impl View {
         done
     }
 
-    /// Returns the versions of the keys with a prefix: the latest ones, and the others.
-    fn versions_below(
-        &self,
-        prefix: &[u8],
-    ) -> (impl DoubleEndedIterator<Item = &Version>, impl DoubleEndedIterator<Item = &Version>)
-    {
-        let end = prefix_end(prefix);
-        let keys = KeyRange::of_request(prefix, &end);
-        let live = self.live.range(keys.ranks(&self.live)).map(|entry| &entry.0);
-        (live, self.past.range(keys.ranks(&self.past)).map(|entry| &entry.0))
-    }
-
     /// Extends a prefix by the levels that all its keys share.
     fn common_prefix(&self, prefix: Vec<u8>) -> Vec<u8> {
-        let (mut live, mut past) = self.versions_below(&prefix);
-        let ends = [live.next(), live.next_back(), past.next(), past.next_back()];
-        let shared = ends.into_iter().flatten().map(Version::key).reduce(|shared, key| {
+        let end = prefix_end(&prefix);
+        let keys = KeyRange::of_request(&prefix, &end);
+        let ends = [&self.live, &self.deleted].into_iter().flat_map(|tree| {
+            let mut slots = tree.range(keys.ranks(tree));
+            [slots.next(), slots.next_back()]
+        });
+        let shared = ends.flatten().map(Slot::key).reduce(|shared, key| {
             &shared[..iter::zip(shared, key).take_while(|(one, other)| one == other).count()]
         });
         let shared = shared.unwrap_or_default();
@@ -162,27 +155,25 @@ impl View {
 
     /// Sums the keys with a prefix by their next level, and keeps the largest parts.
     fn read_level(&self, prefix: &[u8], parts_max: usize) -> Level {
-        let (live, past) = self.versions_below(prefix);
-        let (mut live, mut past) = (live.peekable(), past.peekable());
+        let end = prefix_end(prefix);
+        let mut slots = self.slots(KeyRange::of_request(prefix, &end)).peekable();
         let mut level = Level { parts: Vec::new(), total: Amount::default(), versions: 0 };
         let mut bytes_min = 0;
-        while let Some(key) = live.peek().into_iter().chain(past.peek()).map(|v| v.key()).min() {
+        while let Some(key) = slots.peek().copied().map(Slot::key) {
             let (name, kind) = match key[prefix.len()..].iter().position(|b| *b == SEPARATOR) {
                 Some(at) => (&key[..=prefix.len() + at], RowKind::Prefix),
                 None => (key, RowKind::Key),
             };
-            let belongs = |version: &&Version| match kind {
-                RowKind::Key => version.key() == name,
-                RowKind::Prefix | RowKind::Others => version.key().starts_with(name),
+            let belongs = |slot: &&Slot| match kind {
+                RowKind::Key => slot.key() == name,
+                RowKind::Prefix | RowKind::Others => slot.key().starts_with(name),
             };
             let mut amount = Amount::default();
-            while let Some(version) = live.next_if(belongs) {
-                amount += Amount { keys: 1, live_bytes: bytes(version), ..self.written(version) };
-                level.versions += 1;
-            }
-            while let Some(version) = past.next_if(belongs) {
-                amount += Amount { history_bytes: bytes(version), ..self.written(version) };
-                level.versions += 1;
+            while let Some(slot) = slots.next_if(belongs) {
+                for (at, stored) in self.history(slot, self.log.end()).enumerate() {
+                    amount += self.amount_of(&stored.meta, at == 0);
+                    level.versions += 1;
+                }
             }
             level.total += amount;
             if bytes_min < amount.bytes() {
@@ -199,10 +190,15 @@ impl View {
         level
     }
 
-    /// Counts a version as a write, unless it was written before the history begins.
-    fn written(&self, version: &Version) -> Amount {
+    /// Counts a version. It is a write unless it was written before the history begins.
+    fn amount_of(&self, version: &Meta, is_latest: bool) -> Amount {
         let is_recent = self.compacted.is_none_or(|compacted| compacted < version.mod_revision());
-        Amount { writes: is_recent.into(), ..Amount::default() }
+        let (writes, bytes) = (is_recent.into(), version.counted_bytes() as u64);
+        if is_latest && !version.is_tombstone() {
+            Amount { keys: 1, live_bytes: bytes, history_bytes: 0, writes }
+        } else {
+            Amount { keys: 0, live_bytes: 0, history_bytes: bytes, writes }
+        }
     }
 }
 
@@ -227,8 +223,4 @@ fn divide(prefix: Vec<u8>, level: Level, rows_max: usize) -> (Vec<UsageRow>, boo
 /// Sorts by size, largest first. Rows of equal size keep their order.
 fn sort(rows: &mut [UsageRow]) {
     rows.sort_by_key(|row| Reverse(row.amount.bytes()));
-}
-
-fn bytes(version: &Version) -> u64 {
-    version.memory_bytes() as u64
 }

@@ -1,108 +1,131 @@
-//! One version of one key, in one immutable allocation.
-//!
-//! ```text
-//! offset  0                       4
-//!         sub (u32), bit 31 =     mvccpb.KeyValue as protobuf, as ranges and watches send it
-//!         this is a tombstone
-//! ```
-//!
-//! All other fields are read from the encoded message. With a million versions of 300 bytes in
-//! memory, each additional byte per version costs a megabyte, or more if the allocator has to use
-//! its next larger size. For the same reason the reference counter (`triomphe::Arc`) has no weak
-//! count.
-//!
-//! Numbers are little-endian. A tombstone contains its key and `mod_revision`, like the event of a
-//! deletion.
+//! One version of one key, as a read returns it: in memory, or as a reference into a segment.
 
 use std::fmt;
+use std::ops::Deref;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
-use triomphe::Arc;
-
+use crate::crc::RecordCrc;
 use crate::encoding::{self, KeyValue};
 use crate::hash::hash;
+use crate::meta::{Body, Kind, Meta, Stored, split_word};
 use crate::revision::{Change, Revision};
+use crate::segment::{Segment, Unreadable};
+use crate::slot::Slot;
 
-const HEADER: usize = 4;
-const TOMBSTONE: u32 = 1 << 31;
+/// Number of bytes before the message in the input of the digest.
+const DIGEST_PREFIX: usize = 16;
 
-/// Bytes that each version counts in addition to its message: the allocation and the entries in the
-/// trees. All members must count the same, so this value must never change.
-pub(crate) const OVERHEAD_BYTES: usize = 80;
+/// One version of one key. Everything but the value is always in memory. Clones are cheap.
+#[derive(Clone)]
+pub struct Version(Form);
 
-/// Whether a version is a put or a deletion.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// The key was written.
-    Put,
-    /// The key was deleted. The version is a tombstone.
-    Delete,
+#[derive(Clone)]
+enum Form {
+    Resident(Body),
+    Cold(Arc<Cold>),
 }
 
-/// The bytes of a value.
-///
-/// They are always in memory today. The enum makes callers ready for values stored elsewhere: the
-/// compiler will find every `match`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ValueRef<'a> {
-    /// In memory.
-    Memory(&'a [u8]),
+/// A version whose value is only in a segment.
+struct Cold {
+    meta: Meta,
+    /// The message without value and lease.
+    head: Box<[u8]>,
+    segment: Arc<Segment>,
+    record: usize,
+    slot: Slot,
+    kept: Kept,
 }
 
-impl<'a> ValueRef<'a> {
-    /// Returns the bytes.
-    pub fn bytes(self) -> &'a [u8] {
-        match self {
-            ValueRef::Memory(bytes) => bytes,
+/// Counts the bytes that readers have made resident in one store. Its address identifies the store.
+#[derive(Clone, Default)]
+pub(crate) struct Kept(Arc<AtomicUsize>);
+
+/// A version whose value is in memory.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Resident(Version);
+
+impl Kept {
+    pub(crate) fn bytes(&self) -> usize {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn is_same(&self, other: &Kept) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
+    /// Puts a value into its slot, if it is the latest one and not there yet.
+    pub(crate) fn keep(&self, slot: &Slot, change: Change, body: &Body, is_used: bool) {
+        let mut latest = slot.lock();
+        if latest.stored.meta.change() == change && latest.stored.body.is_none() {
+            // Counted under the lock, so before the writer can subtract it.
+            self.0.fetch_add(latest.stored.meta.body_bytes(), Ordering::Relaxed);
+            (latest.stored.body, latest.is_used) = (Some(body.clone()), is_used);
         }
     }
 }
 
-/// One version of one key. Clones share the allocation.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Version {
-    bytes: Arc<[u8]>,
+/// Encodes a version in `scratch`, and returns it with the next digest of the store.
+pub(crate) fn encode(
+    word: u32,
+    fields: &KeyValue<'_>,
+    digest: u64,
+    scratch: &mut Vec<u8>,
+) -> (Stored, u64) {
+    begin_digest(Revision(fields.mod_revision), word, fields.key, scratch);
+    fields.encode(scratch);
+    (Stored::of(word, fields, &scratch[DIGEST_PREFIX..]), hash(scratch, digest))
+}
+
+fn begin_digest(revision: Revision, word: u32, key: &[u8], scratch: &mut Vec<u8>) {
+    let key_len = u32::try_from(key.len()).expect("a key is shorter than 4 GiB");
+    scratch.clear();
+    scratch.extend_from_slice(&revision.0.to_le_bytes());
+    scratch.extend_from_slice(&word.to_le_bytes());
+    scratch.extend_from_slice(&key_len.to_le_bytes());
 }
 
 impl Version {
-    /// Creates a version. `scratch` is a reusable buffer.
-    ///
-    /// `fields.mod_revision` is ignored; `change` determines it.
-    pub(crate) fn new(
-        change: Change,
-        kind: Kind,
-        fields: KeyValue<'_>,
-        scratch: &mut Vec<u8>,
-    ) -> Version {
-        assert!(!fields.key.is_empty(), "a version without a key");
-        scratch.clear();
-        put_header(scratch, change.sub, kind);
-        KeyValue { mod_revision: change.revision.0, ..fields }.encode(scratch);
-        Version { bytes: Arc::from(scratch.as_slice()) }
+    pub(crate) fn of_body(body: Body) -> Version {
+        Version(Form::Resident(body))
     }
 
-    /// Creates a version from an encoded message, which must be as [`KeyValue::encode`] writes it.
-    /// `scratch` is a reusable buffer.
-    pub(crate) fn of_encoded(
-        sub: u32,
-        kind: Kind,
-        encoded: &[u8],
-        scratch: &mut Vec<u8>,
+    /// Creates a resident version.
+    pub(crate) fn of_fields(word: u32, fields: &KeyValue<'_>) -> Version {
+        let mut encoded = Vec::new();
+        fields.encode(&mut encoded);
+        Version::of_body(Body::from_header_and_slice(word, &encoded))
+    }
+
+    /// Creates a reference to a record.
+    pub(crate) fn cold(
+        slot: &Slot,
+        meta: Meta,
+        at: (&Arc<Segment>, usize),
+        kept: &Kept,
     ) -> Version {
-        scratch.clear();
-        put_header(scratch, sub, kind);
-        scratch.extend_from_slice(encoded);
-        Version { bytes: Arc::from(scratch.as_slice()) }
+        let mut head = Vec::with_capacity(slot.key().len() + 32);
+        KeyValue { lease: 0, ..meta.fields(slot.key()) }.encode(&mut head);
+        let (head, segment, slot, kept) = (head.into(), at.0.clone(), slot.clone(), kept.clone());
+        Version(Form::Cold(Arc::new(Cold { meta, head, segment, record: at.1, slot, kept })))
+    }
+
+    /// Returns the numbers of the version.
+    pub fn meta(&self) -> Meta {
+        match &self.0 {
+            Form::Resident(body) => Meta::new(body.header.header, &self.fields(), body.slice.len()),
+            Form::Cold(cold) => cold.meta,
+        }
     }
 
     /// Returns the change that wrote this version.
     pub fn change(&self) -> Change {
-        let sub = self.word() & !TOMBSTONE;
-        Change { revision: self.mod_revision(), sub }
+        Change { revision: self.mod_revision(), sub: split_word(self.word()).0 }
     }
 
     /// Returns whether this is a put or a deletion.
     pub fn kind(&self) -> Kind {
-        if self.word() & TOMBSTONE == 0 { Kind::Put } else { Kind::Delete }
+        split_word(self.word()).1
     }
 
     /// Returns whether this is a tombstone.
@@ -122,31 +145,52 @@ impl Version {
 
     /// Returns the revision at which the key was last created; zero for a tombstone.
     pub fn create_revision(&self) -> Revision {
-        Revision(self.fields().create_revision)
+        self.meta().create_revision()
     }
 
     /// Returns the number of writes since the key was created, from 1; zero for a tombstone.
     pub fn version(&self) -> u64 {
-        self.fields().version
-    }
-
-    /// Returns the value.
-    pub fn value(&self) -> ValueRef<'_> {
-        ValueRef::Memory(self.fields().value)
+        self.meta().version()
     }
 
     /// Returns the lease that the key is attached to, if any.
     pub fn lease(&self) -> Option<i64> {
-        Some(self.fields().lease).filter(|lease| *lease != 0)
+        self.meta().lease()
     }
 
-    /// Returns the encoded `mvccpb.KeyValue`.
-    pub fn encoded(&self) -> ValueRef<'_> {
-        ValueRef::Memory(self.message())
+    /// Returns whether the value is only on the disk.
+    pub fn is_cold(&self) -> bool {
+        matches!(self.0, Form::Cold(_))
+    }
+
+    /// Returns the value, if it is in memory.
+    pub fn value(&self) -> Option<&[u8]> {
+        (!self.is_cold()).then(|| self.fields().value)
+    }
+
+    /// Returns the length of the value in bytes.
+    pub fn value_len(&self) -> usize {
+        match &self.0 {
+            Form::Resident(_) => self.fields().value.len(),
+            Form::Cold(cold) => cold.meta.fields(self.key()).value_len(cold.meta.encoded_len()),
+        }
+    }
+
+    /// Returns the encoded `mvccpb.KeyValue`, if it is in memory.
+    pub fn encoded(&self) -> Option<&[u8]> {
+        (!self.is_cold()).then(|| self.message())
+    }
+
+    /// Returns the length of the encoded `mvccpb.KeyValue` in bytes.
+    pub fn encoded_len(&self) -> usize {
+        match &self.0 {
+            Form::Resident(body) => body.slice.len(),
+            Form::Cold(cold) => cold.meta.encoded_len(),
+        }
     }
 
     /// Returns the encoded `mvccpb.KeyValue` without value and lease, which is the response to a
-    /// read of keys only. It will always be in memory.
+    /// read of keys only.
     pub fn encoded_key_only(&self) -> &[u8] {
         let (message, after_key) = (self.message(), self.after_key());
         let key_end = message.len() - after_key.len();
@@ -159,34 +203,103 @@ impl Version {
         &message[..message.len() - self.after_key().len()]
     }
 
-    /// Returns the size that this version counts in memory, in bytes.
-    pub(crate) fn memory_bytes(&self) -> usize {
-        self.message().len() + OVERHEAD_BYTES
+    /// Returns the version with its value, if that is in memory.
+    ///
+    /// # Errors
+    ///
+    /// Returns the version itself if it is cold.
+    pub fn into_resident(self) -> Result<Resident, Version> {
+        if self.is_cold() { Err(self) } else { Ok(Resident(self)) }
     }
 
-    /// Hashes the revision, the number of the change, the kind, the length of the key, and the
-    /// message. `scratch` is a reusable buffer.
-    pub(crate) fn hash(&self, seed: u64, scratch: &mut Vec<u8>) -> u64 {
-        let key_len = u32::try_from(self.key().len()).expect("a key is shorter than 4 GiB");
-        scratch.clear();
-        scratch.extend_from_slice(&self.mod_revision().0.to_le_bytes());
-        scratch.extend_from_slice(&self.word().to_le_bytes());
-        scratch.extend_from_slice(&key_len.to_le_bytes());
-        scratch.extend_from_slice(self.message());
-        hash(scratch, seed)
+    /// Returns the version with its value. **Waits for the disk** if it is cold.
+    ///
+    /// # Errors
+    ///
+    /// The record is damaged, or the disk fails.
+    pub fn load(&self) -> Result<Resident, Unreadable> {
+        let mut one = [self.clone()];
+        Version::load_all(&mut one)?;
+        let [loaded] = one;
+        Ok(Resident(loaded))
     }
 
-    /// Reads from the version's memory, to load it into the CPU's cache.
-    pub(crate) fn touch(&self) -> usize {
-        Arc::strong_count(&self.bytes)
+    /// Like [`Version::load`], and makes the value resident in its store if it is the latest one.
+    /// For reads of single keys, which are likely to be repeated.
+    ///
+    /// # Errors
+    ///
+    /// As [`Version::load`].
+    pub fn load_and_keep(&self) -> Result<Resident, Unreadable> {
+        let loaded = self.load()?;
+        if let (Form::Cold(cold), Form::Resident(body)) = (&self.0, &loaded.0.0) {
+            cold.kept.keep(&cold.slot, cold.meta.change(), body, true);
+        }
+        Ok(loaded)
     }
 
-    fn word(&self) -> u32 {
-        u32::from_le_bytes(self.bytes[..HEADER].try_into().expect("a header has four bytes"))
+    /// Replaces all cold versions by resident ones. **Waits for the disk**, which it reads in the
+    /// order of the files.
+    ///
+    /// # Errors
+    ///
+    /// As [`Version::load`]. Some versions may have been replaced.
+    pub fn load_all<'v>(
+        versions: impl IntoIterator<Item = &'v mut Version>,
+    ) -> Result<(), Unreadable> {
+        let cold = versions.into_iter().filter_map(|version| match &version.0 {
+            Form::Resident(_) => None,
+            Form::Cold(cold) => Some((Arc::clone(cold), version)),
+        });
+        let mut cold: Vec<(Arc<Cold>, &mut Version)> = cold.collect();
+        cold.sort_by_key(|(cold, _)| cold.meta.change());
+        for run in cold.chunk_by_mut(|a, b| Arc::ptr_eq(&a.0.segment, &b.0.segment)) {
+            let segment = Arc::clone(&run[0].0.segment);
+            let records: Vec<usize> = run.iter().map(|(cold, _)| cold.record).collect();
+            let mut places = run.iter_mut();
+            segment.read(&records, |_, bytes| {
+                let (cold, version) = places.next().expect("each record is visited once");
+                let body = Body::from_header_and_slice(cold.meta.word(), bytes?);
+                **version = Version::of_body(body);
+                Ok(())
+            })?;
+        }
+        Ok(())
     }
 
+    /// Returns whether [`Resident::record`] has these bytes. A cold value is compared by its CRC.
+    pub fn has_record(&self, record: &[u8]) -> bool {
+        match &self.0 {
+            Form::Resident(_) => self.record() == record,
+            Form::Cold(_) => self.crc() == RecordCrc::of(self.change(), self.kind(), record),
+        }
+    }
+
+    /// Returns the CRC of the version's record in etcd's database, without reading the disk.
+    pub(crate) fn crc(&self) -> RecordCrc {
+        match &self.0 {
+            Form::Resident(_) => RecordCrc::of(self.change(), self.kind(), self.record()),
+            Form::Cold(cold) => cold.segment.table()[cold.record].crc(),
+        }
+    }
+
+    pub(crate) fn word(&self) -> u32 {
+        match &self.0 {
+            Form::Resident(body) => body.header.header,
+            Form::Cold(cold) => cold.meta.word(),
+        }
+    }
+
+    fn record(&self) -> &[u8] {
+        if self.is_tombstone() { self.encoded_key() } else { self.message() }
+    }
+
+    /// Returns the message; of a cold version without value and lease.
     fn message(&self) -> &[u8] {
-        &self.bytes[HEADER..]
+        match &self.0 {
+            Form::Resident(body) => &body.slice,
+            Form::Cold(cold) => &cold.head,
+        }
     }
 
     fn after_key(&self) -> &[u8] {
@@ -199,68 +312,144 @@ impl Version {
     }
 }
 
-fn put_header(out: &mut Vec<u8>, sub: u32, kind: Kind) {
-    assert!(sub < TOMBSTONE, "change number {sub} is too large");
-    let flag = match kind {
-        Kind::Put => 0,
-        Kind::Delete => TOMBSTONE,
-    };
-    out.extend_from_slice(&(sub | flag).to_le_bytes());
+impl Resident {
+    /// Loads versions like [`Version::load_all`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Version::load`].
+    pub fn load_all(mut versions: Vec<Version>) -> Result<Vec<Resident>, Unreadable> {
+        Version::load_all(&mut versions)?;
+        Ok(versions.into_iter().map(Resident).collect())
+    }
+
+    /// Loads a sequence of versions in batches, so that only a few megabytes are in memory.
+    pub fn stream(
+        mut versions: impl Iterator<Item = Version>,
+    ) -> impl Iterator<Item = Result<Resident, Unreadable>> {
+        const BATCH_BYTES: usize = 1 << 20;
+        let batches = std::iter::from_fn(move || {
+            let (mut batch, mut bytes) = (Vec::new(), 0);
+            while bytes < BATCH_BYTES
+                && let Some(version) = versions.next()
+            {
+                bytes += version.encoded_len();
+                batch.push(version);
+            }
+            (!batch.is_empty()).then(|| Resident::load_all(batch))
+        });
+        batches.flat_map(|batch| {
+            let (loaded, error) =
+                batch.map_or_else(|lost| (Vec::new(), Some(lost)), |all| (all, None));
+            loaded.into_iter().map(Ok).chain(error.map(Err))
+        })
+    }
+
+    /// Returns the value.
+    pub fn value(&self) -> &[u8] {
+        self.0.fields().value
+    }
+
+    /// Returns the encoded `mvccpb.KeyValue`.
+    pub fn encoded(&self) -> &[u8] {
+        self.0.message()
+    }
+
+    /// Returns the value of the version's record in etcd's database: the encoded `mvccpb.KeyValue`,
+    /// of a tombstone with the key alone.
+    pub fn record(&self) -> &[u8] {
+        self.0.record()
+    }
+
+    /// Returns the next digest of a store: the hash of the revision, the number of the change, the
+    /// kind, the length of the key, and the message. `scratch` is a reusable buffer.
+    pub(crate) fn hash(&self, digest: u64, scratch: &mut Vec<u8>) -> u64 {
+        begin_digest(self.mod_revision(), self.word(), self.key(), scratch);
+        scratch.extend_from_slice(self.encoded());
+        hash(scratch, digest)
+    }
 }
+
+impl Deref for Resident {
+    type Target = Version;
+
+    fn deref(&self) -> &Version {
+        &self.0
+    }
+}
+
+impl From<Resident> for Version {
+    fn from(resident: Resident) -> Version {
+        resident.0
+    }
+}
+
+impl PartialEq for Version {
+    /// Compares the values of cold versions by their CRCs.
+    fn eq(&self, other: &Version) -> bool {
+        match (self.encoded(), other.encoded()) {
+            (Some(one), Some(another)) => self.word() == other.word() && one == another,
+            _ => (self.meta(), self.key(), self.crc()) == (other.meta(), other.key(), other.crc()),
+        }
+    }
+}
+
+impl Eq for Version {}
 
 impl fmt::Debug for Version {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Change { revision, sub } = self.change();
         let key = self.key().escape_ascii();
-        match self.kind() {
-            Kind::Put => {
-                let value = self.value().bytes();
+        match (self.kind(), self.value()) {
+            (Kind::Put, Some(value)) => {
                 write!(f, "put {key}@{revision}.{sub}={}", value.escape_ascii())
             }
-            Kind::Delete => write!(f, "delete {key}@{revision}.{sub}"),
+            (Kind::Put, None) => write!(f, "put {key}@{revision}.{sub} (cold)"),
+            (Kind::Delete, _) => write!(f, "delete {key}@{revision}.{sub}"),
         }
+    }
+}
+
+impl fmt::Debug for Resident {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::meta::word_of;
 
     #[test]
     fn version_gives_back_what_it_was_made_of() {
-        let change = Change { revision: Revision(300), sub: 7 };
         for key_len in [1, 127, 128, 20_000] {
             let key = vec![b'k'; key_len];
-            let fields = KeyValue {
-                key: &key,
-                create_revision: 200,
-                version: 4,
-                value: b"v",
-                lease: 9,
-                ..KeyValue::default()
-            };
-            let version = Version::new(change, Kind::Put, fields, &mut Vec::new());
+            let (create_revision, mod_revision, value) = (200, 300, b"v");
+            let fields =
+                KeyValue { key: &key, create_revision, mod_revision, version: 4, value, lease: 9 };
+            let version = Version::of_fields(7, &fields);
             assert_eq!(version.key(), key);
-            assert_eq!(version.change(), change);
+            assert_eq!(version.change(), Change { revision: Revision(300), sub: 7 });
             assert_eq!(version.create_revision(), Revision(200));
             assert_eq!((version.version(), version.lease()), (4, Some(9)));
-            assert_eq!(version.value(), ValueRef::Memory(b"v"));
+            assert_eq!(version.value(), Some(&b"v"[..]));
             let only_key = KeyValue::decode(version.encoded_key_only()).unwrap();
-            assert_eq!(only_key, KeyValue { value: b"", lease: 0, mod_revision: 300, ..fields });
+            assert_eq!(only_key, KeyValue { value: b"", lease: 0, ..fields });
         }
     }
 
     #[test]
     fn tombstone_holds_key_and_revision() {
-        let change = Change { revision: Revision(5), sub: 0 };
-        let fields = KeyValue { key: b"k", ..KeyValue::default() };
-        let version = Version::new(change, Kind::Delete, fields, &mut Vec::new());
+        let fields = KeyValue { key: b"k", mod_revision: 5, ..KeyValue::default() };
+        let word = word_of(0, Kind::Delete);
+        let version = Version::of_fields(word, &fields).load().unwrap();
         assert!(version.is_tombstone());
-        assert_eq!(version.encoded().bytes(), [0x0a, 1, b'k', 0x18, 5]);
-        assert_eq!(version.encoded_key_only(), version.encoded().bytes());
+        assert_eq!(version.encoded(), [0x0a, 1, b'k', 0x18, 5]);
+        assert_eq!(version.encoded_key_only(), version.encoded());
         let mut hashed = Vec::new();
-        version.hash(0, &mut hashed);
+        assert_eq!(encode(word, &fields, 0, &mut Vec::new()).1, version.hash(0, &mut hashed));
         assert_eq!(hashed[..16], [5, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x80, 1, 0, 0, 0]);
-        assert_eq!(hashed[16..], *version.encoded().bytes());
+        assert_eq!(hashed[16..], *version.encoded());
     }
 }

@@ -6,9 +6,9 @@
 //! gradually, and a watcher that started before it may read them until they are dropped.
 
 use crate::key_range::KeyRange;
+use crate::meta::Kind;
 use crate::revision::{Change, Revision};
-use crate::tree::Probe;
-use crate::version::{Kind, Version};
+use crate::version::{Resident, Version};
 use crate::view::{ReadError, View};
 
 /// The events that a watcher wants.
@@ -43,21 +43,22 @@ pub struct EventLimits {
     pub changes_max: usize,
 }
 
-/// One event for a watcher.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Event<'v> {
+/// One event for a watcher. Its versions may be cold.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Event {
     /// The new version, or a tombstone.
-    pub version: &'v Version,
+    pub version: Version,
     /// The version of the key at the previous revision, if requested.
-    pub previous: Option<&'v Version>,
+    pub previous: Option<Version>,
+    row: u64,
 }
 
 /// A batch of events, and the revision to continue from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Events<'v> {
+pub struct Events {
     /// All events that the watcher wants, from the requested revision up to but not including
     /// `next`.
-    pub events: Vec<Event<'v>>,
+    pub events: Vec<Event>,
     /// The revision to request next. It is later than the view's own if the watcher has read
     /// everything.
     pub next: Revision,
@@ -76,7 +77,7 @@ impl View {
         from: Revision,
         filter: &EventFilter<'_>,
         limits: &EventLimits,
-    ) -> Result<Events<'_>, ReadError> {
+    ) -> Result<Events, ReadError> {
         match self.compacted {
             Some(compacted) if from < compacted => Err(ReadError::Compacted(compacted)),
             Some(_) | None => self.follow(from, filter, limits),
@@ -95,48 +96,50 @@ impl View {
         from: Revision,
         filter: &EventFilter<'_>,
         limits: &EventLimits,
-    ) -> Result<Events<'_>, ReadError> {
+    ) -> Result<Events, ReadError> {
         if let Some(compacted) = self.compacted
             && from < self.first_left()
         {
             return Err(ReadError::Compacted(compacted));
         }
-        let mut events: Vec<Event<'_>> = Vec::new();
+        let mut events: Vec<Event> = Vec::new();
         let mut bytes = 0;
         let mut revision = from;
-        let start = self.log.rank(Probe::change(Change::first_of(from)));
-        for (seen, entry) in self.log.range(start..self.log.len()).enumerate() {
-            let version = &entry.0;
-            assert!(revision <= version.mod_revision(), "the log went back to {version:?}");
-            if revision < version.mod_revision() {
+        let start = self.log.position(Change::first_of(from));
+        for (seen, (at, row)) in self.log.rows(start..self.log.end()).enumerate() {
+            let meta = row.own.meta;
+            assert!(revision <= meta.mod_revision(), "the log went back to {meta:?}");
+            if revision < meta.mod_revision() {
                 let is_full = limits.events_max <= events.len()
                     || limits.bytes_max <= bytes
                     || limits.changes_max <= seen;
                 // Always return the first revision: otherwise the watcher would make no progress.
                 if is_full && seen > 0 {
-                    return Ok(Events { events, next: version.mod_revision() });
+                    return Ok(Events { events, next: meta.mod_revision() });
                 }
-                revision = version.mod_revision();
+                revision = meta.mod_revision();
             }
-            if filter.admits(version) {
-                let previous = match filter.previous {
-                    Previous::Wanted => self.before(version),
-                    Previous::Unwanted => None,
-                };
-                let both = [Some(version), previous];
-                let encoded = |version: &Version| version.encoded().bytes().len();
-                bytes += both.into_iter().flatten().map(encoded).sum::<usize>();
-                events.push(Event { version, previous });
+            if filter.admits(meta.kind(), row.slot.key()) {
+                let version = self.version(&row.slot, row.own.clone());
+                drop(row);
+                let mut event = Event { version, previous: None, row: at };
+                if filter.previous == Previous::Wanted {
+                    event.previous = self.before(&event);
+                }
+                bytes +=
+                    meta.encoded_len() + event.previous.as_ref().map_or(0, Version::encoded_len);
+                events.push(event);
             }
         }
         Ok(Events { events, next: from.max(self.revision.next()) })
     }
 
     /// Returns [`View::digest`] as it was at a revision, from the one at an earlier revision.
+    /// **Waits for the disk** if some of the changes are cold.
     ///
     /// # Errors
     ///
-    /// Some of the changes in between are dropped. There are no other errors.
+    /// Some of the changes in between are dropped, or cannot be read.
     pub fn digest_at(
         &self,
         revision: Revision,
@@ -148,11 +151,9 @@ impl View {
         {
             return Err(ReadError::Compacted(compacted));
         }
-        let [start, end] = [after, revision]
-            .map(|revision| self.log.rank(Probe::change(Change::first_of(revision.next()))));
         let mut scratch = Vec::new();
-        for entry in self.log.range(start..end.max(start)) {
-            digest = entry.0.hash(digest, &mut scratch);
+        for version in Resident::stream(self.written(self.end_of(after)..self.end_of(revision))) {
+            digest = version?.hash(digest, &mut scratch);
         }
         Ok(digest)
     }
@@ -162,7 +163,8 @@ impl View {
     /// must not depend on it.
     pub fn first_left(&self) -> Revision {
         let Some(compacted) = self.compacted else { return Revision::FIRST };
-        let first = self.log.nth(0).map(|entry| entry.0.change());
+        let mut rows = self.log.rows(self.log.start()..self.log.end());
+        let first = rows.next().map(|(_, row)| row.own.meta.change());
         first.map_or(compacted, |first| {
             let is_whole = first == Change::first_of(first.revision);
             let first = if is_whole { first.revision } else { first.revision.next() };
@@ -170,19 +172,27 @@ impl View {
         })
     }
 
-    /// Returns the version of the key before the transaction that wrote this version.
-    fn before(&self, version: &Version) -> Option<&Version> {
-        if version.create_revision() == version.mod_revision() {
+    /// Returns the version of the key before the transaction of an event of this view. `None` if the
+    /// key did not exist, was created again by the transaction, or that revision is compacted.
+    pub fn before(&self, event: &Event) -> Option<Version> {
+        let (slot, own) = {
+            let row = self.log.row(event.row);
+            (row.slot.clone(), row.own.meta)
+        };
+        if own.create_revision() == own.mod_revision() {
             return None;
         }
-        let before = Revision(version.mod_revision().0 - 1);
-        self.admit(before).ok()?;
-        self.version_at(version.key(), before)
+        self.admit(Revision(own.mod_revision().0 - 1)).ok()?;
+        let (mut before, mut row) = self.log.before(event.row);
+        while before.meta.mod_revision() == own.mod_revision() {
+            (before, row) = self.log.before(row);
+        }
+        (!before.meta.is_tombstone()).then(|| self.version(&slot, before))
     }
 }
 
 impl EventFilter<'_> {
-    fn admits(&self, version: &Version) -> bool {
-        self.kind.is_none_or(|kind| kind == version.kind()) && self.keys.contains(version.key())
+    fn admits(&self, kind: Kind, key: &[u8]) -> bool {
+        self.kind.is_none_or(|wanted| wanted == kind) && self.keys.contains(key)
     }
 }

@@ -50,7 +50,7 @@ fn all_seen(store: &Store, from: u64) -> (Vec<Vec<Row>>, Vec<Row>) {
         rows_of(view.range(&request)).expect("the revision can be read").3
     });
     let events = view.events(Revision(from), &ALL, &NO_LIMITS).expect("the revision can be read");
-    let events = events.events.iter().map(|event| Row::of(event.version));
+    let events = events.events.iter().map(|event| Row::of(&event.version));
     (ranges.collect(), events.collect())
 }
 
@@ -93,7 +93,7 @@ fn watcher_from_before_goes_on_until_something_that_it_wants_is_taken_away() {
                 let found = store.now().follow(Revision(from), &ALL, &NO_LIMITS);
                 assert_eq!(found.is_ok(), left <= Revision(from), "from {from}, {left} is left");
                 let Ok(found) = found else { continue };
-                let found: Vec<_> = found.events.iter().map(|one| Row::of(one.version)).collect();
+                let found: Vec<_> = found.events.iter().map(|one| Row::of(&one.version)).collect();
                 let later = expected.iter().filter(|row| from <= row.change.revision.0);
                 assert!(found.iter().eq(later), "from {from}, compacted to {target}");
             }
@@ -149,7 +149,7 @@ fn deletion_at_the_compacted_revision_is_seen_by_a_watch_from_there() {
     store.compact(Revision(4)).unwrap();
     finish(&mut store);
     let events = store.now().events(Revision(4), &ALL, &NO_LIMITS).unwrap().events;
-    let first = events[0].version;
+    let first = &events[0].version;
     assert!(first.is_tombstone() && first.key() == b"a", "{first:?}");
     store.compact(Revision(5)).unwrap();
     finish(&mut store);
@@ -167,7 +167,7 @@ fn revision_outlives_everything_that_was_written() {
     store.compact(Revision(5)).unwrap();
     finish(&mut store);
     let mut loader = Loader::new();
-    for chunk in Snapshot::new(store.view(), 1) {
+    for chunk in Snapshot::new(store.view(), 1).map(Result::unwrap) {
         loader.push(&chunk).unwrap();
     }
     let mut loaded = loader.finish().unwrap();
@@ -195,8 +195,8 @@ fn step_does_as_much_as_it_is_told() {
     }
     store.compact(Revision(101)).unwrap();
     assert_eq!(store.now().sizes().past_versions, 99);
-    // The first 99 are in the log.
-    assert_eq!(store.compact_step(NonZeroUsize::new(109).unwrap()), Progress::Unfinished);
+    // The first change has superseded nothing.
+    assert_eq!(store.compact_step(NonZeroUsize::new(11).unwrap()), Progress::Unfinished);
     assert_eq!(store.now().sizes().past_versions, 89);
 }
 
@@ -215,7 +215,7 @@ fn frequent_compactions_reach_the_last_keys() {
 }
 
 fn stream(store: &Store) -> Vec<u8> {
-    Snapshot::new(store.view(), 100).flatten().collect()
+    Snapshot::new(store.view(), 100).flat_map(Result::unwrap).collect()
 }
 
 #[test]

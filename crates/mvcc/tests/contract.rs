@@ -11,14 +11,14 @@ use mvcc::{
 pub(crate) fn put(store: &mut Store, key: &str, value: &str) -> Revision {
     let mut transaction = store.write();
     transaction.put(key.as_bytes(), value.as_bytes(), None);
-    transaction.commit().revision
+    transaction.commit()
 }
 
 /// Deletes one key in its own transaction.
 pub(crate) fn delete(store: &mut Store, key: &str) -> Revision {
     let mut transaction = store.write();
     transaction.delete(KeyRange::Single(key.as_bytes()));
-    transaction.commit().revision
+    transaction.commit()
 }
 
 /// Returns the fields of a key that clients see: create_revision, mod_revision, version, value.
@@ -26,7 +26,7 @@ fn seen(view: &View, key: &str, revision: u64) -> Option<(u64, u64, u64, String)
     let version =
         view.get_at(key.as_bytes(), Revision(revision)).expect("the revision can be read");
     version.map(|version| {
-        let value = String::from_utf8(version.value().bytes().to_vec()).unwrap();
+        let value = String::from_utf8(version.load().unwrap().value().to_vec()).unwrap();
         let created = version.create_revision().0;
         (created, version.mod_revision().0, version.version(), value)
     })
@@ -38,7 +38,7 @@ fn row(create: u64, modified: u64, version: u64, value: &str) -> Option<(u64, u6
 
 fn keys(request: &RangeRequest<'_>, view: &View) -> (Vec<String>, usize, bool) {
     let result = view.range(request).expect("the revision can be read");
-    let key = |version: &&mvcc::Version| String::from_utf8(version.key().to_vec()).unwrap();
+    let key = |version: &mvcc::Version| String::from_utf8(version.key().to_vec()).unwrap();
     (result.versions.iter().map(key).collect(), result.count, result.more)
 }
 
@@ -74,14 +74,14 @@ fn changes_of_a_transaction_have_one_revision_and_are_numbered() {
     assert_eq!(transaction.now().revision(), Revision(2));
     transaction.put(b"b", b"2", Some(7));
     assert_eq!(transaction.now().revision(), Revision(3));
-    assert_eq!(transaction.now().get(b"b").and_then(mvcc::Version::lease), Some(7));
+    assert_eq!(transaction.now().get(b"b").unwrap().lease(), Some(7));
     let deleted = transaction.delete(KeyRange::all());
     assert_eq!(deleted.iter().map(|version| version.key()).collect::<Vec<_>>(), [b"a", b"b"]);
     let before = transaction.put(b"a", b"3", None);
     assert_eq!(before, None);
-    let commit = transaction.commit();
-    assert_eq!(commit.revision, Revision(3));
-    let events = commit.events.iter().map(|event| format!("{event:?}"));
+    assert_eq!(transaction.commit(), Revision(3));
+    let changes = mvcc::Changes::of(store.view());
+    let events = changes.iter_from(1).map(|event| format!("{event:?}"));
     let expected = ["put b@3.0=2", "delete a@3.1", "delete b@3.2", "put a@3.3=3"];
     assert_eq!(events.collect::<Vec<_>>(), expected);
     assert_eq!(seen(&store.view(), "a", 3), row(3, 3, 1, "3"));
@@ -92,7 +92,7 @@ fn changes_of_a_transaction_have_one_revision_and_are_numbered() {
 fn transaction_without_changes_leaves_the_revision() {
     let mut store = Store::new();
     assert_eq!(delete(&mut store, "nothing"), Revision(1));
-    assert_eq!(store.write().commit().revision, Revision(1));
+    assert_eq!(store.write().commit(), Revision(1));
     assert_eq!(put(&mut store, "a", "1"), Revision(2));
 }
 
@@ -218,11 +218,11 @@ fn message_without_its_value_has_no_lease_either() {
     let mut store = Store::new();
     let mut transaction = store.write();
     transaction.put(b"key", b"value", Some(1));
-    let event = &transaction.commit().events[0];
+    let event = transaction.now().get(b"key").unwrap();
     let key_only = [0x0a, 3, b'k', b'e', b'y', 0x10, 2, 0x18, 2, 0x20, 1];
     assert_eq!(event.encoded_key_only(), key_only);
     let rest = [0x2a, 5, b'v', b'a', b'l', b'u', b'e', 0x30, 1];
-    assert_eq!(event.encoded().bytes(), [&key_only[..], &rest[..]].concat());
+    assert_eq!(event.load().unwrap().encoded(), [&key_only[..], &rest[..]].concat());
     assert_eq!(event.kind(), Kind::Put);
 }
 

@@ -4,8 +4,11 @@
 
 mod compaction;
 mod contract;
+mod files;
 mod model;
 mod random;
+mod segments;
 mod snapshot;
+mod threads;
 mod usage;
 mod watch;

@@ -37,15 +37,15 @@ impl Row {
             kind: version.kind(),
             create: version.create_revision(),
             version: version.version(),
-            value: version.value().bytes().to_vec(),
+            value: version.load().unwrap().value().to_vec(),
             lease: version.lease(),
         }
     }
 }
 
-pub(crate) fn rows_of(result: Result<RangeResult<'_>, ReadError>) -> Answered {
+pub(crate) fn rows_of(result: Result<RangeResult, ReadError>) -> Answered {
     let RangeResult { revision, count, more, versions } = result?;
-    Ok((revision, count, more, versions.into_iter().map(Row::of).collect()))
+    Ok((revision, count, more, versions.iter().map(Row::of).collect()))
 }
 
 impl Model {

@@ -7,10 +7,11 @@ use std::num::NonZeroUsize;
 use fastrand::Rng;
 use mvcc::{
     Answer, Change, CompactError, EventFilter, EventLimits, Filter, KeyRange, Kind, Loader,
-    Previous, Progress, RangeRequest, ReadError, RecentViews, Revision, Snapshot, SortOrder,
+    Previous, Progress, RangeRequest, ReadError, RecentViews, Revision, Save, Snapshot, SortOrder,
     SortTarget, Store, View,
 };
 
+use crate::files::{Files, load};
 use crate::model::{Model, Row, rows_of};
 
 const KEYS: [&[u8]; 14] = [
@@ -41,9 +42,16 @@ struct Run {
     views: Vec<(View, Model)>,
     /// Cursor of a watcher that follows all keys.
     cursor: Revision,
+    /// The save in progress.
+    save: Option<Save>,
+    /// The size of segments; `None` if the store is never saved.
+    segment_bytes: Option<u64>,
+    /// Number of cold versions that reads have returned.
+    cold: usize,
 }
 
-fn one_run(seed: u64, operations: u64) {
+/// Returns the number of cold versions that were read.
+fn one_run(seed: u64, operations: u64) -> usize {
     let store = Store::new();
     let recent = RecentViews::default();
     let mut run = Run {
@@ -54,6 +62,9 @@ fn one_run(seed: u64, operations: u64) {
         recent,
         views: Vec::new(),
         cursor: Revision(1),
+        save: None,
+        segment_bytes: [None, Some(100), Some(600), Some(5000)][usize::try_from(seed % 4).unwrap()],
+        cold: 0,
     };
     for _ in 0..operations {
         run.operation();
@@ -65,11 +76,14 @@ fn one_run(seed: u64, operations: u64) {
         }
     }
     run.compare_contents();
+    (0..50).for_each(|_| run.operation());
+    run.check_memory();
+    run.cold
 }
 
 impl Run {
     fn operation(&mut self) {
-        match self.rng.u64(..16) {
+        match self.rng.u64(..20) {
             0..7 => self.transaction(),
             7 => self.compact(),
             8 => {
@@ -85,13 +99,56 @@ impl Run {
                 self.compare_events(&view, &model);
             }
             14 => self.follow(),
-            _ if self.rng.u64(..8) == 0 => self.compare_contents(),
+            15 | 16 => self.save(),
+            17 | 18 => self.evict(),
+            _ if self.rng.u64(..10) == 0 => self.compare_contents(),
             _ => {
                 if self.rng.u64(..4) == 0 {
                     self.views.push((self.store.view(), self.model.clone()));
                 }
             }
         }
+    }
+
+    /// Begins a save, or ends the one in progress.
+    fn save(&mut self) {
+        let Some(segment_bytes) = self.segment_bytes else { return };
+        let Some(save) = self.save.take() else {
+            self.save = Some(self.store.begin_save(segment_bytes));
+            return;
+        };
+        let saved = save.run(&mut Files::default()).unwrap();
+        self.store.end_save(Some(&saved).filter(|_| self.rng.u64(..8) != 0));
+    }
+
+    fn evict(&mut self) {
+        let budget =
+            self.store.footprint().index_bytes * self.rng.usize(..2) + self.rng.usize(..500);
+        self.store.evict(budget, NonZeroUsize::new(1 + self.rng.usize(..100)).unwrap());
+        let view = match self.rng.choice(&self.views) {
+            Some((view, _)) if self.rng.bool() => view.clone(),
+            Some(_) | None => self.store.view(),
+        };
+        if let Some(version) = view.get(self.key()) {
+            self.cold += usize::from(version.is_cold());
+            assert_eq!(version.value_len(), version.load_and_keep().unwrap().value().len());
+        }
+        if let Some(segment) = self.rng.choice(view.segments()) {
+            view.warm(segment, self.rng.usize(..100));
+        }
+    }
+
+    /// Checks that all values can be evicted, and that each was counted once.
+    fn check_memory(&mut self) {
+        let mut transaction = self.store.write();
+        transaction.put(b"the last key", b"", None);
+        transaction.delete(KeyRange::all());
+        for _ in 0..2 {
+            self.store.skip_revisions(1);
+            self.store.drop_history();
+        }
+        let footprint = self.store.footprint();
+        assert_eq!((footprint.value_bytes, footprint.segment_bytes), (0, footprint.dead_bytes));
     }
 
     fn key(&mut self) -> &'static [u8] {
@@ -133,7 +190,9 @@ impl Run {
             } else {
                 let value = vec![b'v'; self.rng.usize(..5)];
                 let lease = Some(self.rng.u64(..3).cast_signed()).filter(|lease| *lease != 0);
-                let before = store.put(key, &value, lease).as_ref().map(Row::of);
+                let before = store.store().get(key);
+                assert_eq!(store.put(key, &value, lease), before.as_ref().map(mvcc::Version::meta));
+                let before = before.as_ref().map(Row::of);
                 eager.put(key, &value, lease);
                 assert_eq!(before.as_ref(), self.model.at(key, change.revision));
                 self.model.put(change, key, &value, lease);
@@ -142,10 +201,7 @@ impl Run {
         }
         let commit = store.commit();
         assert_eq!(commit, eager.commit());
-        assert_eq!(commit.revision, self.model.revision);
-        let events = self.model.events(change.revision, KeyRange::all());
-        let events: Vec<Row> = events.into_iter().map(|(row, _)| row).collect();
-        assert_eq!(commit.events.iter().map(Row::of).collect::<Vec<_>>(), events);
+        assert_eq!(commit, self.model.revision);
         self.recent.push(self.store.now());
         self.recent.trim(Revision(0), 20);
     }
@@ -213,7 +269,7 @@ impl Run {
         let excerpt = self.recent.excerpt(request.revision.unwrap_or(Revision(0)));
         assert_eq!(rows_of(excerpt.range(self.store.now(), &request)), rows, "{request:?}");
         let (key, revision) = (self.key(), self.revision(model));
-        let found = view.get_at(key, revision).map(|found| found.map(Row::of));
+        let found = view.get_at(key, revision).map(|found| found.as_ref().map(Row::of));
         let request =
             RangeRequest { revision: Some(revision), ..RangeRequest::of(KeyRange::Single(key)) };
         assert_eq!(found, model.range(&request).map(|answer| answer.3.first().cloned()));
@@ -244,7 +300,7 @@ impl Run {
             for event in events.events {
                 let revision = event.version.mod_revision();
                 assert!(cursor <= revision && revision < events.next, "a revision is split");
-                seen.push((Row::of(event.version), event.previous.map(Row::of)));
+                seen.push((Row::of(&event.version), event.previous.as_ref().map(Row::of)));
             }
             cursor = events.next;
         }
@@ -261,7 +317,7 @@ impl Run {
             Ok(events) => {
                 let mut expected = self.model.events(self.cursor, KeyRange::all());
                 expected.retain(|(row, _)| row.change.revision < events.next);
-                let seen = events.events.iter().map(|event| Row::of(event.version));
+                let seen = events.events.iter().map(|event| Row::of(&event.version));
                 assert!(seen.eq(expected.into_iter().map(|(row, _)| row)), "events differ");
                 self.cursor = events.next;
             }
@@ -287,14 +343,25 @@ impl Run {
         }
         assert_eq!(self.store.now().digest(), self.eager.now().digest());
         let chunk_bytes = 1 + self.rng.usize(..300);
-        let chunks: Vec<_> = Snapshot::new(self.store.view(), chunk_bytes).collect();
-        let others: Vec<_> = Snapshot::new(self.eager.view(), chunk_bytes).collect();
+        let chunks: Vec<_> =
+            Snapshot::new(self.store.view(), chunk_bytes).map(Result::unwrap).collect();
+        let others: Vec<_> =
+            Snapshot::new(self.eager.view(), chunk_bytes).map(Result::unwrap).collect();
         assert_eq!(chunks, others, "the snapshot depends on the progress of compaction");
-        let mut loader = Loader::new();
-        for chunk in &chunks {
-            loader.push(chunk).unwrap();
-        }
-        self.store = loader.finish().unwrap();
+        let key = self.key();
+        assert!(
+            self.store.now().versions(key, revision).eq(self.eager.now().versions(key, revision))
+        );
+        self.store = match (self.rng.u64(..4), self.store.save_for_peer(300)) {
+            (0, _) => Store::copy_of(self.store.now()),
+            (1, _) | (_, None) => {
+                let mut loader = Loader::new();
+                chunks.iter().for_each(|chunk| loader.push(chunk).unwrap());
+                loader.finish().unwrap()
+            }
+            (_, Some(save)) => load(&save.run(&mut Files::default()).unwrap()).unwrap(),
+        };
+        self.save = None;
         assert_eq!(self.store.now().sizes(), self.eager.now().sizes());
         assert_eq!(self.store.now().digest(), self.eager.now().digest());
         let sizes = self.eager.now().sizes();
@@ -312,8 +379,10 @@ fn finish(store: &mut Store) {
 #[test]
 fn store_does_what_the_model_does() {
     let seeds = if cfg!(debug_assertions) { 40 } else { 4_000 };
+    let mut cold = 0;
     for seed in 0..seeds {
-        let run = std::panic::catch_unwind(|| one_run(seed, 600));
-        assert!(run.is_ok(), "seed {seed} failed: one_run({seed}, 600) repeats it");
+        let run = std::panic::catch_unwind(|| one_run(seed, 1000));
+        cold += run.unwrap_or_else(|_| panic!("one_run({seed}, 1000) repeats the failure"));
     }
+    assert!(cold > 100, "only {cold} values were cold");
 }

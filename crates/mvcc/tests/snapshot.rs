@@ -30,7 +30,7 @@ fn hex(bytes: &[u8]) -> String {
 
 #[test]
 fn bytes_are_pinned() {
-    let chunks: Vec<Vec<u8>> = Snapshot::new(example().view(), 1000).collect();
+    let chunks: Vec<Vec<u8>> = Snapshot::new(example().view(), 1000).map(Result::unwrap).collect();
     let [head, versions, end] = chunks.as_slice() else { panic!("{} chunks", chunks.len()) };
     let frames = chunks.iter().map(|chunk| hex(&chunk[..16])).collect::<Vec<_>>();
     assert_eq!(
@@ -58,7 +58,7 @@ fn bytes_are_pinned() {
 #[test]
 fn store_that_is_loaded_goes_on_like_the_one_that_was_saved() {
     let mut store = example();
-    let chunks: Vec<Vec<u8>> = Snapshot::new(store.view(), 1).collect();
+    let chunks: Vec<Vec<u8>> = Snapshot::new(store.view(), 1).map(Result::unwrap).collect();
     let mut loaded = load(&chunks).unwrap();
     for store in [&mut store, &mut loaded] {
         put(store, "a", "again");
@@ -67,14 +67,19 @@ fn store_that_is_loaded_goes_on_like_the_one_that_was_saved() {
     }
     assert_eq!(store.now().hash_kv(None), loaded.now().hash_kv(None));
     assert_eq!(store.now().digest(), loaded.now().digest());
-    assert!(Snapshot::new(store.view(), 7).eq(Snapshot::new(loaded.view(), 7)));
+    assert!(
+        Snapshot::new(store.view(), 7)
+            .map(Result::unwrap)
+            .eq(Snapshot::new(loaded.view(), 7).map(Result::unwrap))
+    );
 }
 
 #[test]
 fn size_of_chunks_has_no_influence_on_what_is_in_them() {
     let store = example();
     for chunk_bytes in 0..60 {
-        let chunks: Vec<Vec<u8>> = Snapshot::new(store.view(), chunk_bytes).collect();
+        let chunks: Vec<Vec<u8>> =
+            Snapshot::new(store.view(), chunk_bytes).map(Result::unwrap).collect();
         let loaded = load(&chunks).unwrap();
         assert_eq!(loaded.now().hash_kv(None), store.now().hash_kv(None));
     }
@@ -82,7 +87,7 @@ fn size_of_chunks_has_no_influence_on_what_is_in_them() {
 
 #[test]
 fn every_bit_that_is_flipped_is_found() {
-    let chunks: Vec<Vec<u8>> = Snapshot::new(example().view(), 20).collect();
+    let chunks: Vec<Vec<u8>> = Snapshot::new(example().view(), 20).map(Result::unwrap).collect();
     for at in 0..chunks.len() {
         for bit in 0..chunks[at].len() * 8 {
             let mut damaged = chunks.clone();
@@ -95,7 +100,7 @@ fn every_bit_that_is_flipped_is_found() {
 
 #[test]
 fn every_truncation_is_found() {
-    let chunks: Vec<Vec<u8>> = Snapshot::new(example().view(), 20).collect();
+    let chunks: Vec<Vec<u8>> = Snapshot::new(example().view(), 20).map(Result::unwrap).collect();
     for at in 0..chunks.len() {
         let error = load(&chunks[..at]).err();
         assert_eq!(error, Some(LoadError::Unfinished(at as u64)));
@@ -109,10 +114,10 @@ fn every_truncation_is_found() {
 
 #[test]
 fn chunk_that_is_missing_doubled_moved_or_foreign_is_found() {
-    let chunks: Vec<Vec<u8>> = Snapshot::new(example().view(), 1).collect();
+    let chunks: Vec<Vec<u8>> = Snapshot::new(example().view(), 1).map(Result::unwrap).collect();
     let mut other = example();
     put(&mut other, "z", "");
-    let others: Vec<Vec<u8>> = Snapshot::new(other.view(), 1).collect();
+    let others: Vec<Vec<u8>> = Snapshot::new(other.view(), 1).map(Result::unwrap).collect();
     for at in 0..chunks.len() {
         let mut missing = chunks.clone();
         missing.remove(at);

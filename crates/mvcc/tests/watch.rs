@@ -17,7 +17,7 @@ fn seen(
     limits: &EventLimits,
 ) -> (Vec<String>, u64) {
     let events = view.events(Revision(from), filter, limits).expect("the revision can be read");
-    let text = |event: &mvcc::Event<'_>| match event.previous {
+    let text = |event: &mvcc::Event| match &event.previous {
         Some(previous) => format!("{:?} after {previous:?}", event.version),
         None => format!("{:?}", event.version),
     };

@@ -23,6 +23,9 @@ pub enum Fault {
     /// snapshot is refused; the replica continues.
     #[error("the snapshot was refused: {0}")]
     Snapshot(String),
+    /// A value that is needed cannot be read from its segment.
+    #[error("{0}; {advice}", advice = DamagedSnapshot::ADVICE)]
+    Unreadable(#[from] mvcc::Unreadable),
     /// The directory holds no member.
     #[error(
         "there is no member in {0}: use the directory in which it was created, or create it there"
@@ -125,6 +128,7 @@ impl Fault {
                 matches!((error.action(), error.cause()), (Action::Read { .. }, Cause::Io(_)))
             }
             Fault::Wal(_)
+            | Fault::Unreadable(_)
             | Fault::Snapshot(_)
             | Fault::NoMember(_)
             | Fault::MemberExists(_)
@@ -154,6 +158,7 @@ impl Fault {
             Fault::Disk(error) => Some(error),
             Fault::Wal(error) => error.disk(),
             Fault::DamagedSnapshot(_)
+            | Fault::Unreadable(_)
             | Fault::Snapshot(_)
             | Fault::NoMember(_)
             | Fault::MemberExists(_)

@@ -1,5 +1,7 @@
 //! Long work that runs in the background, beside the replica.
 
+use std::fmt::Debug;
+
 use mvcc::CompactionHash;
 use raft::EntryId;
 use store::{Applied, LargeCommand, RequestId, StateMachine};
@@ -20,8 +22,8 @@ pub enum Job {
     Execution(ExecutionJob),
     /// Computes the hash of a compaction: see [`CompactionHash`].
     Hash(CompactionHash),
-    /// Frees the memory of a state machine that was replaced.
-    Discard(Box<StateMachine>),
+    /// Frees the memory of a state that is no longer needed.
+    Discard(Box<dyn Debug + Send>),
     /// Deletes the old snapshot file with this name, which takes long if it is large.
     Removal(SnapshotStore, String),
 }
@@ -55,15 +57,15 @@ impl Job {
                 hash.compute();
                 Finished::Hash
             }
-            Job::Discard(state_machine) => {
-                drop(state_machine);
+            Job::Discard(state) => {
+                drop(state);
                 Finished::Discard
             }
         }
     }
 }
 
-/// Executes one command on a clone of the state machine.
+/// Executes one command on the state machine, which the replica has lent to it.
 #[derive(Debug)]
 pub struct ExecutionJob {
     pub(crate) at: EntryId,

@@ -147,7 +147,7 @@ pub use event::{Event, Ticket};
 pub use fault::{DamagedSnapshot, Fault};
 pub use job::{ExecutionJob, ExecutionOutcome, Finished, Job};
 pub use message::{ForwardRefusal, LeaseRequestKind, LeaseTtl, MembershipRefusal, PeerMessage};
-pub use options::{Bootstrap, EXECUTED_KEYS_MAX, Options};
+pub use options::{Bootstrap, EXECUTED_KEYS_MAX, Options, Storage, StorageFormat};
 pub use output::{Outgoing, Output, Published, Reply, TransferRefusal, Unavailable};
 pub use replica::{Capture, Identity, Replica, SoleMember};
 pub use rollback::{Mark, Report, SaveMarks};

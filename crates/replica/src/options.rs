@@ -9,6 +9,12 @@ use store::MemberAttributes;
 /// The usual [`Options::executed_keys_max`]: executing that many keys takes a few milliseconds.
 pub const EXECUTED_KEYS_MAX: usize = 2000;
 
+/// The index may always have this size, however small the budget of memory is.
+const INDEX_BYTES_MIN: usize = 64 << 20;
+const SEGMENT_BYTES_MIN: u64 = 1 << 10;
+const SEGMENT_BYTES_MAX: u64 = 64 << 20;
+const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
+
 /// The settings of one member.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -26,6 +32,8 @@ pub struct Options {
     /// The minimum log between two snapshots, in bytes. A snapshot is due when the log since the
     /// last one has reached this and half the size of that snapshot.
     pub snapshot_log_bytes_min: u64,
+    /// How the keys are stored.
+    pub storage: Storage,
     /// The timeout of a client's request in ticks. It is longer while the disk is slow.
     pub request_ticks_max: u32,
     /// The maximum number of keys that the commands of one flush read and write together. At least
@@ -40,6 +48,46 @@ pub struct Options {
     pub strict_reconfiguration: bool,
     /// The maximum number of learners.
     pub learners_max: usize,
+}
+
+/// How the keys are stored on the disk and in memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Storage {
+    /// The format of new checkpoints. With `None`, a new cluster uses segments, a member that joins
+    /// uses what it gets from the leader, and all others keep their format.
+    pub format: Option<StorageFormat>,
+    /// The memory for index and values, in bytes. Values are evicted only with segments.
+    pub memory_bytes: usize,
+    /// The size of the index at which this member raises the alarm about space, in bytes.
+    pub index_bytes_max: usize,
+    /// The size of a segment of the store, and of the new versions that make a checkpoint due.
+    pub segment_bytes: u64,
+    /// The number of ticks in which all segments are verified once.
+    pub verify_ticks: u64,
+}
+
+/// The format of a member's checkpoints.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StorageFormat {
+    /// Each checkpoint has all versions, which must fit into memory. All releases can read it.
+    Snapshots,
+    /// Checkpoints name segments, which they share.
+    Segments,
+}
+
+impl Storage {
+    /// Returns the usual settings for a budget of memory and a length of ticks.
+    #[must_use]
+    pub fn new(format: Option<StorageFormat>, memory_bytes: usize, tick_millis: u32) -> Storage {
+        Storage {
+            format,
+            memory_bytes,
+            index_bytes_max: memory_bytes.max(INDEX_BYTES_MIN),
+            // Only saved values can be evicted, so the others must be a small part of the budget.
+            segment_bytes: (memory_bytes as u64 / 8).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX),
+            verify_ticks: DAY_MILLIS / u64::from(tick_millis.max(1)),
+        }
+    }
 }
 
 /// The state in which a member starts that has never run.

@@ -103,6 +103,7 @@ impl Settings {
             tick_millis: 100,
             segment_bytes: self.segment_bytes,
             snapshot_log_bytes_min: self.snapshot_log_bytes_min,
+            storage: replica::Storage::new(None, usize::MAX, 100),
             request_ticks_max: self.request_ticks_max,
             executed_keys_max: self.executed_keys_max,
             command_bytes_max: self.command_bytes_max,
@@ -210,7 +211,7 @@ impl TestCluster {
     pub(crate) fn value(&self, member: u64, key: &str) -> String {
         let published = self.published(member);
         let version = published.view.get(key.as_bytes());
-        let value = version.map(|version| version.value().bytes().to_vec());
+        let value = version.map(|version| version.load().unwrap().value().to_vec());
         value.map_or("nothing".to_owned(), |value| String::from_utf8_lossy(&value).into_owned())
     }
 
@@ -224,7 +225,7 @@ impl TestCluster {
             .iter()
             .map(|version| {
                 let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-                format!("{}={}", text(version.key()), text(version.value().bytes()))
+                format!("{}={}", text(version.key()), text(version.load().unwrap().value()))
             })
             .collect()
     }
@@ -463,7 +464,7 @@ impl TestCluster {
         let sender = self.nodes[&from].replica.as_ref().expect("the sender is running");
         let mut receiver = self.replica(to).receive_snapshot(message)?;
         let (mut reader, mut file) = (sender.read_snapshot(message)?, Vec::new());
-        while reader.read_into(&mut file) {}
+        while reader.read_into(&mut file)? {}
         // Small pieces, so that heads and frames are split.
         for piece in file.chunks(100) {
             receiver.push(piece)?;

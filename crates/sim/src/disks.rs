@@ -171,6 +171,7 @@ impl Cluster {
             tick_millis: TICK_MILLIS,
             segment_bytes: 1 << 16,
             snapshot_log_bytes_min: 1 << 40,
+            storage: replica::Storage::new(None, usize::MAX, 100),
             request_ticks_max: 20,
             executed_keys_max: 100,
             command_bytes_max: 1 << 10,

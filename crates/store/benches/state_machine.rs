@@ -176,12 +176,12 @@ fn measure_snapshots(state_machine: &StateMachine, keys: u64) {
         },
     );
     let write = |()| {
-        for chunk in state_machine.snapshot().chunks() {
+        for chunk in state_machine.snapshot().chunks().map(Result::unwrap) {
             black_box(chunk);
         }
     };
     measure("encode a snapshot, per key", keys, |_| (), write);
-    let chunks: Vec<Vec<u8>> = state_machine.snapshot().chunks().collect();
+    let chunks: Vec<Vec<u8>> = state_machine.snapshot().chunks().map(Result::unwrap).collect();
     measure(
         "load a snapshot, per key",
         keys,

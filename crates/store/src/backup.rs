@@ -126,8 +126,8 @@ mod tests {
         state_machine.reset_for_new_cluster(1000, History::Kept);
         let view = state_machine.view();
         assert_eq!(view.revision(), Revision(1003));
-        assert_eq!(view.get(b"a").unwrap().value().bytes(), b"2");
-        assert_eq!(view.get_at(b"a", Revision(2)).unwrap().unwrap().value().bytes(), b"1");
+        assert_eq!(view.get(b"a").unwrap().load().unwrap().value(), b"2");
+        assert_eq!(view.get_at(b"a", Revision(2)).unwrap().unwrap().load().unwrap().value(), b"1");
         assert!(state_machine.leases().get(7).is_some());
         assert!(state_machine.members().is_empty());
         assert_eq!(state_machine.apply(&put("a", "3")).result.err(), None::<Rejection>);
@@ -166,7 +166,7 @@ mod tests {
         let again = state_machine.snapshot().into_state_machine();
         assert_eq!(again.digest(), state_machine.digest());
         let mut loader = SnapshotLoader::new();
-        for chunk in again.snapshot().chunks() {
+        for chunk in again.snapshot().chunks().map(Result::unwrap) {
             loader.push(&chunk).unwrap();
         }
         assert_eq!(loader.finish().unwrap().digest(), state_machine.digest());
@@ -194,7 +194,11 @@ mod tests {
         state_machine.reset_for_new_cluster(9, History::Forgotten);
         name(&mut state_machine, None, 2);
         let mut loader = SnapshotLoader::new();
-        state_machine.snapshot().chunks().for_each(|chunk| loader.push(&chunk).unwrap());
+        state_machine
+            .snapshot()
+            .chunks()
+            .map(Result::unwrap)
+            .for_each(|chunk| loader.push(&chunk).unwrap());
         let origin = Origin { history: HistoryId(1), revision: Revision(1), millis: 0, keys: 0 };
         let expected = Lineage { id: Some(HistoryId(2)), origin: Some(origin) };
         assert_eq!(loader.finish().unwrap().lineage(), expected);

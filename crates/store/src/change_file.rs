@@ -29,7 +29,9 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use mvcc::{EventFilter, EventLimits, KeyRange, Previous, ReadError, Revision, View, hash};
+use mvcc::{
+    EventFilter, EventLimits, KeyRange, Previous, ReadError, Resident, Revision, View, hash,
+};
 use thiserror::Error;
 
 use crate::auth::Auth;
@@ -136,7 +138,7 @@ impl Moment {
     ///
     /// # Errors
     ///
-    /// Some of the changes are compacted, and dropped already.
+    /// Some of the changes are compacted and dropped already, or cannot be read from the disk.
     pub fn collect(
         view: &View,
         revisions: RangeInclusive<Revision>,
@@ -152,13 +154,12 @@ impl Moment {
         let mut attached = BTreeSet::new();
         while next <= revision {
             let found = view.follow(next, &filter, &limits)?;
-            for event in &found.events {
-                if event.version.mod_revision() <= revision {
-                    attached.extend(event.version.lease());
-                    let record = Record::of(event.version);
-                    bytes += record.message.len();
-                    records.push(record);
-                }
+            let versions = found.events.into_iter().map(|event| event.version);
+            for version in Resident::stream(versions.filter(|it| it.mod_revision() <= revision)) {
+                let version = version?;
+                attached.extend(version.lease());
+                bytes += version.record().len();
+                records.push(Record::of(&version));
             }
             next = found.next;
             if bytes_max <= bytes {

@@ -1,4 +1,5 @@
-//! Large commands: those that read or write so many keys that another thread executes them.
+//! Large commands: those that another thread executes, because they read or write many keys, or
+//! wait for the disk.
 
 use bytes::Bytes;
 use mvcc::{KeyRange, View};
@@ -10,17 +11,19 @@ use crate::command::{
 use crate::range::positive;
 use crate::response::Applied;
 use crate::state_machine::StateMachine;
+use crate::txn::may_be_cold;
 
 /// The result of [`StateMachine::apply_within`].
 #[derive(Debug)]
 pub enum Execution {
     /// The command was executed.
     Done(RequestId, Applied),
-    /// The command needs more keys than allowed. The state machine is unchanged.
+    /// The command needs more keys than allowed, or a cold value. It has taken the state with it:
+    /// the state machine can only be read, until it is replaced by the result.
     TooLarge(Box<LargeCommand>),
 }
 
-/// A large command, with a clone of the state machine to execute it on.
+/// A large command, with the state machine to execute it on.
 #[derive(Debug)]
 pub struct LargeCommand {
     state_machine: StateMachine,
@@ -30,7 +33,7 @@ pub struct LargeCommand {
 
 impl StateMachine {
     /// Executes a command in its encoded form, as in the log, unless it reads or writes more than
-    /// `keys_left` keys. Subtracts the number of its keys from `keys_left`.
+    /// `keys_left` keys or would wait for the disk. Subtracts the number of its keys from `keys_left`.
     ///
     /// # Errors
     ///
@@ -42,6 +45,7 @@ impl StateMachine {
     ) -> Result<Execution, DecodeError> {
         if *keys_left > 0
             && let Some((id, caller, put)) = decode_put(bytes)?
+            && !put.ignore_value
         {
             *keys_left -= 1;
             return Ok(Execution::Done(id, self.apply_put_ref(caller, put)));
@@ -53,7 +57,7 @@ impl StateMachine {
                 Ok(Execution::Done(id, self.apply(&command)))
             }
             None => {
-                let mut state_machine = self.clone();
+                let mut state_machine = self.lend();
                 // The caller still gets these changes from `self`.
                 state_machine.take_lease_changes();
                 Ok(Execution::TooLarge(Box::new(LargeCommand { state_machine, id, command })))
@@ -61,12 +65,15 @@ impl StateMachine {
         }
     }
 
-    /// Returns the approximate number of keys that a command reads and writes, at least 1.
+    /// Returns the approximate number of keys that a command reads and writes, at least 1, and the
+    /// maximum if it may wait for the disk.
     fn keys_of(&self, command: &Command) -> usize {
         let view = self.view_now();
         let of_lease = |id: &i64| 1 + self.leases.attached.keys(*id).len();
         match command {
             Command::DeleteRange(delete) => 1 + keys_deleted(view, delete),
+            Command::Put(put) if put.ignore_value && may_be_cold(view, &put.key, &[]) => usize::MAX,
+            Command::Txn(txn) if txn.needs_cold_values(view) => usize::MAX,
             Command::Txn(txn) => keys_of_txn(view, txn),
             Command::LeaseRevoke { id } => of_lease(id),
             Command::LeaseExpire { ids } => ids.iter().map(of_lease).sum::<usize>().max(1),
@@ -202,7 +209,7 @@ mod tests {
             let put = Put { key: key(number), lease, ..Put::default() };
             assert!(state_machine.apply_put(&put).result.is_ok(), "{number} is put");
         }
-        let mut one_by_one = state_machine.clone();
+        let mut one_by_one = state_machine.snapshot().into_state_machine();
         let range = DeleteRange { key: key(100), range_end: key(2900), previous: true };
         let each = (100..2900).map(|number| {
             Operation::DeleteRange(DeleteRange { key: key(number), ..DeleteRange::default() })
@@ -217,8 +224,9 @@ mod tests {
         assert!(txn.responses.iter().all(OperationResponse::has_changed));
         assert_eq!(state_machine.digest(), one_by_one.digest());
         assert_eq!(state_machine.lease_keys(7).iter().len(), 67);
-        let stream =
-            |state_machine: &StateMachine| state_machine.snapshot().chunks().collect::<Vec<_>>();
+        let stream = |state_machine: &StateMachine| {
+            state_machine.snapshot().chunks().map(Result::unwrap).collect::<Vec<_>>()
+        };
         assert_eq!(stream(&state_machine), stream(&one_by_one));
         let _revoked = state_machine.apply(&Command::LeaseRevoke { id: 7 });
         assert_eq!(state_machine.view_now().sizes().keys, 200 - 67);

@@ -45,7 +45,8 @@
 //!
 //! # Invariants
 //!
-//! - A transaction is validated completely before it is executed. Execution cannot fail.
+//! - A transaction is validated completely before it is executed. Execution cannot fail, unless
+//!   a cold value cannot be read ([`Rejection::Unreadable`]).
 //! - A key is attached to a lease if and only if its latest version names the lease, and the lease
 //!   exists. So snapshots store leases without their keys, and loading finds the keys again.
 //! - Revoking a lease creates one revision, in which its keys are deleted in order, or none if it
@@ -60,8 +61,8 @@
 //!   So they see the store as it was before the transaction.
 //! - **Alarms refuse commands, quotas do not.** If a member compared its own size with its own
 //!   quota while applying a command, members could come to different results.
-//! - **Large commands are executed on a clone** ([`StateMachine::apply_within`]) by another thread.
-//!   So the thread that handles heartbeats never waits for them, and no reader sees a partial
+//! - **Large commands take the state to another thread** ([`StateMachine::apply_within`]), and so
+//!   do those that need a value from the disk. So the thread that handles heartbeats never waits for them, and no reader sees a partial
 //!   result.
 //! - **Live bytes count towards the quota.** They are equal on all members, and the alarm is
 //!   cleared automatically. The next compaction removes the history, so no defragmentation is
@@ -132,7 +133,7 @@ pub use large::{Execution, LargeCommand};
 pub use leases::{Attached, Lease, LeaseChange, LeaseKeys, LeaseTable};
 pub use lineage::{HistoryId, Lineage, Origin};
 pub use members::MemberAttributes;
-pub use range::{hash_kv, range, range_borrowed};
+pub use range::{hash_kv, range};
 pub use record::Record;
 pub use response::{
     Applied, DeletedRange, OperationResponse, RangeAnswer, Rejection, Response, TxnResponse,

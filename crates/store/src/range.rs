@@ -12,6 +12,7 @@ use crate::command::{Order, Range, Target};
 use crate::response::{RangeAnswer, Rejection};
 
 /// Reads a range from a view. This is faster if the requested revision is available in `recent`.
+/// Sorting by value waits for the disk if values are cold.
 ///
 /// # Errors
 ///
@@ -21,27 +22,13 @@ pub fn range(
     recent: Option<&RecentViews>,
     request: &Range,
 ) -> Result<RangeAnswer, Rejection> {
-    Ok(own(&range_borrowed(view, recent, request)?, request))
-}
-
-/// Like [`range`], but returns references to the versions in the view, for callers that encode them
-/// immediately.
-///
-/// # Errors
-///
-/// The key is empty, or the view cannot be read at the requested revision.
-pub fn range_borrowed<'v>(
-    view: &'v View,
-    recent: Option<&'v RecentViews>,
-    request: &Range,
-) -> Result<RangeResult<'v>, Rejection> {
     check_range(request)?;
     let asked = asked(request);
     let result = match recent {
         Some(recent) => recent.range(view, &asked),
         None => view.range(&asked),
     };
-    result.map_err(Rejection::from)
+    Ok(answer(result?, request))
 }
 
 /// Hashes a view's contents up to a revision. Zero or less stands for the current one.
@@ -54,14 +41,13 @@ pub fn hash_kv(view: &View, revision: i64) -> Result<HashKv, Rejection> {
 }
 
 /// Executes a read in a transaction that has already been validated.
-pub(crate) fn range_checked(view: &View, request: &Range) -> RangeAnswer {
-    let result = view.range(&asked(request)).expect("the revision was validated");
-    own(&result, request)
+pub(crate) fn range_checked(view: &View, request: &Range) -> Result<RangeAnswer, Rejection> {
+    Ok(answer(view.range(&asked(request))?, request))
 }
 
-fn own(result: &RangeResult<'_>, request: &Range) -> RangeAnswer {
+fn answer(result: RangeResult, request: &Range) -> RangeAnswer {
     RangeAnswer {
-        versions: result.versions.iter().map(|version| (*version).clone()).collect(),
+        versions: result.versions,
         more: result.more,
         count: i64::try_from(result.count).expect("there are fewer keys than 2^63"),
         keys_only: request.keys_only,
@@ -114,6 +100,7 @@ impl From<ReadError> for Rejection {
         match error {
             ReadError::Compacted(_) => Rejection::Compacted,
             ReadError::Future(_) => Rejection::FutureRevision,
+            ReadError::Unreadable(lost) => Rejection::Unreadable(lost),
         }
     }
 }

@@ -10,7 +10,7 @@
 //! Numbers are big-endian.
 
 use bytes::Bytes;
-use mvcc::{Change, Kind, Revision, Version};
+use mvcc::{Change, Kind, Resident, Revision};
 
 /// Length of a record's key, without the mark of a deletion.
 pub(crate) const KEY_BYTES: usize = 17;
@@ -28,12 +28,8 @@ pub struct Record {
 
 impl Record {
     /// Returns the record of the change that made a version.
-    pub fn of(version: &Version) -> Record {
-        let message = match version.kind() {
-            Kind::Put => version.encoded().bytes(),
-            Kind::Delete => version.encoded_key(),
-        };
-        let message = Bytes::copy_from_slice(message);
+    pub fn of(version: &Resident) -> Record {
+        let message = Bytes::copy_from_slice(version.record());
         Record { change: version.change(), kind: version.kind(), message }
     }
 }

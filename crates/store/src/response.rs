@@ -1,6 +1,6 @@
 //! Results of commands.
 
-use mvcc::{Revision, Version};
+use mvcc::{Revision, Unreadable, Version};
 use thiserror::Error;
 
 use crate::command::{AlarmKind, Target};
@@ -164,6 +164,10 @@ pub enum Rejection {
     /// The user exists already.
     #[error("the user exists already")]
     UserExists,
+    /// This member cannot read a value from its disk. Unlike all others, this differs between
+    /// members. After a command that gives it, the state machine must be discarded.
+    #[error(transparent)]
+    Unreadable(#[from] Unreadable),
     /// The user does not exist.
     #[error("the user does not exist")]
     UserNotFound,

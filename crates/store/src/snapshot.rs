@@ -42,7 +42,7 @@ mod load;
 #[cfg(test)]
 mod tests;
 
-use mvcc::{Revision, View, hash};
+use mvcc::{Revision, Saved, Unreadable, View, hash};
 
 pub use self::load::{LoadError, SnapshotLoader};
 use crate::auth::Auth;
@@ -87,10 +87,13 @@ pub struct Snapshot {
     digest: u64,
 }
 
-/// Encodes a snapshot as a stream. Each call of `next` returns one chunk.
+/// Encodes a snapshot as a stream. Each call of `next` returns one chunk, and waits for the disk if
+/// its values are cold. The stream ends after an error.
 #[derive(Debug)]
 pub struct Chunks {
     snapshot: Snapshot,
+    /// The chunks that name the segments with the keys, if the stream is not to contain them.
+    saved: Option<Vec<Vec<u8>>>,
     stage: Stage,
     checksum: u64,
 }
@@ -102,12 +105,13 @@ enum Stage {
     Leases(Option<i64>),
     /// Next: the piece at this position.
     Pieces(u64),
-    Keys(mvcc::Snapshot),
+    Keys(Box<mvcc::Snapshot>),
+    Saved(std::vec::IntoIter<Vec<u8>>),
 }
 
 impl StateMachine {
-    /// Returns a snapshot of the current state. This is cheap, but later changes must first copy
-    /// the data that they change.
+    /// Returns a snapshot of the current state. This is cheap, but it keeps all later changes in
+    /// memory.
     pub fn snapshot(&self) -> Snapshot {
         Snapshot {
             view: self.view(),
@@ -167,7 +171,13 @@ impl Snapshot {
 
     /// Starts encoding the snapshot.
     pub fn chunks(self) -> Chunks {
-        Chunks { snapshot: self, stage: Stage::Head, checksum: 0 }
+        Chunks { snapshot: self, saved: None, stage: Stage::Head, checksum: 0 }
+    }
+
+    /// Starts encoding the snapshot without its keys. `saved` has these, and the stream names its
+    /// segments.
+    pub fn chunks_with(self, saved: &Saved) -> Chunks {
+        Chunks { saved: Some(saved.chunks()), ..self.chunks() }
     }
 }
 
@@ -229,14 +239,14 @@ impl Chunks {
 }
 
 impl Iterator for Chunks {
-    type Item = Vec<u8>;
+    type Item = Result<Vec<u8>, Unreadable>;
 
-    fn next(&mut self) -> Option<Vec<u8>> {
+    fn next(&mut self) -> Option<Self::Item> {
         match &mut self.stage {
             Stage::Head => {
                 self.stage = Stage::Leases(None);
                 let payload = self.head();
-                Some(self.chunk(HEAD, &payload))
+                Some(Ok(self.chunk(HEAD, &payload)))
             }
             Stage::Leases(after) => {
                 let after = *after;
@@ -246,19 +256,23 @@ impl Iterator for Chunks {
                     return self.next();
                 }
                 self.stage = Stage::Leases(last);
-                Some(self.chunk(LEASES, &payload))
+                Some(Ok(self.chunk(LEASES, &payload)))
             }
             Stage::Pieces(at) => {
                 let at = *at;
                 let Some(piece) = self.snapshot.follow.piece_at(at).cloned() else {
-                    let keys = mvcc::Snapshot::new(self.snapshot.view.clone(), CHUNK_BYTES);
-                    self.stage = Stage::Keys(keys);
+                    let keys = || mvcc::Snapshot::new(self.snapshot.view.clone(), CHUNK_BYTES);
+                    self.stage = match self.saved.take() {
+                        Some(chunks) => Stage::Saved(chunks.into_iter()),
+                        None => Stage::Keys(Box::new(keys())),
+                    };
                     return self.next();
                 };
                 self.stage = Stage::Pieces(at + piece.len() as u64);
-                Some(self.chunk(PIECE, &piece))
+                Some(Ok(self.chunk(PIECE, &piece)))
             }
             Stage::Keys(keys) => keys.next(),
+            Stage::Saved(chunks) => chunks.next().map(Ok),
         }
     }
 }

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use mvcc::{
-    CompactError, KeyRange, Kind, Progress, Replayed, Revision, Store, Transaction, Version, View,
-    hash,
+    CompactError, KeyRange, Kind, Progress, Replayed, Revision, Store, Transaction, Unreadable,
+    Version, View, hash,
 };
 
 use crate::auth::Auth;
@@ -29,9 +29,8 @@ use crate::txn::{Executor, Plan, perform, validate, validate_put};
 /// Maximum time to live of a lease in seconds, as in etcd.
 const LEASE_TTL_MAX: i64 = 9_000_000_000;
 
-/// The replicated state: all versions of the keys, the leases, and the state of the cluster. A
-/// clone copies a few pointers. Later changes to either copy first copy the data that they change.
-#[derive(Clone, Debug, Default)]
+/// The replicated state: all versions of the keys, the leases, and the state of the cluster.
+#[derive(Debug, Default)]
 pub struct StateMachine {
     pub(crate) store: Store,
     pub(crate) leases: Leases,
@@ -58,6 +57,18 @@ impl StateMachine {
 
     pub(crate) fn of(store: Store, leases: Leases, cluster: Cluster, auth: Auth) -> StateMachine {
         StateMachine { store, leases, cluster, auth, ..StateMachine::default() }
+    }
+
+    /// Moves the state out, for a command on another thread. What stays here can only be read.
+    pub(crate) fn lend(&mut self) -> StateMachine {
+        StateMachine {
+            store: self.store.lend(),
+            leases: self.leases.clone(),
+            cluster: self.cluster.clone(),
+            auth: self.auth.clone(),
+            follow: self.follow.clone(),
+            ..*self
+        }
     }
 
     // === Commands ===
@@ -197,25 +208,17 @@ impl StateMachine {
 
     fn put(&mut self, put: PutRef<'_>) -> Result<Response, Rejection> {
         validate_put(self.store.now(), &|id| self.leases.contains(id), put)?;
-        let mut writer = self.writer();
-        let before = writer.put(put);
-        writer.finish();
-        Ok(Response::Put(before.filter(|_| put.previous)))
+        Ok(Response::Put(self.writer().put(put)?))
     }
 
     fn delete_range(&mut self, delete: &DeleteRange) -> Response {
-        let mut writer = self.writer();
-        let deleted = writer.delete(delete);
-        writer.finish();
-        Response::DeleteRange(deleted)
+        Response::DeleteRange(self.writer().delete(delete))
     }
 
     fn txn(&mut self, txn: &Txn) -> Result<Response, Rejection> {
-        let plan = Plan::of(self.store.now(), txn);
+        let plan = Plan::of(&self.store, txn)?;
         validate(self.store.now(), &|id| self.leases.contains(id), txn, &plan)?;
-        let mut writer = self.writer();
-        let response = perform(&mut writer, txn, &plan);
-        writer.finish();
+        let response = perform(&mut self.writer(), txn, &plan)?;
         self.tally.txns += u64::from(response.responses.len() > 1);
         Ok(Response::Txn(response))
     }
@@ -255,9 +258,7 @@ impl StateMachine {
             return Err(Rejection::LeaseNotFound);
         }
         let keys = self.leases.attached.share(id);
-        let mut writer = self.writer();
-        writer.transaction.delete_each(keys.iter());
-        writer.finish();
+        self.store.write().delete_each(keys.iter());
         drop(keys);
         self.leases.attached.detach_all(id);
         self.leases.revoke(id);
@@ -353,6 +354,17 @@ impl StateMachine {
         self.store.now()
     }
 
+    /// Returns the store of the keys.
+    pub fn store(&self) -> &Store {
+        &self.store
+    }
+
+    /// Returns the store of the keys, to save and evict versions. Changing keys through it would
+    /// bypass the leases.
+    pub fn store_mut(&mut self) -> &mut Store {
+        &mut self.store
+    }
+
     /// Returns whether [`StateMachine::compact_step`] has work to do.
     pub fn is_compacting(&self) -> bool {
         self.compacting
@@ -420,24 +432,14 @@ impl Writer<'_> {
         deleted
     }
 
-    /// Makes a change exactly as another cluster made it. Returns false if it does not fit.
-    pub(crate) fn replay(&mut self, record: &Record) -> bool {
-        let replayed = self.transaction.replay(record.change, record.kind, &record.message);
-        let Ok(Replayed { key, before, lease }) = replayed else { return false };
-        if lease.is_some_and(|id| !self.leases.contains(id)) {
-            return false;
-        }
-        self.leases.move_key(key, before.as_ref().and_then(Version::lease), lease);
+    /// Makes a change of another cluster that was checked.
+    pub(crate) fn replay(&mut self, record: &Record) {
+        let Replayed { key, before, lease } = self.transaction.replay(record.kind, &record.message);
+        self.leases.move_key(key, before.and_then(|before| before.lease()), lease);
         match record.kind {
             Kind::Put => self.tally.puts += 1,
             Kind::Delete => self.tally.deletes += 1,
         }
-        true
-    }
-
-    pub(crate) fn finish(self) {
-        // Watchers read the events from views.
-        let _events = self.transaction.commit();
     }
 }
 
@@ -446,24 +448,21 @@ impl Executor for Writer<'_> {
         self.transaction.now()
     }
 
-    fn put(&mut self, put: PutRef<'_>) -> Option<Version> {
+    fn put(&mut self, put: PutRef<'_>) -> Result<Option<Version>, Unreadable> {
         let keeps = put.ignore_value || put.ignore_lease;
-        let kept = if keeps { self.now().get(put.key).cloned() } else { None };
-        assert!(keeps == kept.is_some(), "the key whose value or lease is to be kept is gone");
-        let value = match &kept {
-            Some(version) if put.ignore_value => version.value().bytes(),
-            Some(_) | None => put.value,
-        };
-        let lease = match &kept {
+        let last = if keeps || put.previous { self.transaction.store().get(put.key) } else { None };
+        assert!(!keeps || last.is_some(), "the key whose value or lease is to be kept is gone");
+        let kept = last.as_ref().filter(|_| put.ignore_value).map(Version::load).transpose()?;
+        let value = kept.as_ref().map_or(put.value, |kept| kept.value());
+        let lease = match &last {
             Some(version) if put.ignore_lease => version.lease(),
             Some(_) | None => Some(put.lease).filter(|lease| *lease != 0),
         };
         self.tally.puts += 1;
         self.tally.put_bytes += (put.key.len() + value.len()) as u64;
         let before = self.transaction.put(put.key, value, lease);
-        let lease_before = before.as_ref().and_then(Version::lease);
-        self.leases.move_key(put.key, lease_before, lease);
-        before
+        self.leases.move_key(put.key, before.and_then(|before| before.lease()), lease);
+        Ok(last.filter(|_| put.previous))
     }
 
     fn delete(&mut self, delete: &DeleteRange) -> DeletedRange {

@@ -1,4 +1,4 @@
-//! Transactions, in three steps. The last step cannot fail.
+//! Transactions, in three steps. The last step can only fail if a cold value cannot be read.
 //!
 //! 1. Evaluate all comparisons, including those of nested transactions, against the store as it was
 //!    before the transaction. The result is a [`Plan`].
@@ -8,11 +8,11 @@
 
 use std::cmp::Ordering;
 
-use mvcc::{Answer, KeyRange, Revision, SortTarget, Version, View};
+use mvcc::{KeyRange, Meta, RangeRequest, Resident, Revision, Store, Unreadable, Version, View};
 
 use crate::codec::PutRef;
 use crate::command::{
-    Compare, CompareResult, CompareWith, DeleteRange, Operation, Put, Range, Txn,
+    Compare, CompareResult, CompareWith, DeleteRange, Operation, Put, Range, Target, Txn,
 };
 use crate::deleted::Deleted;
 use crate::range::range_checked;
@@ -26,12 +26,38 @@ pub(crate) struct Plan {
     nested: Vec<Plan>,
 }
 
+/// The keys before a transaction: a view, or the store, which finds single keys faster.
+pub(crate) trait Keys {
+    fn view(&self) -> &View;
+    fn meta(&self, key: &[u8]) -> Option<Meta>;
+}
+
+impl Keys for View {
+    fn view(&self) -> &View {
+        self
+    }
+
+    fn meta(&self, key: &[u8]) -> Option<Meta> {
+        View::meta(self, key)
+    }
+}
+
+impl Keys for Store {
+    fn view(&self) -> &View {
+        self.now()
+    }
+
+    fn meta(&self, key: &[u8]) -> Option<Meta> {
+        Store::meta(self, key)
+    }
+}
+
 /// Executes operations: on the store and the leases, or on a view if there are only reads.
 pub(crate) trait Executor {
     /// Returns the current contents of the store.
     fn now(&self) -> &View;
-    /// Writes a key.
-    fn put(&mut self, put: PutRef<'_>) -> Option<Version>;
+    /// Writes a key. Returns its previous version, if that is requested.
+    fn put(&mut self, put: PutRef<'_>) -> Result<Option<Version>, Unreadable>;
     /// Deletes a range.
     fn delete(&mut self, delete: &DeleteRange) -> DeletedRange;
 }
@@ -44,7 +70,7 @@ impl Executor for ReadOnly<'_> {
         self.0
     }
 
-    fn put(&mut self, _put: PutRef<'_>) -> Option<Version> {
+    fn put(&mut self, _put: PutRef<'_>) -> Result<Option<Version>, Unreadable> {
         unreachable!("a read-only transaction has no puts");
     }
 
@@ -53,16 +79,17 @@ impl Executor for ReadOnly<'_> {
     }
 }
 
-/// Executes a read-only transaction on a view. [`Txn::is_read_only`] must be true.
+/// Executes a read-only transaction on a view. [`Txn::is_read_only`] must be true. Waits for the
+/// disk if [`Txn::needs_cold_values`].
 ///
 /// # Errors
 ///
-/// The view cannot be read at a requested revision.
+/// The view cannot be read at a requested revision, or a value cannot be read.
 pub fn read_txn(view: &View, txn: &Txn) -> Result<TxnResponse, Rejection> {
     assert!(txn.is_read_only(), "the transaction is not read-only");
-    let plan = Plan::of(view, txn);
+    let plan = Plan::of(view, txn)?;
     validate(view, &|_| false, txn, &plan)?;
-    Ok(perform(&mut ReadOnly(view), txn, &plan))
+    perform(&mut ReadOnly(view), txn, &plan)
 }
 
 impl Txn {
@@ -93,57 +120,82 @@ impl Txn {
         })
     }
 
+    /// Returns whether the execution may wait for the disk, because it compares, keeps or sorts by
+    /// values that may be cold. Both branches count.
+    pub fn needs_cold_values(&self, view: &View) -> bool {
+        let compares = self.compare.iter().any(|Compare { key, range_end, with, .. }| {
+            matches!(with, CompareWith::Value(_)) && may_be_cold(view, key, range_end)
+        });
+        compares
+            || self.success.iter().chain(&self.failure).any(|operation| match operation {
+                Operation::Range(range) => range.target == Target::Value && view.may_be_cold(),
+                Operation::Put(put) => put.ignore_value && may_be_cold(view, &put.key, &[]),
+                Operation::DeleteRange(_) => false,
+                Operation::Txn(txn) => txn.needs_cold_values(view),
+            })
+    }
+
     fn branch(&self, plan: &Plan) -> &[Operation] {
         if plan.succeeded { &self.success } else { &self.failure }
     }
 }
 
+/// Returns whether the latest value of a key is cold, or one in a range may be.
+pub(crate) fn may_be_cold(view: &View, key: &[u8], range_end: &[u8]) -> bool {
+    view.may_be_cold()
+        && (!range_end.is_empty() || view.get(key).is_some_and(|version| version.is_cold()))
+}
+
 // === Planning ===
 
 impl Plan {
-    pub(crate) fn of(view: &View, txn: &Txn) -> Plan {
-        let succeeded = txn.compare.iter().all(|compare| holds(view, compare));
-        let mut plan = Plan { succeeded, nested: Vec::new() };
+    pub(crate) fn of(keys: &impl Keys, txn: &Txn) -> Result<Plan, Unreadable> {
+        let mut plan = Plan { succeeded: true, nested: Vec::new() };
+        for compare in &txn.compare {
+            plan.succeeded = plan.succeeded && holds(keys, compare)?;
+        }
         for operation in txn.branch(&plan) {
             if let Operation::Txn(inner) = operation {
-                plan.nested.push(Plan::of(view, inner));
+                plan.nested.push(Plan::of(keys, inner)?);
             }
         }
-        plan
+        Ok(plan)
     }
 }
 
 /// Returns whether a comparison holds for all keys in its range. An empty range is treated like a
 /// key that does not exist.
-fn holds(view: &View, compare: &Compare) -> bool {
-    if compare.range_end.is_empty() {
-        return holds_for(view.get(&compare.key), compare);
+fn holds(keys: &impl Keys, compare: &Compare) -> Result<bool, Unreadable> {
+    let is_of_value = matches!(compare.with, CompareWith::Value(_));
+    if compare.range_end.is_empty() && !is_of_value {
+        return Ok(holds_for(keys.meta(&compare.key), None, compare));
     }
-    let request = mvcc::RangeRequest {
-        keys: KeyRange::of_request(&compare.key, &compare.range_end),
-        revision: None,
-        limit: None,
-        answer: Answer::Versions,
-        target: SortTarget::Key,
-        order: None,
-        filter: mvcc::Filter::default(),
-    };
-    let found = view.range(&request).expect("the current revision can be read").versions;
+    let request = RangeRequest::of(KeyRange::of_request(&compare.key, &compare.range_end));
+    let found = keys.view().range(&request).expect("the current revision can be read").versions;
     if found.is_empty() {
-        return holds_for(None, compare);
+        return Ok(holds_for(None, None, compare));
     }
-    found.into_iter().all(|version| holds_for(Some(version), compare))
+    if !is_of_value {
+        return Ok(found.iter().all(|version| holds_for(Some(version.meta()), None, compare)));
+    }
+    for version in Resident::stream(found.into_iter()) {
+        if !holds_for(None, Some(version?.value()), compare) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
-fn holds_for(version: Option<&Version>, compare: &Compare) -> bool {
-    let revision = |of: fn(&Version) -> Revision| version.map_or(0, |version| of(version).0);
+/// Evaluates a comparison for one key, given what it compares: the numbers or the value.
+fn holds_for(meta: Option<Meta>, value: Option<&[u8]>, compare: &Compare) -> bool {
+    let number = |of: fn(Meta) -> u64| meta.map_or(0, of);
     let ordering = match &compare.with {
-        CompareWith::Version(with) => order(version.map_or(0, Version::version), *with),
-        CompareWith::CreateRevision(with) => order(revision(Version::create_revision), *with),
-        CompareWith::ModRevision(with) => order(revision(Version::mod_revision), *with),
-        CompareWith::Lease(with) => version.and_then(Version::lease).unwrap_or(0).cmp(with),
-        CompareWith::Value(with) => match version {
-            Some(version) => version.value().bytes().cmp(with),
+        CompareWith::Version(with) => order(number(|it| it.version()), *with),
+        CompareWith::CreateRevision(with) => order(number(|it| it.create_revision().0), *with),
+        CompareWith::ModRevision(with) => order(number(|it| it.mod_revision().0), *with),
+        CompareWith::Lease(with) => meta.and_then(|it| it.lease()).unwrap_or(0).cmp(with),
+        CompareWith::Value(with) => match value {
+            Some(value) => value.cmp(with),
             None => return false,
         },
     };
@@ -251,7 +303,7 @@ pub(crate) fn validate_put(
     if put.lease != 0 && !has_lease(put.lease) {
         return Err(Rejection::LeaseNotFound);
     }
-    if (put.ignore_value || put.ignore_lease) && view.get(put.key).is_none() {
+    if (put.ignore_value || put.ignore_lease) && view.meta(put.key).is_none() {
         return Err(Rejection::KeyNotFound);
     }
     Ok(())
@@ -260,20 +312,27 @@ pub(crate) fn validate_put(
 // === Execution ===
 
 /// Executes the operations of the planned branches, in order.
-pub(crate) fn perform<S: Executor>(executor: &mut S, txn: &Txn, plan: &Plan) -> TxnResponse {
+pub(crate) fn perform<S: Executor>(
+    executor: &mut S,
+    txn: &Txn,
+    plan: &Plan,
+) -> Result<TxnResponse, Rejection> {
     let mut nested = plan.nested.iter();
-    let branch = txn.branch(plan).iter();
-    let responses = branch.map(|operation| match operation {
-        Operation::Range(range) => OperationResponse::Range(range_checked(executor.now(), range)),
-        Operation::Put(put) => {
-            let before = executor.put(PutRef::from(put));
-            OperationResponse::Put(before.filter(|_| put.previous))
-        }
-        Operation::DeleteRange(delete) => OperationResponse::DeleteRange(executor.delete(delete)),
-        Operation::Txn(inner) => {
-            let plan = nested.next().expect("the plan has each nested transaction");
-            OperationResponse::Txn(perform(executor, inner, plan))
-        }
-    });
-    TxnResponse { succeeded: plan.succeeded, responses: responses.collect() }
+    let mut responses = Vec::with_capacity(txn.branch(plan).len());
+    for operation in txn.branch(plan) {
+        responses.push(match operation {
+            Operation::Range(range) => {
+                OperationResponse::Range(range_checked(executor.now(), range)?)
+            }
+            Operation::Put(put) => OperationResponse::Put(executor.put(PutRef::from(put))?),
+            Operation::DeleteRange(delete) => {
+                OperationResponse::DeleteRange(executor.delete(delete))
+            }
+            Operation::Txn(inner) => {
+                let plan = nested.next().expect("the plan has each nested transaction");
+                OperationResponse::Txn(perform(executor, inner, plan)?)
+            }
+        });
+    }
+    Ok(TxnResponse { succeeded: plan.succeeded, responses })
 }

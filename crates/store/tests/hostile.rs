@@ -73,7 +73,7 @@ pub(crate) fn check_users_update(bytes: &Bytes) -> bool {
     copy.apply(&Command::Follow(FollowChange::Begin { source: 1, again: false }));
     copy.apply(&Command::Follow(FollowChange::Users(bytes.clone())));
     let mut loader = SnapshotLoader::new();
-    copy.snapshot().chunks().for_each(|chunk| loader.push(&chunk).unwrap());
+    copy.snapshot().chunks().map(Result::unwrap).for_each(|chunk| loader.push(&chunk).unwrap());
     assert_eq!(loader.finish().unwrap().auth().listing(), copy.auth().listing());
     !copy.auth().is_new()
 }
@@ -168,7 +168,7 @@ fn no_bytes_make_loading_panic() {
         state_machine.apply(&command);
         state_machine.apply_membership(&draw(&mut rng).membership());
     }
-    let good: Vec<Vec<u8>> = state_machine.snapshot().chunks().collect();
+    let good: Vec<Vec<u8>> = state_machine.snapshot().chunks().map(Result::unwrap).collect();
     let mut taken = 0;
     for _ in 0..ROUNDS / 10 {
         let mut chunks = good.clone();

@@ -35,7 +35,7 @@ impl From<&Version> for Row {
     fn from(version: &Version) -> Row {
         Row {
             key: version.key().to_vec(),
-            value: version.value().bytes().to_vec(),
+            value: version.load().unwrap().value().to_vec(),
             create_revision: version.create_revision().0.try_into().unwrap(),
             mod_revision: version.mod_revision().0.try_into().unwrap(),
             version: version.version().try_into().unwrap(),

@@ -8,14 +8,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use fastrand::Rng;
 use mvcc::{Progress, RecentViews, View};
-use store::{
-    Command, Lease, Response, Snapshot, SnapshotLoader, StateMachine, range, range_borrowed,
-    read_txn,
-};
+use store::{Command, Lease, Response, Snapshot, SnapshotLoader, StateMachine, range, read_txn};
 
 use crate::draw::Draw;
 use crate::model::Model;
-use crate::outcome::{Outcome, Row, of_range, of_txn, outcome};
+use crate::outcome::{of_range, of_txn, outcome};
 
 /// Number of operations per run.
 const RUN_LEN: u64 = 1_000;
@@ -34,7 +31,7 @@ struct Run {
 
 pub(crate) fn load(snapshot: Snapshot) -> StateMachine {
     let mut loader = SnapshotLoader::new();
-    for chunk in snapshot.chunks() {
+    for chunk in snapshot.chunks().map(Result::unwrap) {
         loader.push(&chunk).unwrap();
     }
     loader.finish().unwrap()
@@ -55,8 +52,9 @@ fn one_run(seed: u64) {
         run.operation();
     }
     while run.twin.compact_step(NonZeroUsize::new(100).unwrap()) == Progress::Unfinished {}
-    let [ours, theirs] = [&run.state_machine, &run.twin]
-        .map(|state_machine| state_machine.snapshot().chunks().collect::<Vec<_>>());
+    let [ours, theirs] = [&run.state_machine, &run.twin].map(|state_machine| {
+        state_machine.snapshot().chunks().map(Result::unwrap).collect::<Vec<_>>()
+    });
     assert_eq!(ours, theirs, "the two state machines give different snapshots");
     for (view, snapshot, model) in std::mem::take(&mut run.kept) {
         run.model = model;
@@ -142,16 +140,6 @@ impl Run {
         let answer = range(view, recent, &request);
         let ours = answer.as_ref().map(of_range).map_err(|rejection| *rejection);
         assert_eq!(ours, self.model.range(&request), "{request:?}");
-        let borrowed = range_borrowed(view, recent, &request);
-        let rows =
-            borrowed.map(|result| result.versions.into_iter().map(Row::from).collect::<Vec<_>>());
-        let owned = ours.map(|outcome| {
-            let Outcome::Range { rows, .. } = outcome else {
-                panic!("a range is answered by {outcome:?}")
-            };
-            rows
-        });
-        assert_eq!(rows, owned, "{request:?}");
         let txn = self.draw().read_txn(2);
         let ours = read_txn(view, &txn).as_ref().map(of_txn).map_err(|rejection| *rejection);
         assert_eq!(ours, self.model.read_txn(&txn), "{txn:?}");

@@ -315,7 +315,7 @@ fn say_txn(txn: &TxnResponse, depth: usize) -> String {
 fn say_version(version: &Version, keys_only: bool) -> String {
     let mut outcome = text(version.key());
     if !keys_only {
-        write!(outcome, "={}", text(version.value().bytes())).unwrap();
+        write!(outcome, "={}", text(version.load().unwrap().value())).unwrap();
     }
     let (create, modified) = (version.create_revision(), version.mod_revision());
     write!(outcome, " c{create} m{modified} v{}", version.version()).unwrap();

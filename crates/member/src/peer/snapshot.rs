@@ -93,7 +93,7 @@ fn encode(mut reader: SnapshotReader) -> mpsc::Receiver<Vec<u8>> {
             sender.blocking_send(frame).ok()
         };
         let mut read = Vec::new();
-        while reader.read_into(&mut read) {
+        while reader.read_into(&mut read).ok()? {
             read.chunks(PIECE_BYTES_MAX).try_for_each(|piece| send(PIECE, piece))?;
             read.clear();
         }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::encoding::KeyValue;
+use crate::meta::TOMBSTONE;
 use crate::revision::Revision;
 use crate::store::Store;
 
@@ -44,7 +45,7 @@ fn head(format: u32, compacted: Option<u64>, revision: u64) -> Vec<u8> {
 
 /// Loads a stream with these payloads and valid checksums.
 fn load(head: &[u8], versions: &[Vec<u8>], end: [u64; 2]) -> Result<Store, LoadError> {
-    let mut writer = Snapshot::new(View::empty(), 1);
+    let mut writer = Chain::default();
     let end: Vec<u8> = end.iter().flat_map(|number| number.to_le_bytes()).collect();
     let chunks = [
         writer.chunk(ChunkKind::Head, head),
@@ -72,15 +73,20 @@ fn valid_stream_is_loaded() {
         [put("a", 2, 3, 2), delete("a", 7), put("a", 8, 8, 1), put("b", 2, 4, 3), delete("c", 6)];
     let store = load(&head(FORMAT, Some(6), 9), &versions, [5, 2]).unwrap();
     assert_eq!(store.now().revision(), Revision(9));
-    assert_eq!((store.now().live.len(), store.now().past.len(), store.now().log.len()), (2, 3, 3));
-    let at = |revision| store.now().version_at(b"a", Revision(revision)).map(Version::mod_revision);
+    assert_eq!(
+        (store.now().live.len(), store.now().past_versions, store.now().log.len()),
+        (2, 3, 3)
+    );
+    let at = |revision| {
+        store.now().get_at(b"a", Revision(revision)).unwrap().map(|it| it.mod_revision())
+    };
     assert_eq!((at(6), at(7), at(8)), (Some(Revision(3)), None, Some(Revision(8))));
 }
 
 #[test]
 fn other_format_is_refused_by_its_number() {
     let error = load(&head(FORMAT + 1, None, 9), &[], [0, 0]).err();
-    assert_eq!(error, Some(LoadError::Format(2)));
+    assert_eq!(error, Some(LoadError::Format(3)));
 }
 
 #[test]

@@ -4,35 +4,31 @@
 //! are refused below it, and for hashes and snapshots. [`Store::compact_step`] then drops the
 //! versions that are no longer needed.
 //!
-//! A pass first cuts the log, so that watchers find no change whose history is incomplete. Then it
-//! goes through the past in the order of keys, where the versions that can be dropped are
-//! neighbors. It drops those of a key from the oldest on, so a put never outlives its tombstone.
+//! It goes through the log from the front, so its cost depends only on the number of changes:
+//!
+//! - A row up to the compacted revision is *released*: the put that it superseded dies, if an
+//!   earlier transaction wrote it.
+//! - A row before the compacted revision is then *removed*: a put that it superseded in its own
+//!   transaction dies, and so does its own version if that is a tombstone.
+//!
+//! This is the rule of the module `retained`. The versions of a key die from the oldest on, so a put
+//! never outlives its tombstone.
 
 use std::fmt;
 use std::num::NonZeroUsize;
-use std::ops::Range;
 
 use super::Store;
-use crate::retained::is_kept;
-use crate::revision::{Change, Revision};
-use crate::tree::{ByKeyAndChange, Entry, Probe, Tree};
-use crate::version::Version;
+use crate::log::ROWS;
+use crate::meta::Meta;
+use crate::revision::Revision;
+use crate::tree::Probe;
 
-/// A pass over the history.
-#[derive(Clone, Debug)]
-pub(super) struct Compaction {
-    /// The compacted revision when the pass began. It must not change in the middle of a key.
-    target: Revision,
-    /// The version in the past at which to continue; `None` for the first.
-    next: Option<ByKeyAndChange>,
-}
-
-/// Whether a compaction has finished.
+/// Whether work that is done in steps has finished.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
     /// More steps are needed.
     Unfinished,
-    /// Everything that can be dropped has been dropped.
+    /// There is nothing more to do now.
     Finished,
 }
 
@@ -69,6 +65,7 @@ impl Store {
     ///
     /// The revision is not later than the compacted one, or is in the future.
     pub fn compact(&mut self, revision: Revision) -> Result<(), CompactError> {
+        self.assert_writable();
         if let Some(compacted) = self.now.compacted
             && revision <= compacted
         {
@@ -79,86 +76,89 @@ impl Store {
         }
         self.now.remember_hash(revision);
         self.now.compacted = Some(revision);
-        // A pass that is in progress ends first. If it began again, frequent compactions would
-        // never reach the last keys.
-        self.compaction.get_or_insert(Compaction { target: revision, next: None });
         Ok(())
     }
 
-    /// Compacts up to the current revision and drops all history at once, which is much faster than
-    /// in steps. No hash of this compaction is remembered, because that would keep the history.
+    /// Compacts up to the current revision and drops all history at once. No hash of this
+    /// compaction is remembered, because that would keep the history.
     pub fn drop_history(&mut self) {
-        let now = &mut self.now;
-        (now.compacted, self.compaction) = (Some(now.revision), None);
-        let first = now.log.rank(Probe::change(Change::first_of(now.revision)));
-        now.log = Tree::from_sorted(now.log.range(first..now.log.len()).cloned());
-        let (mut past, mut past_bytes) = (Tree::new(), 0);
-        for version in now.log.range(0..now.log.len()).map(|entry| &entry.0) {
-            if now.get(version.key()) != Some(version) {
-                past_bytes += version.memory_bytes();
-                past.insert(ByKeyAndChange(version.clone()));
-            }
-        }
-        self.dropped += (now.past.len() - past.len()) as u64;
-        (now.past, now.past_bytes) = (past, past_bytes);
+        self.now.compacted = Some(self.now.revision);
+        self.compact_step(NonZeroUsize::MAX);
     }
 
-    /// Looks at up to `changes_max` changes, and drops those that are no longer needed.
+    /// Looks at up to `changes_max` changes, and drops the versions that are no longer needed.
     pub fn compact_step(&mut self, changes_max: NonZeroUsize) -> Progress {
-        let mut left = changes_max.get();
-        while let Some(mut pass) = self.compaction.take() {
+        self.assert_writable();
+        let Some(target) = self.now.compacted else { return Progress::Finished };
+        for _ in 0..changes_max.get() {
+            let first = self.now.log.start();
+            let revision_of = |row| {
+                (row < self.now.log.end()).then(|| self.now.log.row(row).own.meta.mod_revision())
+            };
             // Changes at the target are kept for watches that start there.
-            let old = self.now.log.rank(Probe::change(Change::first_of(pass.target)));
-            self.now.log.remove_range(0..old.min(left));
-            let is_cut = old <= left;
-            left = left.saturating_sub(old);
-            if !is_cut || self.sweep(&mut pass, &mut left) == Progress::Unfinished {
-                self.compaction = Some(pass);
-                return Progress::Unfinished;
+            if revision_of(first).is_some_and(|revision| revision < target) {
+                if self.released == first {
+                    self.release_next();
+                }
+                self.remove_first();
+            } else if revision_of(self.released).is_some_and(|revision| revision <= target) {
+                self.release_next();
+                if self.released.is_multiple_of(ROWS) {
+                    // These rows stay until the next compaction, but their dead values must not.
+                    self.now.log.copy_without_earlier(self.released - 1);
+                }
+            } else {
+                return Progress::Finished;
             }
-            let later = self.now.compacted.filter(|compacted| pass.target < *compacted);
-            self.compaction = later.map(|target| Compaction { target, next: None });
         }
-        Progress::Finished
+        Progress::Unfinished
     }
 
-    /// Continues a pass over the past, and subtracts the versions that it looks at from `left`.
-    fn sweep(&mut self, pass: &mut Compaction, left: &mut usize) -> Progress {
-        let past = &self.now.past;
-        let start = pass.next.as_ref().map_or(0, |next| past.rank(next.probe()));
-        let end = start.saturating_add(*left).min(past.len());
-        *left -= end - start;
-        pass.next = past.nth(end).cloned();
-        // Loads the versions into the processor's cache in parallel.
-        std::hint::black_box(past.range(start..end).map(Entry::touch).sum::<usize>());
-        let (mut runs, mut bytes) = (Vec::<Range<usize>>::new(), 0);
-        let mut followers = past.range(start + 1..past.len()).map(|entry| &entry.0);
-        for (rank, ByKeyAndChange(version)) in (start..).zip(past.range(start..end)) {
-            if self.is_needed(version, followers.next(), pass.target) {
-                continue;
-            }
-            bytes += version.memory_bytes();
-            match runs.last_mut() {
-                Some(run) if run.end == rank => run.end += 1,
-                Some(_) | None => runs.push(rank..rank + 1),
-            }
+    fn release_next(&mut self) {
+        let mut row = self.now.log.row(self.released);
+        let (own, before, resident) = (row.own.meta, row.before.meta, row.before.resident_bytes());
+        self.memory.pass(self.released, row.own.resident_bytes());
+        let dies = !before.is_tombstone() && before.mod_revision() < own.mod_revision();
+        if dies && self.is_saved(own.mod_revision()) {
+            row.before.body = None;
         }
-        self.now.past_bytes -= bytes;
-        for run in runs.into_iter().rev() {
-            self.dropped += run.len() as u64;
-            self.now.past.remove_range(run);
+        drop(row);
+        self.released += 1;
+        if dies {
+            self.bury(&before, resident);
         }
-        if pass.next.is_some() { Progress::Unfinished } else { Progress::Finished }
     }
 
-    /// Returns whether a version in the past must be kept, given the one that follows it there.
-    fn is_needed(&self, version: &Version, follower: Option<&Version>, target: Revision) -> bool {
-        if target <= version.mod_revision() {
-            // This saves the search for its successor.
-            return true;
+    fn remove_first(&mut self) {
+        let at = self.now.log.start();
+        let mut row = self.now.log.row(at);
+        let (own, before, resident) = (row.own.meta, row.before.meta, row.before.resident_bytes());
+        let deleted = own.is_tombstone().then(|| row.slot.clone());
+        if self.is_saved(own.mod_revision()) {
+            // An old view may keep the row for long. It finds these in the segments.
+            (row.own.body, row.before.body) = (None, None);
         }
-        let key = version.key();
-        let successor = follower.filter(|next| next.key() == key).or_else(|| self.now.get(key));
-        is_kept(version, successor.map(Version::mod_revision), Some(target))
+        drop(row);
+        self.now.log.remove_first();
+        if !before.is_tombstone() && before.mod_revision() == own.mod_revision() {
+            self.bury(&before, resident);
+        }
+        let Some(slot) = deleted else { return };
+        self.bury(&own, 0);
+        if slot.lock().row == at {
+            self.now.deleted.remove(Probe::key(slot.key())).expect("the key is deleted");
+            self.memory.slot_bytes -= slot.index_bytes();
+        }
+    }
+
+    /// Counts a version as dropped. It had `resident` bytes in memory.
+    fn bury(&mut self, version: &Meta, resident: usize) {
+        self.now.past_versions -= 1;
+        self.now.past_bytes -= version.counted_bytes();
+        self.dropped += 1;
+        self.memory.on_freed(resident);
+        if let Some(saving) = &mut self.saving {
+            saving.on_death(version.change(), &self.now.segments);
+        }
     }
 }

@@ -21,10 +21,6 @@ impl<E: Entry> Builder<E> {
         Builder { full: Vec::new(), before: None, last: Keys::new(), len: 0 }
     }
 
-    pub(crate) fn len(&self) -> usize {
-        self.len
-    }
-
     /// Appends an entry, which must be greater than all others.
     pub(crate) fn push(&mut self, entry: E) {
         if self.last.is_full() {

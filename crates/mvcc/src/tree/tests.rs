@@ -6,13 +6,11 @@ use fastrand::Rng;
 
 use super::*;
 use crate::encoding::KeyValue;
-use crate::revision::Revision;
-use crate::version::Kind;
+use crate::version::Version;
 
 fn version(key: &[u8], number: u64) -> Version {
-    let change = Change { revision: Revision(number / 3), sub: u32::try_from(number % 3).unwrap() };
-    let fields = KeyValue { key, ..KeyValue::default() };
-    Version::new(change, Kind::Put, fields, &mut Vec::new())
+    let fields = KeyValue { key, mod_revision: number / 3, ..KeyValue::default() };
+    Version::of_fields(u32::try_from(number % 3).unwrap(), &fields)
 }
 
 /// A type of entries under test.
@@ -25,7 +23,20 @@ trait Subject: Entry {
 }
 
 macro_rules! subject {
-    ($type:ident) => {
+    ($type:ident, $probe:expr) => {
+        #[derive(Clone)]
+        struct $type(Version);
+
+        impl Entry for $type {
+            fn probe(&self) -> Probe<'_> {
+                let probe: fn(&Version) -> Probe<'_> = $probe;
+                probe(&self.0)
+            }
+            fn touch(&self) -> usize {
+                0
+            }
+        }
+
         impl Subject for $type {
             fn of(key: &[u8], number: u64) -> $type {
                 $type(version(key, number))
@@ -36,9 +47,9 @@ macro_rules! subject {
         }
     };
 }
-subject!(ByKey);
-subject!(ByKeyAndChange);
-subject!(ByChange);
+subject!(ByKey, |version| Probe::key(version.key()));
+subject!(ByKeyAndChange, |version| Probe { key: version.key(), change: version.change() });
+subject!(ByChange, |version| Probe::change(version.change()));
 
 type Model = BTreeMap<(Vec<u8>, Change), Version>;
 

@@ -2,13 +2,8 @@
 //! cluster.
 //!
 //! It is the CRC-32C of `key` (the name of etcd's bucket) followed by the key and the value of each
-//! record in this bucket, in the order of changes:
-//!
-//! ```text
-//! key     0                       8    9                  17
-//!         revision, big-endian    _    sub, big-endian    t, if this is a tombstone
-//! value   mvccpb.KeyValue as protobuf; of a tombstone the key alone
-//! ```
+//! record in this bucket, in the order of changes. Segments have the CRC of each record in their
+//! tables, so no value is read from the disk.
 //!
 //! The hash at revision R of a history compacted at C includes all changes after C up to R. Of the
 //! changes up to C, it includes only the puts that are in force at R. If no key exists at R, etcd
@@ -23,10 +18,11 @@ use std::sync::{Mutex, OnceLock};
 use triomphe::Arc;
 
 use super::{ReadError, View};
+use crate::crc::RecordCrc;
 use crate::key_range::KeyRange;
+use crate::meta::{Kind, Stored};
 use crate::revision::{Change, Revision};
-use crate::tree::Probe;
-use crate::version::Version;
+use crate::slot::Slot;
 
 /// Number of compactions whose hashes are remembered, as in etcd.
 const REMEMBERED_MAX: usize = 10;
@@ -124,25 +120,32 @@ impl View {
 
     fn hash_at(&self, revision: Revision, other: &Other<'_>, reason: Reason) -> HashKv {
         let compacted = other.compacted;
-        let behind_compacted = match compacted {
-            Some(compacted) => Change::first_of(compacted.next()),
-            None => Change::MIN,
-        };
-        let rank = |change| self.log.rank(Probe::change(change));
-        let changes =
-            rank(behind_compacted)..rank(Change::end_of(revision)).max(rank(behind_compacted));
-        let mut records = Records { crc: crc32c::crc32c(b"key"), scratch: Vec::new() };
-        let older = self.older_at(revision, compacted, reason);
-        let newer = self.log.range(changes).map(|entry| &entry.0);
+        let first = compacted.map_or(self.log.start(), |compacted| self.end_of(compacted));
+        let newer = self.log.rows(first..self.end_of(revision)).map(|(_, row)| {
+            let (slot, own) = (row.slot.clone(), row.own.clone());
+            drop(row);
+            self.crc_of(&slot, own)
+        });
+        let mut hash = crc32c::crc32c(b"key");
+        // The record that a restore leaves for skipped revisions has no value.
+        let of_skip = |skip: &Revision| RecordCrc::of(Change::first_of(*skip), Kind::Put, &[]);
         let mut skips = other.skips_at(revision).iter().peekable();
-        for version in older.into_iter().chain(newer) {
-            while let Some(skip) = skips.next_if(|skip| **skip < version.mod_revision()) {
-                records.add_skip(*skip);
+        for (change, crc) in self.older_at(revision, compacted, reason).into_iter().chain(newer) {
+            while let Some(skip) = skips.next_if(|skip| **skip < change.revision) {
+                hash = of_skip(skip).after(hash);
             }
-            records.add(version);
+            hash = crc.after(hash);
         }
-        skips.for_each(|skip| records.add_skip(*skip));
-        HashKv { hash: records.crc, revision, compacted }
+        let hash = skips.fold(hash, |hash, skip| of_skip(skip).after(hash));
+        HashKv { hash, revision, compacted }
+    }
+
+    fn crc_of(&self, slot: &Slot, stored: Stored) -> (Change, RecordCrc) {
+        let change = stored.meta.change();
+        match self.segments.position(change) {
+            Some((at, record)) => (change, self.segments.list()[at].table()[record].crc()),
+            None => (change, self.version(slot, stored).crc()),
+        }
     }
 
     /// Returns the versions up to the compacted revision that the hash includes, in the order of
@@ -152,29 +155,20 @@ impl View {
         revision: Revision,
         compacted: Option<Revision>,
         reason: Reason,
-    ) -> Vec<&Version> {
+    ) -> Vec<(Change, RecordCrc)> {
         let Some(compacted) = compacted else { return Vec::new() };
-        let mut older: Vec<(Change, &Version)> = Vec::new();
-        let mut is_empty = reason == Reason::Request || !self.has_tombstone_at(revision);
-        self.for_each_at(KeyRange::all(), revision, |version| {
-            is_empty = false;
-            if version.mod_revision() <= compacted {
-                older.push((version.change(), version));
-            }
-        });
-        if is_empty {
-            self.for_each_at(KeyRange::all(), compacted, |version| {
-                older.push((version.change(), version));
-            });
-        }
+        let is_empty = self.all_at(KeyRange::all(), revision).next().is_none()
+            && (reason == Reason::Request || !self.has_tombstone_at(revision));
+        let all = self.all_at(KeyRange::all(), if is_empty { compacted } else { revision });
+        let older = all.filter(|(_, stored)| stored.meta.mod_revision() <= compacted);
+        let mut older: Vec<_> = older.map(|(slot, stored)| self.crc_of(slot, stored)).collect();
         older.sort_unstable_by_key(|(change, _)| *change);
-        older.into_iter().map(|(_, version)| version).collect()
+        older
     }
 
     fn has_tombstone_at(&self, revision: Revision) -> bool {
-        let rank = |change| self.log.rank(Probe::change(change));
-        let changes = rank(Change::first_of(revision))..rank(Change::end_of(revision));
-        self.log.range(changes).any(|entry| entry.0.is_tombstone())
+        let rows = self.log.position(Change::first_of(revision))..self.end_of(revision);
+        self.log.rows(rows).any(|(_, row)| row.own.meta.is_tombstone())
     }
 }
 
@@ -207,41 +201,6 @@ impl fmt::Debug for CompactionHash {
             .field("revision", revision)
             .field("hash", hash)
             .finish_non_exhaustive()
-    }
-}
-
-/// Hashes records in the format of etcd's database.
-struct Records {
-    crc: u32,
-    /// A buffer to assemble small records in.
-    scratch: Vec<u8>,
-}
-
-impl Records {
-    fn write_key(&mut self, Change { revision, sub }: Change) {
-        self.scratch.clear();
-        // Swapped and then written as little-endian, numbers are big-endian, as in etcd.
-        self.scratch.extend_from_slice(&revision.0.swap_bytes().to_le_bytes());
-        self.scratch.push(b'_');
-        self.scratch.extend_from_slice(&u64::from(sub).swap_bytes().to_le_bytes());
-    }
-
-    /// Adds the record that a restore leaves for skipped revisions. It has no value.
-    fn add_skip(&mut self, revision: Revision) {
-        self.write_key(Change::first_of(revision));
-        self.crc = crc32c::crc32c_append(self.crc, &self.scratch);
-    }
-
-    fn add(&mut self, version: &Version) {
-        self.write_key(version.change());
-        if version.is_tombstone() {
-            self.scratch.push(b't');
-            self.scratch.extend_from_slice(version.encoded_key());
-            self.crc = crc32c::crc32c_append(self.crc, &self.scratch);
-        } else {
-            self.crc = crc32c::crc32c_append(self.crc, &self.scratch);
-            self.crc = crc32c::crc32c_append(self.crc, version.encoded().bytes());
-        }
     }
 }
 

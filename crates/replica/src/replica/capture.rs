@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use mvcc::View;
 use raft::Index;
-use store::{Snapshot, StateMachine};
+use store::Snapshot;
 
 use super::Replica;
 use crate::job::Job;
@@ -33,7 +33,7 @@ pub(super) struct Uncompacted {
     /// Number of ticks for which each is kept.
     ticks: u64,
     /// The states, each with the tick at which it is freed.
-    states: VecDeque<(u64, Box<StateMachine>)>,
+    states: VecDeque<(u64, View)>,
 }
 
 impl Replica {
@@ -45,7 +45,7 @@ impl Replica {
     /// Returns the present state, for backups.
     #[must_use]
     pub fn capture(&self) -> Capture {
-        let uncompacted = self.uncompacted.states.iter().map(|(_, state)| state.view()).collect();
+        let uncompacted = self.uncompacted.states.iter().map(|(_, view)| view.clone()).collect();
         Capture { snapshot: self.state_machine.snapshot(), index: self.applied.index, uncompacted }
     }
 
@@ -53,7 +53,7 @@ impl Replica {
     pub(super) fn keep_uncompacted(&mut self) {
         let Uncompacted { ticks, states } = &mut self.uncompacted;
         if *ticks > 0 {
-            states.push_back((self.now + *ticks, Box::new(self.state_machine.clone())));
+            states.push_back((self.now + *ticks, self.state_machine.view()));
         }
     }
 
@@ -63,7 +63,7 @@ impl Replica {
         while states.front().is_some_and(|(end, _)| *end <= self.now)
             || states.len() > COMPACTIONS_MAX
         {
-            self.out.jobs.extend(states.pop_front().map(|(_, state)| Job::Discard(state)));
+            self.out.jobs.extend(states.pop_front().map(|(_, view)| Job::Discard(Box::new(view))));
         }
     }
 }

@@ -75,7 +75,7 @@ impl SnapshotJob {
     fn write_to(&self, path: &Path) -> Result<u64, Fault> {
         let mut file = BlockFile::create(self.disk.clone(), path.to_owned())?;
         let mut reader = SnapshotReader::new(&self.head, self.snapshot.clone());
-        while reader.read_into(&mut file.pending) {
+        while reader.read_into(&mut file.pending)? {
             file.write_blocks()?;
         }
         let bytes = file.write_rest()?;

@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use store::{Chunks, Snapshot};
 
 use super::{Framer, Head};
+use crate::fault::Fault;
 
 /// Produces a snapshot file piece by piece. It keeps the state in memory as it was, so
 /// dropping it may take long.
@@ -35,16 +36,20 @@ impl SnapshotReader {
     }
 
     /// Appends the next piece. Returns false if there is none.
-    pub fn read_into(&mut self, out: &mut Vec<u8>) -> bool {
-        let Some(mut framer) = self.framer.take() else { return false };
+    ///
+    /// # Errors
+    ///
+    /// If a value cannot be read from the disk.
+    pub fn read_into(&mut self, out: &mut Vec<u8>) -> Result<bool, Fault> {
+        let Some(mut framer) = self.framer.take() else { return Ok(false) };
         out.append(&mut self.head);
-        match self.chunks.next() {
+        match self.chunks.next().transpose()? {
             Some(chunk) => {
                 framer.put_chunk(out, &chunk);
                 self.framer = Some(framer);
             }
             None => framer.put_end(out),
         }
-        true
+        Ok(true)
     }
 }

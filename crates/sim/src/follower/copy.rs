@@ -65,7 +65,7 @@ impl State {
     /// Executes the commands of the copy that are due.
     pub(super) fn apply_due(&mut self, now: Millis) {
         while let Some((_, command, answer)) = self.copy.log.pop_front_if(|(due, ..)| *due <= now) {
-            let before = self.copy.machine.clone();
+            let before = self.copy.machine.snapshot().into_state_machine();
             let result = self.copy.machine.apply(&command).result.map(drop);
             if result.is_ok() {
                 let verdict = oracle::check_command(self, &before, &command);

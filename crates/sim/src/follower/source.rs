@@ -108,8 +108,15 @@ impl State {
         let put = Command::Put(Put { key: key.clone(), ..Put::default() });
         self.source.execute(put).map_err(|_| CallError::Frozen)?;
         let revision = self.source.revision();
-        let records =
-            self.source.machine.view_now().get(&key).map(Record::of).into_iter().collect();
+        let records = self
+            .source
+            .machine
+            .view_now()
+            .get(&key)
+            .iter()
+            .flat_map(mvcc::Version::load)
+            .map(|it| Record::of(&it))
+            .collect();
         self.source
             .changes
             .insert(revision, Changes { revision, records, leases: Vec::new(), bytes: 30 });
@@ -221,7 +228,9 @@ impl Source for Connection {
     async fn snapshot(&self) -> Result<Box<dyn Parts>, CallError> {
         let snapshot = self.ask(|source| source.machine.snapshot()).await?;
         let mut file: Vec<u8> = Vec::new();
-        EtcdFile::new(&snapshot, 1, 1).for_each(|part| file.extend_from_slice(&part));
+        EtcdFile::new(&snapshot, 1, 1)
+            .map(Result::unwrap)
+            .for_each(|part| file.extend_from_slice(&part));
         file.extend(Sha256::digest(&file));
         Ok(Box::new(File { connection: self.clone(), rest: Some(file.into()) }))
     }

@@ -297,6 +297,7 @@ impl MemberSettings {
             tick_millis: u32::try_from(tick / MILLISECOND).expect("a tick is short"),
             segment_bytes: self.segment_bytes,
             snapshot_log_bytes_min: self.snapshot_log_bytes_min,
+            storage: replica::Storage::new(None, usize::MAX, 100),
             request_ticks_max: self.request_ticks_max,
             // With some seeds, almost every command runs in a background job.
             executed_keys_max: if seed.is_multiple_of(4) { 3 } else { 100 },

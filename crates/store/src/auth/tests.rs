@@ -417,7 +417,7 @@ fn snapshots_contain_users_and_roles_and_restores_make_old_identities_invalid() 
     let without_password = AuthChange::UserAdd { name: "tls".into(), password_hash: None };
     state_machine.apply(&by(ROOT, 9, Command::Auth(without_password))).result.unwrap();
     let mut loader = SnapshotLoader::new();
-    for chunk in state_machine.snapshot().chunks() {
+    for chunk in state_machine.snapshot().chunks().map(Result::unwrap) {
         loader.push(&chunk).unwrap();
     }
     let mut loaded = loader.finish().unwrap();
@@ -466,9 +466,10 @@ fn streams_outlast_a_password_but_not_their_user() {
 fn files_and_restored_clusters_have_no_secret() {
     let mut state_machine = with_permissions(&[]);
     let has_secret = |file: &[u8]| file.windows(6).any(|bytes| bytes == b"secret");
-    let own: Vec<Vec<u8>> = state_machine.snapshot().chunks().collect();
-    let exported: Vec<Vec<u8>> = state_machine.snapshot().without_secret().chunks().collect();
-    let pages = crate::EtcdFile::new(&state_machine.snapshot(), 1, 1);
+    let own: Vec<Vec<u8>> = state_machine.snapshot().chunks().map(Result::unwrap).collect();
+    let exported: Vec<Vec<u8>> =
+        state_machine.snapshot().without_secret().chunks().map(Result::unwrap).collect();
+    let pages = crate::EtcdFile::new(&state_machine.snapshot(), 1, 1).map(Result::unwrap);
     assert!(has_secret(&own.concat()) && !has_secret(&exported.concat()));
     assert!(!pages.into_iter().any(|page| has_secret(&page)));
     let mut loader = SnapshotLoader::new();
@@ -483,7 +484,8 @@ fn snapshot_without_users_has_format_1() {
     let mut state_machine = StateMachine::new();
     state_machine.reset_for_new_cluster(1000, History::Kept);
     let format = |state_machine: &StateMachine| {
-        state_machine.snapshot().chunks().next().unwrap()[crate::CHUNK_HEADER_BYTES]
+        state_machine.snapshot().chunks().map(Result::unwrap).next().unwrap()
+            [crate::CHUNK_HEADER_BYTES]
     };
     assert_eq!(format(&state_machine), 1);
     state_machine.apply(&Command::Auth(role_add("r"))).result.unwrap();

@@ -22,7 +22,7 @@ fn changed() -> (StateMachine, StateMachine, ChangeFile) {
     let mut base = StateMachine::new();
     let grant = |id| Command::LeaseGrant { id, ttl: 10 + id };
     apply(&mut base, [grant(1), grant(2), put("a", "1", 0)]);
-    let mut state_machine = base.clone();
+    let mut state_machine = base.snapshot().into_state_machine();
     let delete = DeleteRange { key: "a".into(), ..DeleteRange::default() };
     apply(&mut state_machine, [grant(3), put("b", "2", 3), put("a", "3", 1)]);
     let first = moment(&state_machine, 3..=4, 1_000);
@@ -86,7 +86,7 @@ fn every_moment_and_revision_can_be_reached() {
         (Until::Revision(Revision(6)), 6, Some(2_000)),
         (Until::Revision(Revision(7)), 6, Some(2_000)),
     ] {
-        let mut state_machine = base.clone();
+        let mut state_machine = base.snapshot().into_state_machine();
         let expected = CaughtUp { millis, is_end: revision == 6 };
         assert_eq!(state_machine.catch_up(&file, until), Ok(expected), "{until:?}");
         assert_eq!(state_machine.view().revision(), Revision(revision), "{until:?}");
@@ -116,7 +116,7 @@ fn what_is_damaged_or_does_not_fit_is_refused() {
     let mut lacking = file;
     lacking.moments.remove(0);
     let contradiction = Err(ChangeFileError::Contradiction(Revision(2)));
-    assert_eq!(base.clone().catch_up(&lacking, Until::End), contradiction);
+    assert_eq!(base.snapshot().into_state_machine().catch_up(&lacking, Until::End), contradiction);
 }
 
 #[test]

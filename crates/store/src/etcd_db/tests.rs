@@ -51,7 +51,7 @@ fn state_machine(keys: usize) -> StateMachine {
 fn written(state_machine: &StateMachine) -> Vec<u8> {
     let file = EtcdFile::new(&state_machine.snapshot(), 9, 4);
     let len = file.len_bytes();
-    let bytes = file.collect::<Vec<_>>().concat();
+    let bytes = file.map(Result::unwrap).collect::<Vec<_>>().concat();
     assert_eq!(bytes.len() as u64, len, "the planned length");
     bytes
 }

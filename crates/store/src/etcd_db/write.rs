@@ -1,7 +1,7 @@
 //! Writing the file from front to back. The first page contains the number of pages, so the layout
 //! is planned first, from the lengths of all records.
 
-use mvcc::{Change, Changes, Kind, Revision, Version, View};
+use mvcc::{Change, Changes, Kind, Revision, Unreadable, Version, View};
 
 use super::message::{put_bytes, put_message, put_number};
 use super::pages::{
@@ -24,7 +24,7 @@ const FIRST_PAGES: u64 = 3;
 const CHILDREN_MIN: usize = 2;
 
 /// etcd's database file with the contents of a snapshot. Each call of `next` returns some of its
-/// pages, in order.
+/// pages, in order, and waits for the disk if their values are cold. The file ends after an error.
 #[derive(Debug)]
 pub struct EtcdFile {
     buckets: Vec<Bucket>,
@@ -55,7 +55,7 @@ struct Bucket {
 enum Content {
     Records(Vec<(Vec<u8>, Vec<u8>)>),
     /// The changes, and a last record without value if revisions were skipped after them.
-    Changes(Changes, Option<[u8; KEY_BYTES]>),
+    Changes(Box<Changes>, Option<[u8; KEY_BYTES]>),
 }
 
 /// The leaves or branches of one level, in order. The last group is only the end of the one before.
@@ -99,7 +99,7 @@ impl EtcdFile {
             (ROLES, Content::Records(role_records(auth))),
             (USERS, Content::Records(user_records(auth))),
             (b"cluster", Content::Records(Vec::new())),
-            (KEY, Content::Changes(changes, skipped)),
+            (KEY, Content::Changes(Box::new(changes), skipped)),
             (LEASE, Content::Records(lease_records(leases))),
             (b"members", Content::Records(Vec::new())),
             (b"members_removed", Content::Records(Vec::new())),
@@ -154,13 +154,19 @@ impl EtcdFile {
 }
 
 impl Iterator for EtcdFile {
-    type Item = Vec<u8>;
+    type Item = Result<Vec<u8>, Unreadable>;
 
-    fn next(&mut self) -> Option<Vec<u8>> {
+    fn next(&mut self) -> Option<Self::Item> {
         let page = match self.next {
             Next::Meta(at) => self.meta(at),
             Next::FreeList => filled(head(FIRST_PAGES - 1, FREE_LIST, 0, 1)),
-            Next::Group { bucket, level, at } => self.buckets[bucket].page(level, at),
+            Next::Group { bucket, level, at } => match self.buckets[bucket].page(level, at) {
+                Ok(page) => page,
+                Err(lost) => {
+                    self.next = Next::Ended;
+                    return Some(Err(lost));
+                }
+            },
             Next::Root => self.root(),
             Next::Ended => return None,
         };
@@ -182,17 +188,14 @@ impl Iterator for EtcdFile {
             }
             Next::Root | Next::Ended => Next::Ended,
         };
-        Some(page)
+        Some(Ok(page))
     }
 }
 
 impl Bucket {
     fn plan(name: &'static [u8], content: Content, page: &mut u64) -> Bucket {
         let mut leaves = Groups::new(LEAF_ELEMENT_BYTES, 1, *page);
-        content.each(0, &mut |key, value| {
-            leaves.add(key.len() + value.len());
-            true
-        });
+        content.iter_from(0).for_each(|(key, value)| leaves.add(key.len() + value.len()));
         let mut bucket = Bucket { name, content, levels: vec![leaves.finish(page)] };
         loop {
             let level = bucket.levels.len() - 1;
@@ -209,26 +212,21 @@ impl Bucket {
     /// Returns the first key in or below a page.
     fn first_key(&self, level: usize, at: usize) -> Vec<u8> {
         let record = self.levels[..=level].iter().rev().fold(at, |at, groups| groups[at].at);
-        let mut first = Vec::new();
-        self.content.each(record, &mut |key, _| {
-            first = key.to_vec();
-            false
-        });
-        first
+        self.content.iter_from(record).next().map(|(key, _)| key).unwrap_or_default()
     }
 
-    fn page(&self, level: usize, at: usize) -> Vec<u8> {
+    fn page(&self, level: usize, at: usize) -> Result<Vec<u8>, Unreadable> {
         let (group, end) = (self.levels[level][at], self.levels[level][at + 1]);
         let (len, pages) = (end.at - group.at, end.page - group.page);
         let Some(below) = level.checked_sub(1) else {
             let mut leaf = Leaf::new(group.page, len, 0, pages);
-            let mut left = len;
-            self.content.each(group.at, &mut |key, value| {
-                leaf.add(key, value);
-                left -= 1;
-                left > 0
-            });
-            return leaf.finish();
+            for (key, value) in self.content.iter_from(group.at).take(len) {
+                match value {
+                    Value::Bytes(bytes) => leaf.add(&key, bytes),
+                    Value::Version(version) => leaf.add(&key, version.load()?.record()),
+                }
+            }
+            return Ok(leaf.finish());
         };
         let mut page = head(group.page, BRANCH, len, pages);
         let mut keys = Vec::new();
@@ -241,7 +239,7 @@ impl Bucket {
             keys.extend_from_slice(&first_key);
         }
         page.extend_from_slice(&keys);
-        filled(page)
+        Ok(filled(page))
     }
 }
 
@@ -250,27 +248,33 @@ fn pages_in(level: &[Group]) -> usize {
     level.len() - 1
 }
 
-impl Content {
-    /// Visits the records from a position on, until `visit` returns false.
-    fn each(&self, from: usize, visit: &mut dyn FnMut(&[u8], &[u8]) -> bool) {
+/// The value of a record. Its length is known without the disk.
+enum Value<'c> {
+    Bytes(&'c [u8]),
+    Version(Version),
+}
+
+impl Value<'_> {
+    fn len(&self) -> usize {
         match self {
-            Content::Records(records) => {
-                records[from..].iter().all(|(key, value)| visit(key, value));
-            }
+            Value::Bytes(bytes) => bytes.len(),
+            Value::Version(version) if version.is_tombstone() => version.encoded_key().len(),
+            Value::Version(version) => version.encoded_len(),
+        }
+    }
+}
+
+impl Content {
+    /// Iterates over the keys and values of the records from a position on.
+    fn iter_from(&self, from: usize) -> Box<dyn Iterator<Item = (Vec<u8>, Value<'_>)> + '_> {
+        match self {
+            Content::Records(records) => Box::new(
+                records[from..].iter().map(|(key, value)| (key.clone(), Value::Bytes(value))),
+            ),
             Content::Changes(changes, skipped) => {
-                let visit_version = |version: &Version| {
-                    let change = version.change();
-                    let key = key_of(change, version.kind());
-                    match version.kind() {
-                        Kind::Put => visit(&key, version.encoded().bytes()),
-                        Kind::Delete => visit(&key, version.encoded_key()),
-                    }
-                };
-                if changes.iter_from(from).all(visit_version)
-                    && let Some(key) = skipped
-                {
-                    visit(key, &[]);
-                }
+                let record = |it: Version| (key_of(it.change(), it.kind()), Value::Version(it));
+                let skipped = skipped.map(|key| (key.to_vec(), Value::Bytes(&[])));
+                Box::new(changes.iter_from(from).map(record).chain(skipped))
             }
         }
     }

@@ -40,7 +40,7 @@ fn source() -> StateMachine {
 }
 
 fn file(source: &StateMachine) -> Bytes {
-    EtcdFile::new(&source.snapshot(), 9, 4).flatten().collect::<Vec<u8>>().into()
+    EtcdFile::new(&source.snapshot(), 9, 4).flat_map(Result::unwrap).collect::<Vec<u8>>().into()
 }
 
 /// Sends a copy of the source in pieces, and loads it.
@@ -70,7 +70,7 @@ fn follower(source: &StateMachine) -> StateMachine {
 fn records(source: &StateMachine, after: u64) -> Vec<Record> {
     let changes = Changes::of(source.view());
     let new = changes.iter_from(0).filter(|version| after < version.mod_revision().0);
-    new.map(Record::of).collect()
+    new.map(|version| Record::of(&version.load().unwrap())).collect()
 }
 
 fn assert_same(follower: &StateMachine, source: &StateMachine) {
@@ -198,7 +198,7 @@ fn clients_cannot_write_until_the_cluster_is_promoted_at_the_last_revision() {
 fn newer_copy_replaces_the_contents_only_if_it_continues_them() {
     let mut source = source();
     let mut same = follower(&source);
-    let mut parted = same.clone();
+    let mut parted = same.snapshot().into_state_machine();
     for value in ["4", "5"] {
         apply(&mut source, &put("c", value, 0));
     }
@@ -263,7 +263,7 @@ fn snapshot_contains_how_far_the_cluster_has_come() {
     change(&mut promoted, FollowChange::Promote { revision: 5, attempt: 1 }).unwrap();
     for state_machine in [copying, follower(&source), parted, promoted] {
         let mut loader = SnapshotLoader::new();
-        for chunk in state_machine.snapshot().chunks() {
+        for chunk in state_machine.snapshot().chunks().map(Result::unwrap) {
             loader.push(&chunk).unwrap();
         }
         let loaded = loader.finish().unwrap();
@@ -292,7 +292,7 @@ fn promotion_fails_if_a_copy_has_replaced_the_users_since_it_began() {
     let (mut follower, file) = (follower(&source), file(&source));
     change(&mut follower, FollowChange::Attempt).unwrap();
     let promote = FollowChange::Promote { revision: 5, attempt: follower.follow().attempt() };
-    assert_eq!(change(&mut follower.clone(), promote.clone()), Ok(()));
+    assert_eq!(change(&mut follower.snapshot().into_state_machine(), promote.clone()), Ok(()));
     send(&mut follower, &file);
     change(&mut follower, FollowChange::Reload { bytes: file.len() as u64 }).unwrap();
     assert_eq!(change(&mut follower, promote), Err(Rejection::OutOfStep));

@@ -1,12 +1,13 @@
 //! Rebuilds the index of attached keys, which neither snapshots nor etcd's database contain.
 
-use mvcc::{Answer, Filter, KeyRange, RangeRequest, SortTarget, Store, Version};
+use mvcc::{KeyRange, RangeRequest, Store, Version};
 
 use super::{Attached, LeaseTable};
 
 /// Builds the index of attached keys of a store.
 pub(crate) fn attached_in(store: &Store, leases: &LeaseTable) -> Result<Attached, &'static str> {
-    attached_of(all_of(store), leases)
+    let all = store.now().range(&RangeRequest::of(KeyRange::all()));
+    attached_of(&all.expect("the current revision can be read").versions, leases)
 }
 
 /// Builds the index of attached keys from the versions that name a lease.
@@ -21,18 +22,4 @@ pub(crate) fn attached_of<'v>(
         pairs.push((lease, version.key()));
     }
     Ok(Attached::of(pairs))
-}
-
-/// Returns the latest versions of all keys.
-fn all_of(store: &Store) -> Vec<&Version> {
-    let all = RangeRequest {
-        keys: KeyRange::all(),
-        revision: None,
-        limit: None,
-        answer: Answer::Versions,
-        target: SortTarget::Key,
-        order: None,
-        filter: Filter::default(),
-    };
-    store.now().range(&all).expect("the current revision can be read").versions
 }

@@ -1,7 +1,9 @@
 //! Loading snapshots. Streams are untrusted input, so everything in them is checked.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
-use mvcc::{Store, hash};
+use mvcc::{SegmentFile, SegmentFiles, Store, hash};
 use thiserror::Error;
 
 use super::{
@@ -51,6 +53,7 @@ pub struct SnapshotLoader {
     cluster: Cluster,
     auth: Auth,
     follow: Incomplete,
+    segments: SegmentFiles,
 }
 
 #[derive(Debug, Default)]
@@ -62,9 +65,9 @@ enum Stage {
 }
 
 impl Snapshot {
-    /// Builds a state machine that shares its data with the snapshot.
+    /// Builds a state machine that shares its values with the snapshot.
     pub(crate) fn rebuild(self) -> StateMachine {
-        let store = Store::from(self.view);
+        let store = Store::copy_of(&self.view);
         let attached = attached_in(&store, &self.leases);
         let attached = attached.expect("keys are attached to existing leases");
         let leases = Leases::of(self.leases, attached);
@@ -78,6 +81,11 @@ impl SnapshotLoader {
     /// Creates a loader for a new stream.
     pub fn new() -> SnapshotLoader {
         SnapshotLoader::default()
+    }
+
+    /// Makes a segment available that the stream may name. Must be called before the first chunk.
+    pub fn add_segment(&mut self, checksum: u64, file: Arc<dyn SegmentFile>) {
+        self.segments.insert(checksum, file);
     }
 
     /// Loads the next chunk, as returned by [`super::Chunks`].
@@ -99,7 +107,8 @@ impl SnapshotLoader {
                 }
             }
             Stage::Leases if self.leases_left == 0 => {
-                let mut loader = Box::new(mvcc::Loader::new());
+                let mut loader =
+                    Box::new(mvcc::Loader::with_segments(std::mem::take(&mut self.segments)));
                 loader.push(chunk).map_err(LoadError::Keys)?;
                 self.stage = Stage::Keys(loader);
             }

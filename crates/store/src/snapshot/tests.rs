@@ -46,7 +46,7 @@ fn load(chunks: &[Vec<u8>]) -> Result<StateMachine, LoadError> {
 }
 
 fn chunks_of(state_machine: &StateMachine) -> Vec<Vec<u8>> {
-    state_machine.snapshot().chunks().collect()
+    state_machine.snapshot().chunks().map(Result::unwrap).collect()
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn snapshot_is_of_the_moment_when_it_was_taken() {
     state_machine.apply(&Command::LeaseRevoke { id: -8 });
     state_machine.apply(&Command::LeaseGrant { id: 1, ttl: 5 });
     state_machine.apply_membership(&MembershipContext::Removed { member: 2 });
-    assert_eq!(snapshot.chunks().collect::<Vec<_>>(), chunks);
+    assert_eq!(snapshot.chunks().map(Result::unwrap).collect::<Vec<_>>(), chunks);
 }
 
 #[test]
@@ -198,7 +198,7 @@ fn parts_of_two_snapshots_are_not_one() {
 /// Returns a chunk with a valid length and checksum, given the checksum of the previous chunk.
 fn seal(kind: u32, payload: &[u8], before: u64) -> Vec<u8> {
     let snapshot = StateMachine::new().snapshot();
-    Chunks { snapshot, stage: Stage::Head, checksum: before }.chunk(kind, payload)
+    Chunks { snapshot, saved: None, stage: Stage::Head, checksum: before }.chunk(kind, payload)
 }
 
 #[test]

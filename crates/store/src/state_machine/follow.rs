@@ -1,8 +1,9 @@
 //! Applies the commands of a cluster that follows another one. The module `follow` has the rules.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use mvcc::Revision;
+use mvcc::{Difference, Revision};
 
 use super::StateMachine;
 use crate::auth::UsersUpdate;
@@ -167,6 +168,9 @@ impl StateMachine {
             return Err(Rejection::OutOfStep);
         }
         if continues && let Err(difference) = theirs.check_continues(ours) {
+            if let Difference::Unknown(lost) = difference {
+                return Err(lost.into());
+            }
             self.follow.part(&format!("it was restored or replaced: {difference}"));
             return Ok(());
         }
@@ -187,16 +191,15 @@ impl StateMachine {
         leases: &[(i64, i64)],
         records: &[Record],
     ) -> Result<(), Rejection> {
-        let before = self.clone();
+        let changes =
+            records.iter().map(|record| (record.change, record.kind, &record.message[..]));
+        let granted: BTreeSet<i64> = leases.iter().map(|(id, _)| *id).collect();
+        let has_lease = |id| self.leases.contains(id) || granted.contains(&id);
+        self.store.now().check_replay(changes, has_lease).map_err(|_| Rejection::OutOfStep)?;
         self.grant_missing(leases);
         for records in records.chunk_by(|a, b| a.change.revision == b.change.revision) {
             let mut writer = self.writer();
-            if !records.iter().all(|record| writer.replay(record)) {
-                drop(writer);
-                *self = before;
-                return Err(Rejection::OutOfStep);
-            }
-            writer.finish();
+            records.iter().for_each(|record| writer.replay(record));
         }
         Ok(())
     }

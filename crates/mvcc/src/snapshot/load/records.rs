@@ -2,13 +2,13 @@
 
 use std::fmt;
 
-use super::Loader;
 use crate::changes::Changes;
 use crate::encoding::KeyValue;
+use crate::meta::{Kind, Stored, word_of};
 use crate::retained::is_kept;
 use crate::revision::{Change, Revision};
-use crate::store::Store;
-use crate::version::{Kind, Version};
+use crate::store::{ByKey, Store};
+use crate::version::{Resident, Version};
 
 /// Why records are refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +36,6 @@ impl std::error::Error for RecordsError {}
 #[derive(Debug, Default)]
 pub struct Records {
     versions: Vec<Version>,
-    scratch: Vec<u8>,
 }
 
 impl Records {
@@ -56,7 +55,8 @@ impl Records {
         if fields.key.is_empty() || !is_its || i32::try_from(change.sub).is_err() {
             return Err(invalid);
         }
-        self.versions.push(Version::new(change, kind, fields, &mut self.scratch));
+        let fields = KeyValue { mod_revision: change.revision.0, ..fields };
+        self.versions.push(Version::of_fields(word_of(change.sub, kind), &fields));
         Ok(())
     }
 
@@ -73,37 +73,34 @@ impl Records {
         has_lease: impl Fn(i64) -> bool,
     ) -> Result<(Store, usize), RecordsError> {
         self.versions.sort_unstable_by(|a, b| (a.key(), a.change()).cmp(&(b.key(), b.change())));
-        let mut loader = Loader::new();
-        loader.view.revision = revision;
-        loader.view.compacted = compacted;
-        let mut detached = 0;
-        for (at, version) in self.versions.iter().enumerate() {
-            let next = self.versions.get(at + 1).filter(|next| next.key() == version.key());
-            if !is_kept(version, next.map(Version::mod_revision), compacted) {
+        let mut builder = ByKey::new(revision, compacted, 0);
+        let (mut detached, mut scratch) = (0, Vec::new());
+        let mut versions = self.versions.into_iter().peekable();
+        while let Some(version) = versions.next() {
+            let next = versions.peek().filter(|next| next.key() == version.key());
+            if !is_kept(&version.meta(), next.map(Version::mod_revision), compacted) {
                 continue;
             }
-            let is_lost = next.is_none() && version.lease().is_some_and(|lease| !has_lease(lease));
-            let without_lease = is_lost.then(|| {
+            let fields = version.encoded().and_then(KeyValue::decode);
+            let mut fields = fields.expect("the version was just encoded");
+            if next.is_none() && version.lease().is_some_and(|lease| !has_lease(lease)) {
                 detached += 1;
-                let fields = KeyValue::decode(version.encoded().bytes());
-                let fields = fields.expect("the bytes of a version are well formed");
-                let fields = KeyValue { lease: 0, ..fields };
-                Version::new(version.change(), Kind::Put, fields, &mut self.scratch)
-            });
-            let version = without_lease.as_ref().unwrap_or(version);
-            loader
-                .add(version.change().sub, version.kind(), version.encoded().bytes())
-                .map_err(RecordsError::Contradiction)?;
+                fields.lease = 0;
+            }
+            scratch.clear();
+            fields.encode(&mut scratch);
+            let stored = Stored::of(version.word(), &fields, &scratch);
+            builder.add(fields.key, stored).map_err(RecordsError::Contradiction)?;
         }
-        drop(self.versions);
-        loader.add_last().map_err(RecordsError::Contradiction)?;
-        loader.build().map_err(RecordsError::Contradiction)?;
+        let (mut store, _) = builder.finish().map_err(RecordsError::Contradiction)?;
         // The true digest includes changes that are gone. This one is the same on all members that
         // read the same records.
-        let changes = Changes::of(loader.view.clone());
-        let add = |digest, version: &Version| version.hash(digest, &mut self.scratch);
-        loader.view.digest = changes.iter_from(0).fold(0, add);
-        Ok((Store::of(loader.view), detached))
+        let changes = Changes::of(store.view());
+        for version in Resident::stream(changes.iter_from(0)) {
+            let version = version.expect("all values are in memory");
+            store.now.digest = version.hash(store.now.digest, &mut scratch);
+        }
+        Ok((store, detached))
     }
 }
 
@@ -133,11 +130,8 @@ mod tests {
     fn records(store: &Store) -> Records {
         let mut records = Records::default();
         for version in Changes::of(store.view()).iter_from(0) {
-            let encoded = match version.kind() {
-                Kind::Put => version.encoded().bytes(),
-                Kind::Delete => version.encoded_key(),
-            };
-            records.push(version.change(), version.kind(), encoded).unwrap();
+            let version = version.load().unwrap();
+            records.push(version.change(), version.kind(), version.record()).unwrap();
         }
         records
     }

@@ -167,7 +167,7 @@ impl Cluster {
         let leads = published.role == RoleKind::Leader;
         self.probes.hit(if leads { Probe::ReadAtLeader } else { Probe::ReadAtFollower });
         let version = published.view.get(key_of(key).as_bytes())?;
-        let text = String::from_utf8_lossy(version.value().bytes()).into_owned();
+        let text = String::from_utf8_lossy(version.load().unwrap().value()).into_owned();
         Some(operation_of(&text).expect("only operations write"))
     }
 

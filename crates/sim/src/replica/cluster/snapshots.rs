@@ -75,7 +75,7 @@ impl Cluster {
             }
             return self.break_off(transfer);
         }
-        while transfer.reader.read_into(&mut transfer.rest) {}
+        while transfer.reader.read_into(&mut transfer.rest).unwrap() {}
         if transfer.rest.is_empty() {
             return self.end_transfer(transfer);
         }

@@ -153,7 +153,7 @@ impl History {
             };
             let found: BTreeMap<String, String> = found
                 .into_iter()
-                .map(|version| (text(version.key()), text(version.value().bytes())))
+                .map(|version| (text(version.key()), text(version.load().unwrap().value())))
                 .collect();
             let expected = self.contents(at.0);
             if found != expected {
@@ -192,7 +192,7 @@ fn changes(view: &View, from: u64) -> Vec<(u64, Vec<Change>)> {
         for event in found.events {
             let version = event.version;
             let value = match version.kind() {
-                Kind::Put => Some(text(version.value().bytes())),
+                Kind::Put => Some(text(version.load().unwrap().value())),
                 Kind::Delete => None,
             };
             let change = Change { key: text(version.key()), value };

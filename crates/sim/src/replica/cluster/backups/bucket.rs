@@ -185,7 +185,7 @@ impl ObjectStore for Client {
     }
 
     async fn put(&self, path: &str, key: KeyId, content: Content) -> Result<u64, StoreError> {
-        let bytes = Arc::new(content.flatten().collect::<Vec<u8>>());
+        let bytes = Arc::new(content.collect::<Result<Vec<_>, _>>()?.concat());
         let (len, now) = (bytes.len() as u64, self.bucket.timers.now());
         let delay = self.delay() * if path.contains("/snapshots/") { 8 } else { 1 };
         let accepted = self.refusal(path);

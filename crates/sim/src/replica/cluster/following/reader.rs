@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use bytes::Bytes;
-use mvcc::{Changes, Version, View};
+use mvcc::{Changes, Resident, Version, View};
 use replica::{Event, Published, Reply};
 use store::{Command, EtcdFile, FollowChange, FollowStage, LeaseTable, Record, Rejection};
 
@@ -163,7 +163,8 @@ impl Cluster {
         if copies || is_behind || self.rescue.is_none() && random.chance(5) {
             self.probes.hit_if(Probe::CopyReplaced, !copies);
             let applied = source.published.applied;
-            let file = EtcdFile::new(&source.replica.snapshot(), applied.index.0, applied.term.0);
+            let file = EtcdFile::new(&source.replica.snapshot(), applied.index.0, applied.term.0)
+                .map(Result::unwrap);
             let bytes = Bytes::from(file.flatten().collect::<Vec<u8>>());
             reader.sending = Some(Sending { bytes, at: 0, replays: None });
             return Ok(reader.next_piece());
@@ -233,11 +234,11 @@ fn replay_of(
     leases: &LeaseTable,
 ) -> Option<FollowChange> {
     let changes = Changes::of(view);
-    let is_meant = |version: &&Version| {
+    let is_meant = |version: &Version| {
         let revision = version.mod_revision().0;
         revisions.start < revision && revision <= revisions.end
     };
-    let versions: Vec<&Version> = changes.iter_from(0).filter(is_meant).collect();
+    let versions = Resident::load_all(changes.iter_from(0).filter(is_meant).collect()).ok()?;
     if versions.is_empty() {
         return None;
     }
@@ -245,5 +246,5 @@ fn replay_of(
     let missing = attached.into_iter().filter(|id| known.get(*id).is_none());
     let ttl = |id| leases.get(id).map_or(GONE_TTL, |lease| lease.ttl);
     let leases = missing.map(|id| (id, ttl(id))).collect();
-    Some(FollowChange::Replay { leases, records: versions.into_iter().map(Record::of).collect() })
+    Some(FollowChange::Replay { leases, records: versions.iter().map(Record::of).collect() })
 }

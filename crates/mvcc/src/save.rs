@@ -1,0 +1,148 @@
+//! A save: writes the new versions of a store into segments, and cleans old ones.
+//!
+//! It runs on any thread while the store goes on. Its result lists all segments that a checkpoint
+//! needs, each with the records that are dead. The dead bits must be stored with that list:
+//! otherwise a put would return to life when its tombstone is cleaned away first.
+
+mod cleaning;
+
+use std::fmt;
+use std::sync::Arc;
+
+pub(crate) use self::cleaning::choose;
+use crate::changes::Changes;
+use crate::log::Tail;
+use crate::revision::Change;
+use crate::segment::{Segment, SegmentSink, Writer};
+use crate::version::{Resident, Version};
+use crate::view::View;
+
+/// A segment, and which of its records compactions have dropped.
+#[derive(Clone)]
+pub(crate) struct Held {
+    pub(crate) segment: Arc<Segment>,
+    /// One bit for each record, from the lowest bit of the first byte on.
+    pub(crate) dead: Vec<u8>,
+    pub(crate) bytes: u64,
+    pub(crate) dead_bytes: u64,
+}
+
+/// The work of a save. See [`crate::Store::begin_save`].
+pub struct Save {
+    pub(crate) view: View,
+    /// The segments so far, without those that are wholly dead.
+    pub(crate) held: Vec<Held>,
+    /// The neighbors among them to clean.
+    pub(crate) cleaned: std::ops::Range<usize>,
+    /// The first row that is not saved, and the versions since then that have died. `None` if
+    /// nothing is saved yet.
+    pub(crate) unsaved: Option<(Tail, Vec<Change>)>,
+    pub(crate) segment_bytes: u64,
+}
+
+/// The result of a save: all versions of a view, in segments.
+pub struct Saved {
+    pub(crate) view: View,
+    pub(crate) held: Vec<Held>,
+    /// The segments with the new versions.
+    pub(crate) added: Vec<Arc<Segment>>,
+}
+
+impl Held {
+    pub(crate) fn new(segment: Arc<Segment>) -> Held {
+        let dead = vec![0; segment.table().len().div_ceil(8)];
+        let bytes = segment.table().iter().map(crate::segment::Entry::bytes).sum();
+        Held { segment, dead, bytes, dead_bytes: 0 }
+    }
+
+    pub(crate) fn is_dead(&self, record: usize) -> bool {
+        is_set(&self.dead, record)
+    }
+
+    /// Marks a record as dead. Returns its size in bytes, or zero if it was dead already.
+    pub(crate) fn kill(&mut self, record: usize) -> u64 {
+        let bytes = if self.is_dead(record) { 0 } else { self.segment.table()[record].bytes() };
+        self.dead[record / 8] |= 1 << (record % 8);
+        self.dead_bytes += bytes;
+        bytes
+    }
+
+    pub(crate) fn live_bytes(&self) -> u64 {
+        self.bytes - self.dead_bytes
+    }
+
+    /// Returns the records that are needed and cannot be read.
+    pub(crate) fn lost(&self) -> Vec<usize> {
+        let mut lost = self.segment.lost();
+        lost.retain(|record| !self.is_dead(*record));
+        lost
+    }
+}
+
+/// Returns whether a bit is set. Bits after the end are not.
+pub(crate) fn is_set(bits: &[u8], at: usize) -> bool {
+    bits.get(at / 8).is_some_and(|byte| byte & (1 << (at % 8)) != 0)
+}
+
+impl Save {
+    /// Writes the segments. **Waits for the disk.**
+    ///
+    /// # Errors
+    ///
+    /// The sink fails, or a record that is to be moved cannot be read. The next save does not try
+    /// to move that record again until it is repaired.
+    pub fn run<S: SegmentSink>(self, sink: &mut S) -> Result<Saved, S::Error> {
+        let Save { view, mut held, cleaned, unsaved, segment_bytes } = self;
+        let mut writer = Writer::new(sink, segment_bytes);
+        match unsaved {
+            Some((from, mut died)) => {
+                died.sort_unstable();
+                let rows = from.rows(view.log.end());
+                let alive = rows.filter(|row| died.binary_search(&row.own.meta.change()).is_err());
+                write_all(&mut writer, alive.map(|row| view.version(&row.slot, row.own)))?;
+            }
+            None => write_all(&mut writer, Changes::of(view.clone()).iter_from(0))?,
+        }
+        let added = writer.finish()?;
+        let mut writer = Writer::new(sink, segment_bytes);
+        for old in &held[cleaned.clone()] {
+            let table = old.segment.table();
+            let alive: Vec<usize> = (0..table.len()).filter(|at| !old.is_dead(*at)).collect();
+            old.segment.read(&alive, |at, record| {
+                writer.add(table[at].change().revision, table[at].word(), record?)
+            })?;
+        }
+        held.splice(cleaned, writer.finish()?.into_iter().map(Held::new));
+        held.extend(added.iter().cloned().map(Held::new));
+        Ok(Saved { view, held, added })
+    }
+}
+
+fn write_all<S: SegmentSink>(
+    writer: &mut Writer<'_, S>,
+    versions: impl Iterator<Item = Version>,
+) -> Result<(), S::Error> {
+    Resident::stream(versions).try_for_each(|version| {
+        let version = version?;
+        writer.add(version.mod_revision(), version.word(), version.record())
+    })
+}
+
+impl Saved {
+    /// Returns the segments, oldest first.
+    pub fn segments(&self) -> impl Iterator<Item = &Arc<Segment>> {
+        self.held.iter().map(|held| &held.segment)
+    }
+}
+
+impl fmt::Debug for Save {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Save").field("view", &self.view).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for Saved {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Saved").field("segments", &self.held.len()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,91 @@
+//! Damaged records of a segment, and their repair with bytes from another member.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use super::{Index, Segment, Unreadable};
+use crate::slot::lock;
+
+/// What is known to be wrong with a file.
+#[derive(Default)]
+pub(super) struct Damage {
+    /// The first damage that was found.
+    finding: Option<Finding>,
+    /// The records that cannot be read.
+    lost: BTreeSet<usize>,
+    /// Verified bytes of records that the file has lost.
+    repaired: BTreeMap<usize, Arc<[u8]>>,
+}
+
+/// Damage in the file of a segment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// The offset in the file, in bytes.
+    pub offset: u64,
+    /// What should be there.
+    pub expected: String,
+    /// What is there.
+    pub found: String,
+}
+
+impl Segment {
+    /// Returns the first damage that was found in the file. It stays until the file is replaced.
+    pub fn finding(&self) -> Option<Finding> {
+        lock(&self.damage).finding.clone()
+    }
+
+    /// Reads the whole file and checks it. Returns the first damage that was ever found.
+    pub fn verify(&self) -> Option<Finding> {
+        if let Err(finding) = Index::read(&*self.file, self.checksum) {
+            lock(&self.damage).finding.get_or_insert(finding);
+        }
+        let (all, lost): (Vec<usize>, _) = ((0..self.table.len()).collect(), self.lost());
+        let Ok(()) = self.read(&all, |record, bytes| {
+            // A failure of the disk may have passed.
+            if let Ok(bytes) = bytes
+                && lost.binary_search(&record).is_ok()
+            {
+                self.repair(record, bytes);
+            }
+            Ok::<(), Infallible>(())
+        });
+        self.finding()
+    }
+
+    /// Returns the numbers of the records that cannot be read.
+    pub(crate) fn lost(&self) -> Vec<usize> {
+        lock(&self.damage).lost.iter().copied().collect()
+    }
+
+    /// Takes the bytes of a lost record, if they are the right ones.
+    pub(crate) fn repair(&self, record: usize, bytes: &[u8]) -> bool {
+        let mut damage = lock(&self.damage);
+        let is_repaired = self.table[record].fits(bytes) && damage.lost.remove(&record);
+        if is_repaired {
+            damage.repaired.insert(record, bytes.into());
+        }
+        is_repaired
+    }
+
+    /// Reads one record after a failure, which may have been that of a neighbor, or a passing one.
+    pub(super) fn read_again(&self, record: usize) -> Result<Arc<[u8]>, Unreadable> {
+        if let Some(bytes) = lock(&self.damage).repaired.get(&record) {
+            return Ok(Arc::clone(bytes));
+        }
+        let entry = &self.table[record];
+        let (offset, mut bytes) = (entry.offset.into(), vec![0; entry.len as usize]);
+        let found = match self.file.read_at(offset, &mut bytes) {
+            Ok(()) if entry.fits(&bytes) => return Ok(bytes.into()),
+            Ok(()) => "other bytes".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        let expected = format!("a record of revision {}", entry.revision);
+        let mut damage = lock(&self.damage);
+        damage.finding.get_or_insert(Finding { offset, expected, found });
+        if !damage.repaired.contains_key(&record) {
+            damage.lost.insert(record);
+        }
+        Err(Unreadable(entry.change()))
+    }
+}

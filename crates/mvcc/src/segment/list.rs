@@ -1,0 +1,91 @@
+//! The segments in which a view finds its versions.
+
+use std::sync::{Arc, OnceLock};
+
+use super::Segment;
+use crate::revision::{Change, Revision};
+
+/// The segments at the time of a view, and those that were added since. The values of a view may be
+/// evicted after it was made, so it needs both. It keeps their files from being deleted.
+#[derive(Clone, Default)]
+pub(crate) struct Segments {
+    /// In the order of their changes, without overlaps.
+    list: Arc<[Arc<Segment>]>,
+    /// The last revision that the list is responsible for.
+    upto: Revision,
+    later: Arc<Later>,
+}
+
+/// The segments that the next save adds, before any cleaning.
+#[derive(Default)]
+struct Later(OnceLock<(Vec<Arc<Segment>>, Arc<Later>)>);
+
+impl Drop for Later {
+    /// Frees the chain in a loop. Recursion would overflow the stack.
+    fn drop(&mut self) {
+        let mut next = self.0.take();
+        while let Some(mut later) = next.and_then(|(_, later)| Arc::into_inner(later)) {
+            next = later.0.take();
+        }
+    }
+}
+
+/// Returns the position of the only segment that can have a change, and its record there.
+fn search(list: &[Arc<Segment>], change: Change) -> Option<(usize, usize)> {
+    let at = list.partition_point(|segment| segment.first() <= change).checked_sub(1)?;
+    Some((at, list[at].find(change)?))
+}
+
+impl Segments {
+    pub(crate) fn new(list: Vec<Arc<Segment>>, upto: Revision) -> Segments {
+        Segments { list: list.into(), upto, later: Arc::default() }
+    }
+
+    pub(crate) fn list(&self) -> &[Arc<Segment>] {
+        &self.list
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.list.is_empty() && self.later.0.get().is_none()
+    }
+
+    pub(crate) fn upto(&self) -> Revision {
+        self.upto
+    }
+
+    /// Returns the position of a change in the list: segment and record.
+    pub(crate) fn position(&self, change: Change) -> Option<(usize, usize)> {
+        if change.revision <= self.upto { search(&self.list, change) } else { None }
+    }
+
+    /// Returns the segment and the record of a change, if it was saved.
+    pub(crate) fn find(&self, change: Change) -> Option<(&Arc<Segment>, usize)> {
+        if let Some((at, record)) = self.position(change) {
+            return Some((&self.list[at], record));
+        }
+        self.added().find_map(|list| search(list, change).map(|(at, record)| (&list[at], record)))
+    }
+
+    fn added(&self) -> impl Iterator<Item = &Vec<Arc<Segment>>> {
+        let saves = std::iter::successors(self.later.0.get(), |(_, later)| later.0.get());
+        saves.map(|(added, _)| added)
+    }
+
+    /// Moves on to a new list, and lets all earlier views find the segments that a save has added.
+    pub(crate) fn advance(&mut self, next: Segments, added: Vec<Arc<Segment>>) {
+        let is_first = self.later.0.set((added, Arc::clone(&next.later))).is_ok();
+        assert!(is_first, "a store has two writers");
+        *self = next;
+    }
+
+    /// Returns all segments so far, for another store that has the versions up to a revision.
+    pub(crate) fn detach(&self, upto: Revision) -> Segments {
+        let mut list = self.list.to_vec();
+        for added in self.added().filter(|added| !added.is_empty()) {
+            // The first save of a store writes all versions again.
+            list.retain(|segment| segment.first() < added[0].first());
+            list.extend_from_slice(added);
+        }
+        Segments::new(list, upto)
+    }
+}

@@ -1,0 +1,263 @@
+//! Builds a store from versions that were written before. They are untrusted input.
+
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+use super::Store;
+use crate::key_range::KeyRange;
+use crate::meta::{Meta, Stored};
+use crate::retained::is_kept;
+use crate::revision::{Change, Revision};
+use crate::save::{Held, is_set};
+use crate::segment::{Index, SegmentFile};
+use crate::slot::Slot;
+use crate::tree::Tree;
+use crate::version::Version;
+use crate::view::View;
+
+const CONTRADICTION: &str = "a version contradicts the previous one";
+
+/// A store, and the latest versions of its keys that are attached to a lease, sorted by key.
+pub(crate) type Built = (Store, Vec<Version>);
+
+/// Builds a store from all versions that are kept, sorted by key and then by change.
+pub(crate) struct ByKey {
+    store: Store,
+    slots: Vec<Slot>,
+    /// The last version. It must be kept, given the one that follows.
+    last: Option<Meta>,
+    /// The versions from the compacted revision on.
+    log: Vec<(Slot, Stored)>,
+}
+
+/// Builds a store from segments, oldest first. All values are cold.
+pub(crate) struct ByChange {
+    store: Store,
+    #[expect(clippy::disallowed_types, reason = "the slots are sorted before they are used")]
+    slots: std::collections::HashSet<Keyed>,
+    held: Vec<Held>,
+    /// Versions that a compaction in progress had not dropped yet.
+    dead: Vec<Change>,
+}
+
+/// A slot that is compared and hashed like its key.
+struct Keyed(Slot);
+
+impl std::borrow::Borrow<[u8]> for Keyed {
+    fn borrow(&self) -> &[u8] {
+        self.0.key()
+    }
+}
+
+impl std::hash::Hash for Keyed {
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        self.0.key().hash(state);
+    }
+}
+
+impl PartialEq for Keyed {
+    fn eq(&self, other: &Keyed) -> bool {
+        self.0.key() == other.0.key()
+    }
+}
+
+impl Eq for Keyed {}
+
+impl Store {
+    /// Creates a store with the contents of a view, and no remembered hashes. It shares values and
+    /// segments, but takes time and memory for each version. Its first save writes everything.
+    pub fn copy_of(view: &View) -> Store {
+        let mut builder = ByKey::new(view.revision, view.compacted, view.digest);
+        for slot in view.slots(KeyRange::all()) {
+            let history: Vec<Stored> = view.history(slot, view.log.end()).collect();
+            for stored in history.into_iter().rev() {
+                builder.add(slot.key(), stored).expect("the versions of a view fit together");
+            }
+        }
+        // Only now, because values may have been evicted meanwhile.
+        builder.store.now.segments = view.segments.detach(view.revision);
+        builder.finish().expect("the versions of a view fit together").0
+    }
+
+    fn to_build(revision: Revision, compacted: Option<Revision>, digest: u64) -> Store {
+        Store::of(View { revision, compacted, digest, ..View::empty() })
+    }
+
+    fn check_revision(&self, version: &Meta) -> Result<(), &'static str> {
+        let revision = version.mod_revision();
+        let is_valid = Revision::FIRST < revision && revision <= self.now.revision;
+        if is_valid { Ok(()) } else { Err("a version has no key or an invalid revision") }
+    }
+
+    /// Returns whether a version has a row in the log.
+    fn is_logged(&self, version: &Meta) -> bool {
+        self.now.compacted <= Some(version.mod_revision())
+    }
+
+    /// Gives an empty slot the put that was in force at the compacted revision.
+    fn set_base(&mut self, slot: &Slot, base: Stored) {
+        self.now.live_bytes += base.meta.counted_bytes();
+        self.memory.on_resident(base.resident_bytes());
+        slot.lock().stored = base;
+    }
+
+    /// Builds the trees from all slots, sorted by key.
+    fn with_slots(mut self, slots: impl Iterator<Item = Slot>) -> Built {
+        let (mut deleted, mut leased) = (Vec::new(), Vec::new());
+        let live = Tree::from_sorted(slots.filter_map(|slot| {
+            let latest = slot.lock();
+            let (meta, is_absent) = (latest.stored.meta, latest.stored.is_absent());
+            if meta.lease().is_some() {
+                leased.push(self.now.version(&slot, latest.stored.clone()));
+            }
+            drop(latest);
+            if is_absent {
+                return None;
+            }
+            self.memory.slot_bytes += slot.index_bytes();
+            if meta.is_tombstone() {
+                deleted.push(slot);
+                return None;
+            }
+            Some(slot)
+        }));
+        (self.now.live, self.now.deleted) = (live, Tree::from_sorted(deleted));
+        // Nothing is left to drop, but the rows at the compacted revision must count as released.
+        self.compact_step(NonZeroUsize::MAX);
+        (self, leased)
+    }
+}
+
+impl ByKey {
+    pub(crate) fn new(revision: Revision, compacted: Option<Revision>, digest: u64) -> ByKey {
+        let store = Store::to_build(revision, compacted, digest);
+        ByKey { store, slots: Vec::new(), last: None, log: Vec::new() }
+    }
+
+    /// Adds the next version.
+    pub(crate) fn add(&mut self, key: &[u8], stored: Stored) -> Result<(), &'static str> {
+        let meta = stored.meta;
+        if key.is_empty() {
+            return Err("a version has no key or an invalid revision");
+        }
+        self.store.check_revision(&meta)?;
+        let last = self.slots.last().zip(self.last);
+        if last.is_some_and(|(slot, last)| (key, meta.change()) <= (slot.key(), last.change())) {
+            return Err("versions are out of order");
+        }
+        let before = last.filter(|(slot, _)| slot.key() == key).map(|(_, before)| before);
+        if !meta.may_follow(before.as_ref()) {
+            return Err(CONTRADICTION);
+        }
+        self.check_last(before.map(|_| meta.mod_revision()))?;
+        self.last = Some(meta);
+        if before.is_none() {
+            self.slots.push(Slot::new(key));
+        }
+        let slot = self.slots.last().expect("the key has a slot");
+        if self.store.is_logged(&meta) {
+            self.log.push((slot.clone(), stored));
+        } else {
+            self.store.set_base(slot, stored);
+        }
+        Ok(())
+    }
+
+    fn check_last(&self, superseded: Option<Revision>) -> Result<(), &'static str> {
+        match &self.last {
+            Some(last) if !is_kept(last, superseded, self.store.now.compacted) => {
+                Err("a version should have been compacted")
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    pub(crate) fn finish(mut self) -> Result<Built, &'static str> {
+        self.check_last(None)?;
+        self.log.sort_unstable_by_key(|(_, stored)| stored.meta.change());
+        if self.log.windows(2).any(|pair| pair[0].1.meta.change() == pair[1].1.meta.change()) {
+            return Err("two versions have the same change");
+        }
+        for (slot, stored) in self.log {
+            self.store.append(&slot, stored);
+        }
+        Ok(self.store.with_slots(self.slots.into_iter()))
+    }
+}
+
+impl ByChange {
+    pub(crate) fn new(revision: Revision, compacted: Option<Revision>, digest: u64) -> ByChange {
+        let (slots, held, dead) = Default::default();
+        ByChange { store: Store::to_build(revision, compacted, digest), slots, held, dead }
+    }
+
+    /// Adds the next segment, without the records that have a bit in `dead`.
+    pub(crate) fn add(
+        &mut self,
+        file: Arc<dyn SegmentFile>,
+        index: Index,
+        dead: &[u8],
+    ) -> Result<(), &'static str> {
+        let last = self.held.last().and_then(|held| held.segment.table().last());
+        let last = last.map(crate::segment::Entry::change);
+        let segment = index.open(file, |record, key, meta| {
+            if Some(meta.change()) <= last {
+                return Err("segments are out of order");
+            }
+            if is_set(dead, record) { Ok(()) } else { self.add_version(key, meta) }
+        })?;
+        let mut held = Held::new(Arc::new(segment));
+        if held.dead.len() != dead.len() {
+            return Err("the number of dead bits is wrong");
+        }
+        for record in (0..held.segment.table().len()).filter(|record| is_set(dead, *record)) {
+            held.kill(record);
+        }
+        self.held.push(held);
+        Ok(())
+    }
+
+    fn add_version(&mut self, key: &[u8], meta: Meta) -> Result<(), &'static str> {
+        self.store.check_revision(&meta)?;
+        let slot = match self.slots.get(key) {
+            Some(known) => known.0.clone(),
+            None => {
+                let slot = Slot::new(key);
+                self.slots.insert(Keyed(slot.clone()));
+                slot
+            }
+        };
+        let mut latest = slot.lock();
+        let before = (!latest.stored.is_absent()).then_some(latest.stored.meta);
+        if !meta.may_follow(before.as_ref()) {
+            return Err(CONTRADICTION);
+        }
+        if let Some(before) = before
+            && !is_kept(&before, Some(meta.mod_revision()), self.store.now.compacted)
+        {
+            latest.stored = Stored::ABSENT;
+            self.store.now.live_bytes -= before.counted_bytes();
+            self.dead.push(before.change());
+        }
+        drop(latest);
+        let stored = Stored { meta, body: None };
+        if self.store.is_logged(&meta) {
+            self.store.append(&slot, stored);
+        } else if meta.is_tombstone() {
+            self.dead.push(meta.change());
+        } else {
+            self.store.set_base(&slot, stored);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn finish(mut self) -> Built {
+        self.store.hold_loaded(self.held);
+        let Store { saving, now, .. } = &mut self.store;
+        let saving = saving.as_mut().expect("the store has just got its segments");
+        self.dead.iter().for_each(|change| saving.on_death(*change, &now.segments));
+        let mut slots: Vec<Slot> = self.slots.into_iter().map(|keyed| keyed.0).collect();
+        slots.sort_unstable_by(|a, b| a.key().cmp(b.key()));
+        self.store.with_slots(slots.into_iter())
+    }
+}

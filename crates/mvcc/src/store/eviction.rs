@@ -1,0 +1,162 @@
+//! Keeps the memory of a store within a budget, by dropping values that are in segments.
+//!
+//! First the bodies of the oldest rows go, down to a reserve for watchers. Then a sweep goes round
+//! the keys, and drops the latest values that were not read since it last came by.
+//!
+//! A value has up to three holders: its own row, and its slot or the row that superseded it. Its own
+//! row always lets go first. So each value is counted once, until its last holder drops it.
+
+use std::num::NonZeroUsize;
+
+use super::{Progress, Store};
+use crate::log::ROW_BYTES;
+use crate::segment::ENTRY_BYTES;
+
+/// The newest rows keep their values up to this fraction of the budget, and this number of bytes.
+const RESERVE_DIVISOR: usize = 8;
+const RESERVE_BYTES_MAX: usize = 64 << 20;
+
+/// What a store takes of memory and disk. It differs between members.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Footprint {
+    /// Memory that cannot be evicted, in bytes: keys, rows, and the tables of segments.
+    pub index_bytes: usize,
+    /// Memory of the resident values, in bytes.
+    pub value_bytes: usize,
+    /// Size of the versions that were written since the last save, in bytes; zero before the first.
+    pub unsaved_bytes: u64,
+    /// Number of segments.
+    pub segments: usize,
+    /// Approximate size of the segments, in bytes.
+    pub segment_bytes: u64,
+    /// The part of that which compactions have dropped.
+    pub dead_bytes: u64,
+}
+
+/// The counts and positions of eviction.
+pub(super) struct Memory {
+    pub(super) slot_bytes: usize,
+    /// Bytes of resident values, minus those that readers have added. It wraps around.
+    value_bytes: usize,
+    /// The first row whose bodies may still be evicted.
+    next_row: u64,
+    /// Bytes of the values that the rows from there on have written.
+    recent_bytes: usize,
+    /// The rank of the next key of the sweep.
+    next_key: usize,
+    /// Number of keys that the sweep has passed since anything could have become evictable.
+    fruitless: usize,
+    /// The bytes that readers had added at the last step.
+    kept_bytes: usize,
+}
+
+impl Memory {
+    pub(super) fn new(next_row: u64) -> Memory {
+        let [slot_bytes, value_bytes, recent_bytes, next_key, fruitless, kept_bytes] = [0; 6];
+        Memory { slot_bytes, value_bytes, next_row, recent_bytes, next_key, fruitless, kept_bytes }
+    }
+
+    pub(super) fn on_append(&mut self, bytes: usize) {
+        self.on_resident(bytes);
+        self.recent_bytes += bytes;
+    }
+
+    pub(super) fn on_resident(&mut self, bytes: usize) {
+        self.value_bytes = self.value_bytes.wrapping_add(bytes);
+    }
+
+    pub(super) fn on_freed(&mut self, bytes: usize) {
+        self.value_bytes = self.value_bytes.wrapping_sub(bytes);
+    }
+
+    /// Lets the sweep look at all keys again.
+    pub(super) fn on_saved(&mut self) {
+        self.fruitless = 0;
+    }
+
+    /// Moves past a row whose own value has this size, unless that has happened.
+    pub(super) fn pass(&mut self, row: u64, bytes: usize) {
+        if self.next_row <= row {
+            self.next_row = row + 1;
+            self.recent_bytes -= bytes;
+            self.fruitless = 0;
+        }
+    }
+}
+
+impl Store {
+    /// Returns what the store takes of memory and disk.
+    pub fn footprint(&self) -> Footprint {
+        if let Some(lent) = self.lent {
+            return lent;
+        }
+        let (disk, records) =
+            self.saving.as_ref().map(super::Saving::footprint).unwrap_or_default();
+        let rows_and_tables = self.now.log.len() * ROW_BYTES + records * ENTRY_BYTES;
+        Footprint {
+            index_bytes: self.memory.slot_bytes + self.hints.bytes() + rows_and_tables,
+            value_bytes: self.value_bytes(),
+            ..disk
+        }
+    }
+
+    fn value_bytes(&self) -> usize {
+        self.memory.value_bytes.wrapping_add(self.now.kept.bytes())
+    }
+
+    /// Evicts values until index and values fit into `budget` bytes, or nothing more can go. Looks
+    /// at up to `steps_max` rows and keys.
+    pub fn evict(&mut self, budget: usize, steps_max: NonZeroUsize) -> Progress {
+        if self.saving.is_none() {
+            return Progress::Finished;
+        }
+        let kept_bytes = self.now.kept.bytes();
+        if std::mem::replace(&mut self.memory.kept_bytes, kept_bytes) != kept_bytes {
+            self.memory.fruitless = 0;
+        }
+        let values_max = budget.saturating_sub(self.footprint().index_bytes);
+        let reserve = (budget / RESERVE_DIVISOR).min(RESERVE_BYTES_MAX);
+        for _ in 0..steps_max.get() {
+            let has_moved = values_max < self.value_bytes()
+                && ((reserve < self.memory.recent_bytes && self.evict_row()) || self.sweep_key());
+            if !has_moved {
+                return Progress::Finished;
+            }
+        }
+        Progress::Unfinished
+    }
+
+    /// Drops the bodies of the next row. Returns false if they are not saved.
+    fn evict_row(&mut self) -> bool {
+        let at = self.memory.next_row;
+        let mut row = self.now.log.row(at);
+        if !self.is_saved(row.own.meta.mod_revision()) {
+            return false;
+        }
+        self.memory.pass(at, row.own.resident_bytes());
+        self.memory.on_freed(row.before.resident_bytes());
+        (row.own.body, row.before.body) = (None, None);
+        true
+    }
+
+    /// Looks at the next key. Returns false if two whole rounds have found nothing.
+    fn sweep_key(&mut self) -> bool {
+        let keys = self.now.live.len();
+        if 2 * keys <= self.memory.fruitless {
+            return false;
+        }
+        let rank = self.memory.next_key % keys;
+        self.memory.next_key = rank + 1;
+        self.memory.fruitless += 1;
+        let mut latest = self.now.live.nth(rank).expect("the rank is below the length").lock();
+        let is_evictable = latest.stored.body.is_some()
+            && latest.row < self.memory.next_row
+            && Some(latest.stored.meta.mod_revision()) <= self.saved_upto();
+        if is_evictable && !std::mem::take(&mut latest.is_used) {
+            self.memory.on_freed(latest.stored.resident_bytes());
+            self.memory.fruitless = 0;
+            latest.stored.body = None;
+        }
+        true
+    }
+}

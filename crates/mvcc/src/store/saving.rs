@@ -1,0 +1,162 @@
+//! What a store knows of its segments: what is saved, which records are dead, and which are lost.
+
+use std::sync::Arc;
+
+use super::{Footprint, Store};
+use crate::log::Tail;
+use crate::meta::Meta;
+use crate::revision::{Change, Revision};
+use crate::save::{Held, Save, Saved, choose};
+use crate::segment::Segments;
+
+/// The segments of a store, and what the next save has to write.
+pub(super) struct Saving {
+    /// In the order of the view's list. It and `unsaved` are empty until the first save has ended.
+    held: Vec<Held>,
+    /// The first row that is not saved.
+    unsaved: Option<Tail>,
+    /// Rows up to this revision may have versions that were dead before a save could write them.
+    skipped_upto: Revision,
+    /// The versions that have died and are not saved. During a save also all others that die.
+    died: Vec<Change>,
+    /// During a save: the length of `died` and the unsaved bytes when it began.
+    begun: Option<(usize, u64)>,
+    disk: Footprint,
+    records: usize,
+}
+
+impl Saving {
+    fn new() -> Saving {
+        let (held, unsaved, skipped_upto, died, begun, disk, records) = Default::default();
+        Saving { held, unsaved, skipped_upto, died, begun, disk, records }
+    }
+
+    /// Returns the sizes on the disk, and the number of records.
+    pub(super) fn footprint(&self) -> (Footprint, usize) {
+        (self.disk, self.records)
+    }
+
+    pub(super) fn on_append(&mut self, version: &Meta) {
+        self.disk.unsaved_bytes += version.counted_bytes() as u64;
+    }
+
+    pub(super) fn on_death(&mut self, change: Change, segments: &Segments) {
+        if self.unsaved.is_some() {
+            self.kill(change, segments);
+        }
+        if self.begun.is_some() || segments.upto() < change.revision {
+            self.died.push(change);
+        }
+    }
+
+    fn kill(&mut self, change: Change, segments: &Segments) {
+        if let Some((at, record)) = segments.position(change) {
+            self.disk.dead_bytes += self.held[at].kill(record);
+        }
+    }
+
+    /// Takes the segments that hold everything before a row.
+    fn hold(&mut self, held: Vec<Held>, unsaved: Tail) {
+        self.disk.segments = held.len();
+        self.disk.segment_bytes = held.iter().map(|held| held.bytes).sum();
+        self.disk.dead_bytes = held.iter().map(|held| held.dead_bytes).sum();
+        self.records = held.iter().map(|held| held.segment.table().len()).sum();
+        (self.held, self.unsaved) = (held, Some(unsaved));
+    }
+}
+
+fn list_of(held: &[Held], upto: Revision) -> Segments {
+    Segments::new(held.iter().map(|held| Arc::clone(&held.segment)).collect(), upto)
+}
+
+impl Store {
+    /// Begins a save, which writes all versions the first time, and afterwards the new ones. A
+    /// segment is complete when it has `segment_bytes` bytes. Only one save may be in progress.
+    pub fn begin_save(&mut self, segment_bytes: u64) -> Save {
+        self.assert_writable();
+        let saving = self.saving.get_or_insert_with(Saving::new);
+        let begun = saving.begun.replace((saving.died.len(), saving.disk.unsaved_bytes));
+        assert!(begun.is_none(), "a save is in progress");
+        let mut save = self.plan_save(segment_bytes);
+        save.cleaned = choose(&save.held, segment_bytes);
+        save
+    }
+
+    /// Returns a save for another member, which cleans nothing and does not come back to this store.
+    /// `None` before the first save has ended, and while the store is lent.
+    pub fn save_for_peer(&self, segment_bytes: u64) -> Option<Save> {
+        self.saved_upto().map(|_| self.plan_save(segment_bytes))
+    }
+
+    fn plan_save(&self, segment_bytes: u64) -> Save {
+        let saving = self.saving.as_ref().expect("a save has begun");
+        let held = saving.held.iter().filter(|held| held.live_bytes() > 0).cloned().collect();
+        let unsaved = saving.unsaved.clone().map(|from| (from, saving.died.clone()));
+        Save { view: self.view(), held, cleaned: 0..0, unsaved, segment_bytes }
+    }
+
+    /// Ends a save, whose versions may then be evicted. `saved` is `None` if it has failed. The
+    /// result of a save that another store has begun is ignored.
+    pub fn end_save(&mut self, saved: Option<&Saved>) {
+        self.assert_writable();
+        let Some(saving) = &mut self.saving else { return };
+        let Some((died_before, bytes)) = saving.begun.take() else { return };
+        let segments = &mut self.now.segments;
+        if let Some(Saved { view, held, added }) =
+            saved.filter(|it| it.view.kept.is_same(&self.now.kept))
+        {
+            let compacted = view.compacted.unwrap_or_default();
+            if saving.unsaved.is_none() || segments.upto() < compacted {
+                saving.skipped_upto = compacted;
+            }
+            segments.advance(list_of(held, view.revision), added.clone());
+            saving.hold(held.clone(), view.log.tail().clone());
+            saving.disk.unsaved_bytes -= bytes;
+            for at in died_before..saving.died.len() {
+                saving.kill(saving.died[at], segments);
+            }
+            self.memory.on_saved();
+        }
+        saving.died.retain(|change| segments.upto() < change.revision);
+        if saving.unsaved.is_none() {
+            self.saving = None;
+        }
+    }
+
+    /// Returns whether a save would free space or replace a damaged file, even without new versions.
+    pub fn is_cleaning_due(&self, segment_bytes: u64) -> bool {
+        self.saving.as_ref().is_some_and(|Saving { held, .. }| {
+            held.iter().any(|held| held.live_bytes() == 0)
+                || !choose(held, segment_bytes).is_empty()
+        })
+    }
+
+    /// Returns the changes that are needed but cannot be read from their segments, in order.
+    pub fn lost(&self) -> Vec<Change> {
+        let held = self.saving.iter().flat_map(|saving| &saving.held);
+        let of = |held: &Held| {
+            let table = held.segment.table();
+            held.lost().into_iter().map(|record| table[record].change()).collect::<Vec<_>>()
+        };
+        held.flat_map(of).collect()
+    }
+
+    /// Makes segments that were just loaded the store's own.
+    pub(super) fn hold_loaded(&mut self, held: Vec<Held>) {
+        self.now.segments = list_of(&held, self.now.revision);
+        self.saving.insert(Saving::new()).hold(held, self.now.log.tail().clone());
+        self.memory.pass(self.now.log.end() - 1, 0);
+    }
+
+    /// Returns the last revision that is saved; `None` before the first save has ended.
+    pub(super) fn saved_upto(&self) -> Option<Revision> {
+        self.saving.as_ref()?.unsaved.as_ref().map(|_| self.now.segments.upto())
+    }
+
+    /// Returns whether both versions of each row of a revision were written to segments. Every view
+    /// that can read them then finds them there.
+    pub(super) fn is_saved(&self, revision: Revision) -> bool {
+        Some(revision) <= self.saved_upto()
+            && self.saving.as_ref().is_some_and(|saving| saving.skipped_upto < revision)
+    }
+}

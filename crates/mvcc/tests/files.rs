@@ -1,0 +1,61 @@
+//! Segments in memory, which a test can damage.
+
+use std::io;
+use std::sync::{Arc, Mutex};
+
+use mvcc::{LoadError, Loader, Saved, SegmentFile, SegmentFiles, SegmentSink, Store, Unreadable};
+
+#[derive(Debug)]
+pub(crate) struct File(pub(crate) Mutex<Vec<u8>>);
+
+/// All files that were written, oldest first.
+#[derive(Default)]
+pub(crate) struct Files {
+    pending: Vec<u8>,
+    pub(crate) written: Vec<(u64, Arc<File>)>,
+}
+
+impl SegmentFile for File {
+    fn size(&self) -> u64 {
+        self.0.lock().unwrap().len() as u64
+    }
+
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        let (bytes, offset) = (self.0.lock().unwrap(), usize::try_from(offset).unwrap());
+        let found = bytes.get(offset..offset + buffer.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
+        buffer.copy_from_slice(found);
+        Ok(())
+    }
+}
+
+impl SegmentSink for Files {
+    type Error = Unreadable;
+
+    fn write(&mut self, bytes: &[u8]) -> Result<(), Unreadable> {
+        self.pending.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    fn finish(&mut self, checksum: u64) -> Result<Arc<dyn SegmentFile>, Unreadable> {
+        let file = Arc::new(File(Mutex::new(std::mem::take(&mut self.pending))));
+        self.written.push((checksum, Arc::clone(&file)));
+        Ok(file)
+    }
+}
+
+impl Files {
+    /// Saves a store at once.
+    pub(crate) fn save(&mut self, store: &mut Store, segment_bytes: u64) -> Saved {
+        let saved = store.begin_save(segment_bytes).run(self).unwrap();
+        store.end_save(Some(&saved));
+        saved
+    }
+}
+
+/// Loads a store from only the segments that a save names.
+pub(crate) fn load(saved: &Saved) -> Result<Store, LoadError> {
+    let files = saved.segments().map(|segment| (segment.checksum(), Arc::clone(segment.file())));
+    let mut loader = Loader::with_segments(files.collect::<SegmentFiles>());
+    saved.chunks().iter().try_for_each(|chunk| loader.push(chunk))?;
+    loader.finish()
+}

@@ -1,0 +1,137 @@
+//! Segments: space, memory, damage and repair.
+
+use std::num::NonZeroUsize;
+
+use mvcc::{Changes, KeyRange, LoadError, Progress, Revision, Store, Unreadable};
+
+use crate::contract::{delete, put};
+use crate::files::{Files, load};
+
+const SEGMENT_BYTES: u64 = 20_000;
+
+fn value(number: usize) -> String {
+    format!("{number:1000}")
+}
+
+fn evict(store: &mut Store, budget: usize) {
+    while store.evict(budget, NonZeroUsize::MAX) == Progress::Unfinished {}
+}
+
+#[test]
+fn memory_and_space_stay_bounded_while_keys_are_overwritten() {
+    let (mut store, mut files) = (Store::new(), Files::default());
+    for number in 0..20_000 {
+        // A few keys stay, so that no segment dies as a whole.
+        let key = if number % 50 == 0 { number / 50 % 200 } else { 200 + number % 100 };
+        let revision = put(&mut store, &key.to_string(), &value(number));
+        if number % 100 == 99 {
+            store.compact(Revision(revision.0 - 50)).unwrap();
+            store.compact_step(NonZeroUsize::MAX);
+        }
+        if SEGMENT_BYTES <= store.footprint().unsaved_bytes || number == 0 {
+            files.save(&mut store, SEGMENT_BYTES);
+            while store.is_cleaning_due(SEGMENT_BYTES) {
+                files.save(&mut store, SEGMENT_BYTES);
+            }
+            evict(&mut store, 150_000);
+            let footprint = store.footprint();
+            assert!(footprint.index_bytes + footprint.value_bytes <= 150_000, "{footprint:?}");
+            assert!(3 * footprint.dead_bytes <= footprint.segment_bytes, "{footprint:?}");
+            assert!(footprint.segments <= 60, "{footprint:?}");
+        }
+    }
+    assert_eq!(store.now().get(b"0").unwrap().load().unwrap().value(), value(10_000).as_bytes());
+}
+
+#[test]
+fn put_stays_dead_when_its_tombstone_is_cleaned_away_first() {
+    let (mut store, mut files) = (Store::new(), Files::default());
+    (0..15).for_each(|number| _ = put(&mut store, &number.to_string(), &value(number)));
+    files.save(&mut store, SEGMENT_BYTES);
+    delete(&mut store, "7");
+    files.save(&mut store, SEGMENT_BYTES);
+    let revision = put(&mut store, "later", "");
+    store.compact(revision).unwrap();
+    store.compact_step(NonZeroUsize::MAX);
+    let saved = files.save(&mut store, SEGMENT_BYTES);
+    let checksums: Vec<u64> = saved.segments().map(|segment| segment.checksum()).collect();
+    assert_eq!(checksums, [files.written[0].0, files.written[2].0]);
+    assert_eq!(load(&saved).unwrap().now().get(b"7"), None);
+}
+
+#[test]
+fn value_that_was_read_outlasts_those_that_were_not() {
+    let (mut store, mut files) = (Store::new(), Files::default());
+    (0..100).for_each(|number| _ = put(&mut store, &number.to_string(), &value(number)));
+    files.save(&mut store, SEGMENT_BYTES);
+    assert!(store.now().get(b"0").is_some());
+    evict(&mut store, 80_000);
+    assert_eq!([b"0", b"1"].map(|key| store.now().get(key).unwrap().is_cold()), [false, true]);
+}
+
+#[test]
+fn every_damaged_byte_is_found_and_no_wrong_value_is_read() {
+    let (mut store, mut files) = (Store::new(), Files::default());
+    put(&mut store, "a", "1");
+    put(&mut store, "b", "2");
+    delete(&mut store, "a");
+    let saved = files.save(&mut store, SEGMENT_BYTES);
+    let file = &files.written[0].1.0;
+    let len = file.lock().unwrap().len();
+    for at in 0..len {
+        file.lock().unwrap()[at] ^= 0x10;
+        match load(&saved) {
+            Ok(loaded) => {
+                let found = loaded.now().get(b"b").unwrap().load();
+                assert!(found.is_err() || found.unwrap().value() == b"2", "byte {at}");
+                assert!(loaded.now().segments()[0].verify().is_some(), "byte {at}");
+            }
+            Err(error) => assert!(matches!(error, LoadError::SegmentDamaged(..)), "{error}"),
+        }
+        file.lock().unwrap()[at] ^= 0x10;
+    }
+    assert_eq!(load(&saved).unwrap().now().segments()[0].verify(), None);
+}
+
+#[test]
+fn lost_record_is_repaired_with_the_right_bytes_only_and_its_file_is_replaced() {
+    let (mut peer, mut files) = (Store::new(), Files::default());
+    put(&mut peer, "a", "the value");
+    put(&mut peer, "b", "2");
+    let mut store = load(&files.save(&mut peer, SEGMENT_BYTES)).unwrap();
+    files.written[0].1.0.lock().unwrap()[30] ^= 1;
+    let version = store.now().get(b"a").unwrap();
+    assert_eq!(version.load(), Err(Unreadable(version.change())));
+    assert_eq!(store.lost(), [version.change()]);
+    assert_eq!(store.now().hash_kv(None), peer.now().hash_kv(None), "it needs no values");
+    assert!(!store.is_cleaning_due(SEGMENT_BYTES));
+
+    let changes = Changes::of(peer.view());
+    let [right, wrong] = [0, 1].map(|at| changes.iter_from(at).next().unwrap().load().unwrap());
+    assert_eq!(changes.find(version.change()), Some(right.clone().into()));
+    assert!(!store.now().repair(version.change(), wrong.record()));
+    assert!(store.now().repair(version.change(), right.record()));
+    assert_eq!((version.load(), store.lost()), (Ok(right.clone()), Vec::new()));
+    assert!(store.is_cleaning_due(SEGMENT_BYTES));
+    let again = load(&files.save(&mut store, SEGMENT_BYTES)).unwrap();
+    assert_eq!(again.now().segments()[0].verify(), None);
+    assert_eq!(again.now().get(b"a").unwrap().load(), Ok(right));
+}
+
+#[test]
+fn old_view_reads_what_was_evicted_and_cleaned_away_after_it() {
+    let (mut store, mut files) = (Store::new(), Files::default());
+    files.save(&mut store, SEGMENT_BYTES);
+    (0..50).for_each(|number| _ = put(&mut store, &number.to_string(), &value(number)));
+    let view = store.view();
+    files.save(&mut store, SEGMENT_BYTES);
+    store.write().delete(KeyRange::all());
+    files.save(&mut store, SEGMENT_BYTES);
+    put(&mut store, "later", "");
+    store.drop_history();
+    files.save(&mut store, SEGMENT_BYTES);
+    assert_eq!(store.footprint().segments, 1);
+    let version = view.get(b"7").unwrap();
+    assert!(version.is_cold());
+    assert_eq!(version.load().unwrap().value(), value(7).as_bytes());
+}
