@@ -1,20 +1,25 @@
 //! Maps the errors of the replica and the store to the errors that clients receive.
 
 use etcd_api::Refusal;
-use mvcc::ReadError;
+use mvcc::{ReadError, Unreadable};
 use replica::{MembershipRefusal, Resource, TransferRefusal, Unavailable};
 use store::Rejection;
 use tonic::Status;
 
 /// An error that has a counterpart in etcd's API.
-pub trait IntoRefusal {
+pub trait IntoRefusal: Sized {
     /// Returns the error that the client receives.
     fn into_refusal(self) -> Refusal;
+
+    /// Returns the code of that error, with a text that may be more exact.
+    fn into_status(self) -> Status {
+        self.into_refusal().into()
+    }
 }
 
 /// Converts an error to a gRPC status.
 pub fn refused(why: impl IntoRefusal) -> Status {
-    Status::from(why.into_refusal())
+    why.into_status()
 }
 
 impl IntoRefusal for Refusal {
@@ -40,7 +45,7 @@ impl IntoRefusal for Rejection {
             Rejection::LeaseTtlTooLarge => Refusal::LeaseTtlTooLarge,
             Rejection::NoSpace => Refusal::NoSpace,
             Rejection::Corrupt => Refusal::Corrupt,
-            Rejection::Unreadable(_) => Refusal::Timeout,
+            Rejection::Unreadable(lost) => lost.into_refusal(),
             Rejection::MemberNotFound => Refusal::MemberNotFound,
             Rejection::PeerUrlExists => Refusal::PeerUrlExists,
             Rejection::DowngradeInProgress => Refusal::DowngradeInProgress,
@@ -64,14 +69,31 @@ impl IntoRefusal for Rejection {
             Rejection::RootRoleNotGranted => Refusal::RootRoleNotGranted,
         }
     }
+
+    fn into_status(self) -> Status {
+        let Rejection::Unreadable(lost) = self else { return self.into_refusal().into() };
+        lost.into_status()
+    }
 }
 
 impl IntoRefusal for ReadError {
     fn into_refusal(self) -> Refusal {
-        match self {
-            ReadError::Compacted(_) => Refusal::Compacted,
-            ReadError::Future(_) => Refusal::FutureRevision,
-        }
+        Rejection::from(self).into_refusal()
+    }
+
+    fn into_status(self) -> Status {
+        Rejection::from(self).into_status()
+    }
+}
+
+/// etcd has no such error. After this code, its clients try another member.
+impl IntoRefusal for Unreadable {
+    fn into_refusal(self) -> Refusal {
+        Refusal::Timeout
+    }
+
+    fn into_status(self) -> Status {
+        Status::unavailable(format!("holdfast: {self} of this member: ask another member"))
     }
 }
 

@@ -163,6 +163,7 @@ fn options(config: &Config, dir: &Path, member_id: u64) -> Options {
         tick_millis,
         segment_bytes: segment_bytes(command_bytes_max),
         snapshot_log_bytes_min: config.storage.snapshot_log_bytes_min,
+        storage: replica::Storage::new(None, usize::MAX, tick_millis),
         executed_keys_max: EXECUTED_KEYS_MAX,
         command_bytes_max,
         quota_bytes: Some(config.limits.quota_bytes).filter(|bytes| *bytes > 0),

@@ -149,7 +149,8 @@ fn without_leader() -> Status {
 }
 
 fn answer(header: Header, leader: &Version) -> api::LeaderResponse {
-    let kv = KeyValue::decode(leader.encoded().bytes()).expect("the store encodes versions so");
+    let kv = KeyValue::decode(leader.encoded().expect("nothing is evicted yet"))
+        .expect("the store encodes versions so");
     api::LeaderResponse { header: Some(header.message()), kv: Some(kv) }
 }
 
@@ -208,7 +209,7 @@ impl Observer {
             // Values that were compacted are passed over.
             let Ok(found) = published.view.events(*from, &filter, &ONE) else { break };
             *from = found.next;
-            match found.events.first().map(|event| event.version) {
+            match found.events.first().map(|event| &event.version) {
                 Some(version) if version.is_tombstone() => break,
                 Some(version) => return Ok(Observation::Leader(answer(header, version))),
                 None if found.next < next_revision => {}

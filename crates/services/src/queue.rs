@@ -131,7 +131,7 @@ impl Queues {
         if let Some(OperationResponse::Range(found)) = response.responses.into_iter().next() {
             let version = found.versions.first().unwrap_or_else(|| unexpected());
             place.created = version.create_revision();
-            place.is_outdated = version.value().bytes() != value;
+            place.is_outdated = version.value() != Some(&value);
         }
         Ok(place)
     }

@@ -39,7 +39,7 @@ pub(crate) fn restored_cluster_id(founded: u64, snapshot_hash: &[u8; 32]) -> u64
 /// with the same state, whichever files they have read.
 #[must_use]
 pub(crate) fn restored_hash(state: &StateMachine, passed_over: u64, history: History) -> [u8; 32] {
-    let mut first = state.clone();
+    let mut first = state.snapshot().into_state_machine();
     first.forget_source();
     first.reset_for_new_cluster(passed_over, history);
     Sha256::digest(first.digest().to_le_bytes()).into()

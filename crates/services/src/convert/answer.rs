@@ -51,7 +51,7 @@ impl KeyForm {
     /// Returns the bytes to send, if the store holds them in this form.
     fn stored(self, version: &Version) -> Option<&[u8]> {
         match self {
-            KeyForm::Whole => Some(version.encoded().bytes()),
+            KeyForm::Whole => Some(version.encoded().expect("nothing is evicted yet")),
             KeyForm::KeyOnly => Some(version.encoded_key_only()),
             KeyForm::KeyAndLease => None,
         }

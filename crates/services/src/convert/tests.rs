@@ -29,11 +29,11 @@ fn versions() -> Vec<Version> {
     }
     let view = store.view();
     let all = view.range(&mvcc::RangeRequest::of(KeyRange::all())).unwrap();
-    all.versions.into_iter().cloned().collect()
+    all.versions
 }
 
 fn messages() -> Vec<KeyValue> {
-    let decode = |version: &Version| KeyValue::decode(version.encoded().bytes()).unwrap();
+    let decode = |version: &Version| KeyValue::decode(version.load().unwrap().encoded()).unwrap();
     versions().iter().map(decode).collect()
 }
 
@@ -82,7 +82,8 @@ fn large_versions() -> Vec<Version> {
     for (number, len) in (0..100_u8).zip([10, 3_000, 9_000, 40_000].into_iter().cycle()) {
         transaction.put(&[b'k', number], &vec![number; len], Some(i64::from(number)));
     }
-    transaction.commit().events
+    transaction.commit();
+    store.now().range(&mvcc::RangeRequest::of(KeyRange::all())).unwrap().versions
 }
 
 #[test]

@@ -22,14 +22,14 @@ const VERSIONS_MAX: usize = 20;
 const VALUE_BYTES_MAX: usize = 2 << 10;
 
 /// Returns the first key of a span, and the number of its keys.
-fn first<'v>(view: &'v View, span: &Span) -> Option<(&'v Version, usize)> {
+fn first(view: &View, span: &Span) -> Option<(Version, usize)> {
     let keys = match &span.end {
         Some(end) => KeyRange::Between(&span.start, end),
         None => KeyRange::From(&span.start),
     };
     let request = RangeRequest { limit: Some(NonZeroUsize::MIN), ..RangeRequest::of(keys) };
     let found = view.range(&request).expect("the current revision can be read");
-    Some((found.versions.first()?, found.count))
+    Some((found.versions.into_iter().next()?, found.count))
 }
 
 /// Returns the row for the first key of a span, and where the keys after that row begin.
@@ -40,7 +40,7 @@ fn row(view: &View, span: &Span, prefix_len: usize) -> Option<(api::KeyRow, Opti
         let row = api::KeyRow {
             key: Bytes::copy_from_slice(key),
             keys: 0,
-            value_bytes: version.value().bytes().len() as u64,
+            value_bytes: version.value_len() as u64,
             mod_revision: version.mod_revision().0,
         };
         return Some((row, Span::of_request(key, &[]).end));
@@ -89,7 +89,7 @@ pub(super) fn history(view: &View, request: &api::HistoryRequest) -> api::Histor
         if request.whole { (1, usize::MAX) } else { (VERSIONS_MAX, VALUE_BYTES_MAX) };
     let mut older = view.versions(&request.key, upto.min(view.revision()));
     let versions = older.by_ref().take(len).map(|version| {
-        let value = version.value().bytes();
+        let value = version.value().expect("nothing is evicted yet");
         api::KeyVersion {
             revision: version.mod_revision().0,
             version: version.version(),

@@ -179,16 +179,16 @@ fn prepare(
             more,
         });
     }
-    let found = store::range_borrowed(&view, None, &range)?;
+    let found = store::range(&view, None, &range)?;
     let form = KeyForm::of(range.keys_only, range.target);
-    let fields_len = fields_len(form, found.versions.iter().copied());
+    let fields_len = fields_len(form, &found.versions);
     let (more, versions_len) = (found.more, found.versions.len());
     let answer = RangeAnswer {
         header: Some(header),
         versions: Vec::new(),
         form,
         more,
-        count: found.count as u64,
+        count: found.count.cast_unsigned(),
     };
     let (len, pieces) = answer.fetch(fields_len, Fetch::new(view, range, versions_len));
     Ok(Prepared { len, pieces, held_bytes: 0, more })

@@ -148,7 +148,7 @@ impl Iterator for SnapshotParts {
         while self.buffer.len() < PART_BYTES
             && let Some(page) = self.pages.next()
         {
-            self.buffer.extend_from_slice(&page);
+            self.buffer.extend_from_slice(&page.expect("nothing is evicted yet"));
         }
         if self.buffer.is_empty() {
             self.stage = Stage::Digest;

@@ -106,7 +106,10 @@ async fn snapshot_is_whole_and_signed() {
     assert_eq!(Sha256::digest(snapshot)[..], *digest);
     let raft::EntryId { index, term } = member.handle.published().applied;
     let stored = member.handle.snapshot().await.unwrap();
-    let expected = store::EtcdFile::new(&stored, index.0, term.0).collect::<Vec<_>>().concat();
+    let expected = store::EtcdFile::new(&stored, index.0, term.0)
+        .map(Result::unwrap)
+        .collect::<Vec<_>>()
+        .concat();
     assert!(snapshot == expected, "it is not etcd's file");
     let mut left = snapshot.len();
     for part in &parts[..parts.len() - 1] {

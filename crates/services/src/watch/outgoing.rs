@@ -219,15 +219,19 @@ impl Message {
 
 impl Shown<'_> {
     fn encoded_len(&self) -> usize {
-        let len = |version: &Version| wire::field_len(version.encoded().bytes().len());
+        let len = |version: &Version| wire::field_len(version.encoded_len());
         wire::number_len(self.event_type()) + len(self.version) + self.previous.map_or(0, len)
     }
 
     fn encode(&self, buffer: &mut dyn BufMut) {
         wire::put_number(buffer, EVENT_TYPE, self.event_type());
-        wire::put_bytes(buffer, EVENT_KV, self.version.encoded().bytes());
+        wire::put_bytes(buffer, EVENT_KV, self.version.encoded().expect("nothing is evicted yet"));
         if let Some(previous) = self.previous {
-            wire::put_bytes(buffer, EVENT_PREV_KV, previous.encoded().bytes());
+            wire::put_bytes(
+                buffer,
+                EVENT_PREV_KV,
+                previous.encoded().expect("nothing is evicted yet"),
+            );
         }
     }
 
@@ -281,7 +285,8 @@ mod tests {
         for number in 1..=3 {
             let mut transaction = store.write();
             transaction.put(b"k", &[b'0', number], None);
-            let version = &transaction.commit().events[0];
+            transaction.commit();
+            let version = &store.get(b"k").unwrap();
             let header = HEADER.at(version.mod_revision());
             let message = messages(header, &[Shown { version, previous: None }], None).remove(0);
             let Some(waiting) = &mut outgoing else {
@@ -309,10 +314,18 @@ mod tests {
         for number in 0..10 {
             transaction.put(&[b'k', number], &[0; 100], None);
         }
-        let mut events = transaction.commit().events;
+        transaction.commit();
         let mut transaction = store.write();
         transaction.delete(KeyRange::Single(&[b'k', 0]));
-        events.extend(transaction.commit().events);
+        transaction.commit();
+        let all = mvcc::EventFilter {
+            keys: KeyRange::all(),
+            kind: None,
+            previous: mvcc::Previous::Unwanted,
+        };
+        let limits = mvcc::EventLimits { events_max: 99, bytes_max: usize::MAX, changes_max: 99 };
+        let events = store.now().events(Revision::FIRST, &all, &limits).unwrap().events;
+        let events: Vec<_> = events.into_iter().map(|event| event.version).collect();
         let shown: Vec<_> =
             events.iter().map(|version| Shown { version, previous: events.first() }).collect();
         for (divide_at, parts) in [(None, 1), (Some(100_000), 1), (Some(800), 4), (Some(1), 11)] {

@@ -22,9 +22,9 @@ pub(super) struct Slice<'v> {
 
 #[derive(Debug)]
 struct Change<'v> {
-    version: &'v Version,
+    event: &'v Event,
     /// The previous version. Looked up when it is first needed.
-    previous: OnceCell<Option<&'v Version>>,
+    previous: OnceCell<Option<Version>>,
 }
 
 #[derive(Debug)]
@@ -37,10 +37,9 @@ struct Known {
 
 impl<'v> Slice<'v> {
     /// Creates a slice from the events before a revision.
-    pub(super) fn before(view: &'v View, end: Revision, events: &[Event<'v>]) -> Slice<'v> {
+    pub(super) fn before(view: &'v View, end: Revision, events: &'v [Event]) -> Slice<'v> {
         let len = events.partition_point(|event| event.version.mod_revision() < end);
-        let change =
-            |event: &Event<'v>| Change { version: event.version, previous: OnceCell::new() };
+        let change = |event| Change { event, previous: OnceCell::new() };
         Slice { view, changes: events[..len].iter().map(change).collect(), known: Vec::new() }
     }
 
@@ -50,7 +49,7 @@ impl<'v> Slice<'v> {
 
     /// Returns the changes with their numbers.
     pub(super) fn numbered(&self) -> impl Iterator<Item = (u32, &'v Version)> {
-        (0..).zip(self.changes.iter().map(|change| change.version))
+        (0..).zip(self.changes.iter().map(|change| &change.event.version))
     }
 
     /// Encodes the changes with these numbers, once for all subscriptions that want the same.
@@ -81,21 +80,14 @@ impl<'v> Slice<'v> {
         messages
     }
 
-    fn shown(&self, number: u32, previous: Previous) -> Shown<'v> {
+    fn shown(&self, number: u32, previous: Previous) -> Shown<'_> {
         let change = &self.changes[number as usize];
         let previous = match previous {
             Previous::Unwanted => None,
-            Previous::Wanted => *change.previous.get_or_init(|| before(self.view, change.version)),
+            Previous::Wanted => {
+                change.previous.get_or_init(|| self.view.before(change.event)).as_ref()
+            }
         };
-        Shown { version: change.version, previous }
+        Shown { version: &change.event.version, previous }
     }
-}
-
-/// Returns the version of a key before a change. `None` if the key did not exist, or that version
-/// was compacted.
-fn before<'v>(view: &'v View, version: &Version) -> Option<&'v Version> {
-    if version.create_revision() == version.mod_revision() {
-        return None;
-    }
-    view.get_at(version.key(), Revision(version.mod_revision().0 - 1)).ok().flatten()
 }

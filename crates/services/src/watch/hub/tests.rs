@@ -68,7 +68,7 @@ struct World {
 }
 
 fn key_value(version: &Version) -> KeyValue {
-    KeyValue::decode(version.encoded().bytes()).unwrap()
+    KeyValue::decode(version.load().unwrap().encoded()).unwrap()
 }
 
 /// Returns whether a watch wants a change, by etcd's rules.
@@ -168,7 +168,7 @@ impl World {
                 if !keys.insert(key) {
                     continue;
                 }
-                before.insert(key.to_vec(), transaction.now().get(&key).cloned());
+                before.insert(key.to_vec(), transaction.now().get(&key));
                 if self.rng.one_in(3) {
                     transaction.delete(KeyRange::Single(&key));
                 } else {
@@ -176,7 +176,18 @@ impl World {
                     transaction.put(&key, &vec![b'x'; len], None);
                 }
             }
-            for version in transaction.commit().events {
+            let revision = transaction.commit();
+            let all = mvcc::EventFilter {
+                keys: KeyRange::all(),
+                kind: None,
+                previous: mvcc::Previous::Unwanted,
+            };
+            let limits = EventLimits { events_max: 99, bytes_max: usize::MAX, changes_max: 99 };
+            let known =
+                self.history.last().map_or(Revision::FIRST, |last| last.version.mod_revision());
+            for mvcc::Event { version, .. } in
+                self.store.now().events(revision.max(known.next()), &all, &limits).unwrap().events
+            {
                 let previous = before[version.key()].clone();
                 self.history.push(Written { version, previous });
             }
