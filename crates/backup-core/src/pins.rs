@@ -148,7 +148,7 @@ pub async fn write(
     pin: &Pin,
 ) -> Result<(), StoreError> {
     let json = pin.encode();
-    let put = store.put(&path(directory, name), KeyId::NONE, Box::new(iter::once(json))).await;
+    let put = store.put(&path(directory, name), KeyId::NONE, Box::new(iter::once(Ok(json)))).await;
     put.map(drop).map_err(|error| error.context(format_args!("{name} cannot be stored")))
 }
 

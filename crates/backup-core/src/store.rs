@@ -3,12 +3,14 @@
 use std::fmt;
 
 use async_trait::async_trait;
+use mvcc::Unreadable;
 use thiserror::Error;
 
 use crate::clock::Millis;
 
-/// The content of a file, in pieces.
-pub type Content = Box<dyn Iterator<Item = Vec<u8>> + Send>;
+/// The content of a file, in pieces. Each may wait for the member's disk. After an error, the
+/// content is incomplete and must not be stored.
+pub type Content = Box<dyn Iterator<Item = Result<Vec<u8>, StoreError>> + Send>;
 
 /// Gets the content of a file, piece by piece.
 pub type Sink<'a> = &'a mut (dyn FnMut(&[u8]) -> Result<(), StoreError> + Send);
@@ -109,6 +111,13 @@ impl StoreError {
     #[must_use]
     pub fn is_of_file(&self) -> bool {
         matches!(self.cause, Cause::Missing | Cause::Unusable)
+    }
+}
+
+impl From<Unreadable> for StoreError {
+    /// The files of the backups are not at fault, and the member may repair its own.
+    fn from(lost: Unreadable) -> StoreError {
+        StoreError::new(Cause::Other, lost).context("this member's data is damaged")
     }
 }
 

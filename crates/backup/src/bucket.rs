@@ -83,8 +83,8 @@ impl Bucket {
 
     /// Stores a file at once if it is small, or else in parts. Returns its size in bytes.
     pub(crate) async fn put(&self, path: &str, content: Content) -> Result<u64, StoreError> {
-        let (path, mut parts) = (Path::from(path), Parts { content, rest: Vec::new().into() });
-        let first = parts.next(PART_BYTES);
+        let (path, parts) = (Path::from(path), Parts { content, rest: Vec::new().into() });
+        let (first, parts) = parts.next(PART_BYTES).await?;
         let bytes = first.content_length();
         if bytes < PART_BYTES {
             self.store.put(&path, first).await.map_err(refusal)?;
@@ -140,16 +140,22 @@ struct Parts {
 
 impl Parts {
     /// Returns the next part. Only the last one is smaller than `bytes`.
-    fn next(&mut self, bytes: usize) -> PutPayload {
+    async fn next(mut self, bytes: usize) -> Result<(PutPayload, Parts), StoreError> {
+        // The content may wait for the disk, and changes are uploaded on this thread too.
+        let cut = tokio::task::spawn_blocking(move || Ok((self.cut(bytes)?, self)));
+        cut.await.map_err(|error| StoreError::new(Cause::Other, error))?
+    }
+
+    fn cut(&mut self, bytes: usize) -> Result<PutPayload, StoreError> {
         let mut part = PutPayloadMut::new();
         while part.content_length() < bytes {
             if self.rest.is_empty() {
                 let Some(piece) = self.content.next() else { break };
-                self.rest = piece.into();
+                self.rest = piece?.into();
             }
             part.push(self.rest.split_to(self.rest.len().min(bytes - part.content_length())));
         }
-        part.freeze()
+        Ok(part.freeze())
     }
 }
 
@@ -163,9 +169,8 @@ async fn put_parts(
         if part.content_length() > 0 && running.len() < PARTS_AT_ONCE {
             (bytes, count) = (bytes + part.content_length() as u64, count + 1);
             running.spawn(upload.put_part(part));
-            // Changes are uploaded on this thread too.
-            tokio::task::yield_now().await;
-            part = parts.next(if count < SMALL_PARTS { PART_BYTES } else { 16 * PART_BYTES });
+            let bytes_next = if count < SMALL_PARTS { PART_BYTES } else { 16 * PART_BYTES };
+            (part, parts) = parts.next(bytes_next).await?;
         } else if let Some(done) = running.join_next().await {
             done.map_err(|error| StoreError::new(Cause::Other, error))?.map_err(refusal)?;
         }

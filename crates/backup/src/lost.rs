@@ -8,8 +8,9 @@ use backup_core::choice::{ChoiceError, Selector, choose};
 use backup_core::history::{Point, Wanted};
 use backup_core::listing::Depth;
 use backup_core::restore::{Request, Restored};
+use backup_core::store::StoreError;
 use etcd_api::holdfast::LatestBackupResponse;
-use mvcc::{Revision, View};
+use mvcc::{ReadError, Revision, View};
 use settings::{Config, RepositoryConfig};
 use store::{History, HistoryId};
 use tokio::sync::Mutex;
@@ -83,10 +84,16 @@ impl LostBackups {
         revision: Revision,
         view: &View,
     ) -> Result<bool> {
-        Ok(self.end(lost).await?.is_some_and(|(end, digest)| {
-            (revision..=view.revision()).contains(&end.revision)
-                && view.digest_at(view.revision(), (end.revision, digest)) == Ok(view.digest())
-        }))
+        let is_reached =
+            |(end, _): &(Point, u64)| (revision..=view.revision()).contains(&end.revision);
+        let Some((end, digest)) = self.end(lost).await?.filter(is_reached) else {
+            return Ok(false);
+        };
+        match view.digest_at(view.revision(), (end.revision, digest)) {
+            Ok(digest) => Ok(digest == view.digest()),
+            Err(ReadError::Compacted(_) | ReadError::Future(_)) => Ok(false),
+            Err(ReadError::Unreadable(lost)) => Err(StoreError::from(lost).into()),
+        }
     }
 
     /// Restores the latest state that can be restored, which must reach at least `revision`.

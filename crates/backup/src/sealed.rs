@@ -19,7 +19,7 @@ use std::fs;
 use std::path::{Path as FilePath, PathBuf};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use backup_core::store::{Content, KeyId};
+use backup_core::store::{Content, KeyId, StoreError};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
@@ -97,15 +97,17 @@ struct Sealed {
 }
 
 impl Iterator for Sealed {
-    type Item = Vec<u8>;
+    type Item = Result<Vec<u8>, StoreError>;
 
-    fn next(&mut self) -> Option<Vec<u8>> {
+    fn next(&mut self) -> Option<Self::Item> {
         if let Some(head) = self.head.take() {
-            return Some(head);
+            return Some(Ok(head));
         }
         match self.content.next() {
-            Some(bytes) => self.sealer.as_mut().map(|sealer| sealer.push(&bytes)),
-            None => self.sealer.take().map(Sealer::finish),
+            Some(Ok(bytes)) => self.sealer.as_mut().map(|sealer| Ok(sealer.push(&bytes))),
+            // An incomplete content gets no last piece.
+            Some(Err(error)) => self.sealer.take().map(|_| Err(error)),
+            None => self.sealer.take().map(|sealer| Ok(sealer.finish())),
         }
     }
 }
@@ -320,7 +322,10 @@ mod tests {
 
     fn sealed(keys: &Keys, path: &str, content: &[u8]) -> Vec<u8> {
         let parts: Vec<_> = content.chunks(99_999).map(<[u8]>::to_vec).collect();
-        seal(keys, path, Box::new(parts.into_iter())).unwrap().flatten().collect()
+        seal(keys, path, Box::new(parts.into_iter().map(Ok)))
+            .unwrap()
+            .flat_map(Result::unwrap)
+            .collect()
     }
 
     fn opened(keys: Option<&Keys>, path: &str, bytes: &[u8], step: usize) -> Result<Vec<u8>> {

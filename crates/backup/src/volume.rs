@@ -169,6 +169,7 @@ fn create(path: &Path) -> io::Result<File> {
 fn write(path: &Path, content: Content) -> io::Result<u64> {
     let (mut file, mut bytes) = (create(path)?, 0);
     for piece in content {
+        let piece = piece.map_err(io::Error::other)?;
         file.write_all(&piece)?;
         bytes += piece.len() as u64;
     }
@@ -198,7 +199,7 @@ mod tests {
     use super::*;
 
     fn content() -> Content {
-        Box::new(std::iter::once(b"secret".to_vec()))
+        Box::new(std::iter::once(Ok(b"secret".to_vec())))
     }
 
     #[tokio::test]

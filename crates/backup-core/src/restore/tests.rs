@@ -55,7 +55,7 @@ impl Written {
     /// Begins with a snapshot of an empty cluster.
     fn new(time: Millis) -> Written {
         let state = StateMachine::new();
-        let content = state.snapshot().chunks().flatten().collect();
+        let content = state.snapshot().chunks().flat_map(Result::unwrap).collect();
         let mut written = Written { state, files: Vec::new(), contents: BTreeMap::new() };
         written.add(Kind::Snapshot { cluster_id: 1, parent: None }, time, content);
         written

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use mvcc::Revision;
+use mvcc::{ReadError, Revision, Unreadable};
 use store::{Auth, ChangeFile, Moment};
 
 use super::Settings;
@@ -38,9 +38,23 @@ pub(super) struct Batch {
     pub(super) is_complete: bool,
 }
 
-/// The changes after the tip are compacted, or do not lead to the member's state.
+/// Why the changes after the tip cannot be collected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Lost;
+pub(super) enum Failure {
+    /// They are compacted, or do not lead to the member's state.
+    Gap,
+    /// One of them cannot be read for now.
+    Unreadable(Unreadable),
+}
+
+impl From<ReadError> for Failure {
+    fn from(error: ReadError) -> Failure {
+        match error {
+            ReadError::Compacted(_) | ReadError::Future(_) => Failure::Gap,
+            ReadError::Unreadable(lost) => Failure::Unreadable(lost),
+        }
+    }
+}
 
 impl Tip {
     /// Returns the tip at an observation that a snapshot holds.
@@ -86,7 +100,7 @@ pub(super) fn collect(
     from: &Tip,
     (marks, observation): (&VecDeque<Mark>, &Observation),
     bytes_max: usize,
-) -> Result<Batch, Lost> {
+) -> Result<Batch, Failure> {
     let mut batch = Batch {
         content: ChangeFile {
             cluster_id: settings.cluster_id,
@@ -170,29 +184,28 @@ fn changes(
     mark: &Mark,
     time: Millis,
     bytes_max: usize,
-) -> Result<(Moment, u64), Lost> {
+) -> Result<(Moment, u64), Failure> {
     let Position { revision, mut digest, .. } = tip.position;
     let mut all = Moment { millis: time, revision, leases: Vec::new(), records: Vec::new() };
     let mut bytes = 0;
     while all.revision < mark.position.revision && bytes < bytes_max {
-        let view = observation.view_after(all.revision).ok_or(Lost)?;
+        let view = observation.view_after(all.revision).ok_or(Failure::Gap)?;
         let revisions = all.revision.next()..=view.revision().min(mark.position.revision);
         let leases = observation.capture.snapshot.leases();
-        let part = Moment::collect(view, revisions, leases, time, bytes_max - bytes);
-        let part = part.map_err(|_| Lost)?;
+        let part = Moment::collect(view, revisions, leases, time, bytes_max - bytes)?;
         // A copy of another cluster may skip revisions, which a replay cannot.
         let written = part.records.chunk_by(|a, b| a.change.revision == b.change.revision).count();
         if written as u64 != part.revision.0 - all.revision.0 {
-            return Err(Lost);
+            return Err(Failure::Gap);
         }
-        digest = view.digest_at(part.revision, (all.revision, digest)).map_err(|_| Lost)?;
+        digest = view.digest_at(part.revision, (all.revision, digest))?;
         bytes += part.records.iter().map(|record| record.message.len()).sum::<usize>();
         all.revision = part.revision;
         all.leases.extend(part.leases);
         all.records.extend(part.records);
     }
     if all.revision >= mark.position.revision && digest != mark.position.digest {
-        return Err(Lost);
+        return Err(Failure::Gap);
     }
     Ok((all, digest))
 }

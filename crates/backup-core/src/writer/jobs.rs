@@ -66,6 +66,9 @@ pub(super) struct Found {
     pub(super) keys: Vec<KeyId>,
     /// The member's state after the listing. If confirmed, it has all that its cluster has stored.
     pub(super) observation: Observation,
+    /// Whether the directory has files of another cluster, or of a future that this one's disks
+    /// have lost.
+    pub(super) is_foreign: bool,
     /// Files that could not be read, with the reason.
     pub(super) damaged: Vec<(String, StoreError)>,
 }
@@ -78,19 +81,6 @@ pub(super) struct Survey {
     /// Number of files that were not deleted, and why.
     pub(super) undeleted: usize,
     pub(super) refusal: Option<StoreError>,
-}
-
-impl Found {
-    /// Returns whether the directory has files of another cluster, or of a future that this one's
-    /// disks have lost.
-    pub(super) fn is_foreign(&self) -> bool {
-        let relation = |history: &History| self.observation.relation(history.newest().last);
-        match self.history.as_ref().map(relation) {
-            Some(Relation::Differs) => true,
-            Some(Relation::Behind) => self.observation.mark.is_confirmed,
-            Some(Relation::Continues | Relation::Unknown) | None => false,
-        }
-    }
 }
 
 struct Context<'a> {
@@ -154,7 +144,13 @@ impl Context<'_> {
         let now = clock.time(self.member.now().monotonic);
         let history = Listing::recent(self.store, id, now).await?;
         let (keys, observation) = (self.store.keys()?, self.observe().await?);
-        Ok(Found { id, history, store_time, keys, observation, damaged: Vec::new() })
+        let relation = |history: &History| observation.relation(history.newest().last);
+        let is_foreign = match history.as_ref().map(relation).transpose()? {
+            Some(Relation::Differs) => true,
+            Some(Relation::Behind) => observation.mark.is_confirmed,
+            Some(Relation::Continues | Relation::Unknown) | None => false,
+        };
+        Ok(Found { id, history, store_time, keys, observation, is_foreign, damaged: Vec::new() })
     }
 
     /// Finds the history that this cluster continues, or begins one.
@@ -163,7 +159,7 @@ impl Context<'_> {
         let known = if named.is_some() { named } else { self.unnamed_history().await? };
         if let Some(id) = known {
             let found = self.look(id).await?;
-            if !found.is_foreign() {
+            if !found.is_foreign {
                 return Ok(found);
             }
             warn!(history = %id, "the backups hold changes that this cluster does not have");
@@ -194,14 +190,18 @@ impl Context<'_> {
         if !observation.mark.is_confirmed {
             return Err(StoreError::new(Cause::Other, "waiting for a leader to begin a history"));
         }
-        let is_ours = |history: &&History| {
+        let may_be_ours = |history: &&History| {
             history.cluster_id == cluster_id
                 && history.id == history.directory
                 // All empty clusters look alike.
                 && (!history.is_blank() || history.id.0 == cluster_id)
-                && observation.relation(history.newest().last) == Relation::Continues
         };
-        Ok(listing.histories.iter().rfind(is_ours).map(|history| history.id))
+        for history in listing.histories.iter().rev().filter(may_be_ours) {
+            if observation.relation(history.newest().last)? == Relation::Continues {
+                return Ok(Some(history.id));
+            }
+        }
+        Ok(None)
     }
 
     async fn check(&self, id: HistoryId, files: &[File]) -> Result<Found, StoreError> {
@@ -229,7 +229,7 @@ impl Context<'_> {
         let details = Details { key: current_key(&self.store.keys()?), keys: batch.keys };
         let kind = Kind::Changes { after, timing: batch.timing };
         let file = File::new(history, kind, batch.tip.position, batch.tip.time, details);
-        let content = Box::new(iter::once(batch.content.encode().into()));
+        let content = Box::new(iter::once(Ok(batch.content.encode().into())));
         Ok(File { bytes: self.store.put(&file.path, details.key, content).await?, ..file })
     }
 
@@ -247,7 +247,7 @@ impl Context<'_> {
         let parent = snapshot.lineage().origin.map(|origin| origin.history);
         let kind = Kind::Snapshot { cluster_id: self.settings.cluster_id, parent };
         let file = File::new(history, kind, tip.position, tip.time, details);
-        let content = Box::new(snapshot.without_secret().chunks());
+        let content = Box::new(snapshot.without_secret().chunks().map(|chunk| Ok(chunk?)));
         let bytes = self.store.put(&file.path, details.key, content).await?;
         let file = File { bytes, ..file };
         let Some((name, keep)) = pin else { return Ok((file, None)) };

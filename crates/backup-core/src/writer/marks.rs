@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use futures_util::future::{Either, select};
-use mvcc::{Revision, View};
+use mvcc::{ReadError, Revision, Unreadable, View};
 use replica::Capture;
 use store::Auth;
 
@@ -86,22 +86,25 @@ impl Observation {
         views.rev().find(|view| view.first_left() <= revision.next() && revision < view.revision())
     }
 
-    /// Compares the member's state with a stored one.
-    pub(super) fn relation(&self, stored: Position) -> Relation {
+    /// Compares the member's state with a stored one. Reads all changes in between.
+    pub(super) fn relation(&self, stored: Position) -> Result<Relation, Unreadable> {
         let own = self.mark.position;
         if own.revision < stored.revision || own.index < stored.index {
-            return Relation::Behind;
+            return Ok(Relation::Behind);
         }
         let (mut revision, mut digest) = (stored.revision, stored.digest);
         while revision < own.revision {
-            let Some(view) = self.view_after(revision) else { return Relation::Unknown };
+            let Some(view) = self.view_after(revision) else { return Ok(Relation::Unknown) };
             let until = view.revision().min(own.revision);
-            let Ok(next) = view.digest_at(until, (revision, digest)) else {
-                return Relation::Unknown;
+            (revision, digest) = match view.digest_at(until, (revision, digest)) {
+                Ok(next) => (until, next),
+                Err(ReadError::Unreadable(lost)) => return Err(lost),
+                Err(ReadError::Compacted(_) | ReadError::Future(_)) => {
+                    return Ok(Relation::Unknown);
+                }
             };
-            (revision, digest) = (until, next);
         }
-        if digest == own.digest { Relation::Continues } else { Relation::Differs }
+        Ok(if digest == own.digest { Relation::Continues } else { Relation::Differs })
     }
 }
 

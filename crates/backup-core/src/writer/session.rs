@@ -12,7 +12,7 @@ use store::HistoryId;
 use tracing::warn;
 
 use self::checks::Checks;
-use super::batch::{Lost, Tip, collect};
+use super::batch::{Failure, Tip, collect};
 use super::jobs::{Job, Survey};
 use super::marks::{Marks, Observation, Relation};
 use super::{COMPACTED_KEPT, Request, Settings, Status};
@@ -302,8 +302,12 @@ impl Session {
                 (self.changes.is_running, self.uploaded_at) = (true, Some(at));
                 Some(Job::Upload(history, tip.position, Box::new(batch), Arc::clone(latest)))
             }
-            Err(Lost) => {
-                let is_compacted = latest.relation(tip.position) == Relation::Unknown;
+            Err(Failure::Unreadable(lost)) => {
+                self.on_failure(StoreError::from(lost).context("changes cannot be stored"), at);
+                None
+            }
+            Err(Failure::Gap) => {
+                let is_compacted = latest.relation(tip.position) == Ok(Relation::Unknown);
                 let revision = tip.position.revision.0;
                 warn!(revision, is_compacted, "the backups have a gap, and go on with a snapshot");
                 self.lose_base();

@@ -43,7 +43,7 @@ fn snapshot_file(dir: &Path) -> PathBuf {
         let put = Put { key: key.into(), value: value.into(), ..Put::default() };
         state_machine.apply(&Command::Put(put)).result.unwrap();
     }
-    let mut bytes: Vec<u8> = state_machine.snapshot().chunks().flatten().collect();
+    let mut bytes: Vec<u8> = state_machine.snapshot().chunks().flat_map(Result::unwrap).collect();
     bytes.resize(bytes.len().next_multiple_of(512), 0);
     let hash = Sha256::digest(&bytes);
     bytes.extend_from_slice(&hash);
@@ -169,7 +169,7 @@ fn members_are_restored_to_one_cluster_that_is_new() {
     let [a, b] = replicas.each_ref().map(Replica::published);
     assert_eq!(a.view.revision().0, 1_000_000_004);
     assert_eq!(a.view.compacted(), Some(a.view.revision()));
-    assert_eq!(a.view.get(b"a").unwrap().value().bytes(), b"2");
+    assert_eq!(a.view.get(b"a").unwrap().load().unwrap().value(), b"2");
     assert_eq!(a.view.digest(), b.view.digest());
     assert_eq!(a.membership.members().len(), 2);
     let names: Vec<&str> = a.members.values().map(|member| member.name.as_str()).collect();
@@ -185,7 +185,7 @@ fn revisions_and_history_stay_if_asked_for() {
     assert_eq!(published.view.revision().0, 4);
     assert_eq!(published.view.compacted(), None);
     let before = published.view.get_at(b"a", mvcc::Revision(2)).unwrap().unwrap();
-    assert_eq!(before.value().bytes(), b"1");
+    assert_eq!(before.load().unwrap().value(), b"1");
 }
 
 #[test]

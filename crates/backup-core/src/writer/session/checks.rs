@@ -87,7 +87,7 @@ impl Session {
         };
         self.checks.lane.succeed(now + self.settings.check_every());
         self.store_time = found.store_time;
-        if found.is_foreign() {
+        if found.is_foreign {
             self.must_reopen = true;
             return;
         }

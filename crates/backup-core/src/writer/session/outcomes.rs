@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use mvcc::Unreadable;
 use tracing::{info, warn};
 
 use super::{FILE_BYTES, Session};
@@ -46,7 +47,7 @@ impl Session {
         }
     }
 
-    fn on_failure(&mut self, error: StoreError, now: Millis) {
+    pub(super) fn on_failure(&mut self, error: StoreError, now: Millis) {
         // A member that stops keeps trying as long as it may.
         let refused = self.requests.extract_if(.., |(request, _)| request.snapshot.is_some());
         self.answers.extend(refused.map(|(request, _)| (request.number, Err(error.clone()))));
@@ -54,10 +55,7 @@ impl Session {
     }
 
     fn on_opened(&mut self, found: Found, now: Now) {
-        self.changes.succeed(0);
-        self.opened_at = now.monotonic;
-        (self.history, self.store_time) = (Some(found.id), found.store_time);
-        self.checks.lane.due = now.monotonic + self.settings.check_every();
+        self.store_time = found.store_time;
         let Found { history, keys, observation, .. } = found;
         if let Some(mut history) = history {
             let key = history.newest().details.map_or(KeyId::NONE, |details| details.key);
@@ -65,25 +63,36 @@ impl Session {
                 warn!("earlier backups are encrypted, but --backup-encryption-key-file is not set");
             }
             history.exclude(|file| file.missing_key(&keys).is_some());
-            self.continue_from(&history, &observation, now);
+            if let Err(lost) = self.continue_from(&history, &observation, now) {
+                return self.on_failure(lost.into(), now.monotonic);
+            }
             self.rely_on(&history, &keys);
         }
+        self.changes.succeed(0);
+        (self.history, self.opened_at) = (Some(found.id), now.monotonic);
+        self.checks.lane.due = now.monotonic + self.settings.check_every();
         let revision = self.tip.as_ref().map(|tip| tip.position.revision.0);
         info!(history = %found.id, revision, "backing up");
     }
 
     /// Takes the last state that can be restored as the tip, if the member can go on from there.
-    fn continue_from(&mut self, history: &History, observation: &Observation, now: Now) {
-        let Some(end) = history.end() else { return };
+    fn continue_from(
+        &mut self,
+        history: &History,
+        observation: &Observation,
+        now: Now,
+    ) -> Result<(), Unreadable> {
+        let Some(end) = history.end() else { return Ok(()) };
         let (files, clock) = (history.files(), Clock::new(now, self.store_time));
         let (last, base) = (&files[end], &files[history.path(end)[0]]);
-        if matches!(observation.relation(last.last), Relation::Unknown | Relation::Differs) {
+        if matches!(observation.relation(last.last)?, Relation::Unknown | Relation::Differs) {
             let revision = last.last.revision.0;
-            return warn!(
+            warn!(
                 revision,
                 is_compacted = true,
                 "the backups have a gap, and go on with a snapshot"
             );
+            return Ok(());
         }
         let known = history.moments().next_back();
         let known =
@@ -104,6 +113,7 @@ impl Session {
             first: range.last,
             ..range
         });
+        Ok(())
     }
 
     fn on_uploaded(

@@ -123,7 +123,7 @@ async fn joining(
         let moment = Moment::Revision(origin.revision);
         let first = restored(source, (selector, moment), restoration.history).await?;
         let passed_over = first.passed_over(restoration.passed_over);
-        let mut state = first.state_machine.clone();
+        let mut state = first.state_machine.snapshot().into_state_machine();
         state.descend_from(first.history, first.point.time);
         let hash = restored_hash(&state, passed_over, restoration.history);
         if restored_cluster_id(founded, &hash) == cluster_id {

@@ -77,7 +77,7 @@ pub(super) fn run(flags: &Revert, out: &mut Printer<'_>) -> Result<()> {
         let restored = restored(source, (selector, moment), History::Forgotten).await?;
         let (mut client, earlier) = (keys(&members).await?, restored.state_machine.view());
         let found = Changes::find(&mut client, &earlier, &prefix).await?;
-        let plan = format!("{:016x}", found.fingerprint());
+        let plan = format!("{:016x}", found.fingerprint()?);
         let is_stale = !expected.is_empty() && expected != plan;
         let (point, summary) = (restored.point, found.summary());
         let report = Report { point, summary, plan, is_stale, is_written: false };

@@ -7,7 +7,7 @@ use etcd_api::etcdserverpb::request_op::Request;
 use etcd_api::etcdserverpb::{
     Compare, DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, RequestOp, TxnRequest,
 };
-use mvcc::{KeyRange, RangeRequest as Keys, Version, View, hash};
+use mvcc::{KeyRange, RangeRequest as Keys, Resident, Unreadable, Version, View, hash};
 use tonic::Status;
 use transport::channel::Channel;
 
@@ -21,12 +21,12 @@ const CHANGES_MAX: usize = 128;
 const CHANGES_BYTES: usize = 512 << 10;
 
 /// A key that differs.
-struct Change<'v> {
+struct Change {
     key: Vec<u8>,
     /// Revision of the last change to the key; 0 if it does not exist.
     seen: i64,
-    /// The earlier value; `None` if the key did not exist.
-    value: Option<&'v [u8]>,
+    /// The earlier version, whose value may be on the disk; `None` if the key did not exist.
+    earlier: Option<Version>,
 }
 
 /// What was or would be changed.
@@ -41,18 +41,18 @@ pub(super) struct Summary {
 }
 
 /// All keys that differ.
-pub(super) struct Changes<'v> {
-    changes: Vec<Change<'v>>,
+pub(super) struct Changes {
+    changes: Vec<Change>,
     leased: usize,
 }
 
-impl<'v> Changes<'v> {
+impl Changes {
     /// Compares all keys with a prefix, page by page.
     pub(super) async fn find(
         client: &mut KvClient<Channel>,
-        earlier: &'v View,
+        earlier: &View,
         prefix: &[u8],
-    ) -> Result<Changes<'v>> {
+    ) -> Result<Changes> {
         let end = mvcc::prefix_end(prefix);
         let mut from = if prefix.is_empty() { vec![0] } else { prefix.to_owned() };
         let (mut changes, mut summary, mut revision) = (Vec::new(), Summary::default(), 0);
@@ -72,11 +72,8 @@ impl<'v> Changes<'v> {
             let next =
                 page.kvs.last().filter(|_| page.more).map(|last| [&last.key[..], &[0]].concat());
             let keys = KeyRange::of_request(&from, next.as_deref().unwrap_or(&end));
-            changes.extend(difference(
-                &page,
-                &earlier.range(&Keys::of(keys))?.versions,
-                &mut summary,
-            ));
+            let versions = earlier.range(&Keys::of(keys))?.versions;
+            changes.extend(difference(&page, versions, &mut summary)?);
             let Some(next) = next else { return Ok(Changes { changes, leased: summary.leased }) };
             from = next;
         }
@@ -90,10 +87,10 @@ impl<'v> Changes<'v> {
     }
 
     /// Returns a hash of the keys, of the writes that would be undone, and of the values.
-    pub(super) fn fingerprint(&self) -> u64 {
-        self.changes.iter().fold(0, |sum, Change { key, seen, value }| {
-            let sum = hash(&seen.to_le_bytes(), hash(key, sum));
-            value.map_or(sum, |value| hash(value, sum))
+    pub(super) fn fingerprint(&self) -> Result<u64, Unreadable> {
+        self.changes.iter().try_fold(0, |sum, change| {
+            let sum = hash(&change.seen.to_le_bytes(), hash(&change.key, sum));
+            Ok(change.value()?.map_or(sum, |earlier| hash(earlier.value(), sum)))
         })
     }
 
@@ -108,58 +105,58 @@ impl<'v> Changes<'v> {
 }
 
 /// Returns the keys of a page that differ from the earlier ones. Both are in the order of the keys.
-fn difference<'v>(
+fn difference(
     page: &RangeResponse,
-    earlier: &[&'v Version],
+    earlier: Vec<Version>,
     summary: &mut Summary,
-) -> Vec<Change<'v>> {
+) -> Result<Vec<Change>, Unreadable> {
     let mut changes = Vec::new();
-    let mut earlier = earlier.iter().copied().peekable();
-    let add_missing = |changes: &mut Vec<Change<'v>>,
-                       summary: &mut Summary,
-                       version: &'v Version| match version.lease() {
-        Some(_) => summary.leased += 1,
-        None => changes.push(Change {
-            key: version.key().to_owned(),
-            seen: 0,
-            value: Some(version.value().bytes()),
-        }),
+    let mut earlier = earlier.into_iter().peekable();
+    let add_missing = |changes: &mut Vec<Change>, summary: &mut Summary, version: Version| {
+        match version.lease() {
+            Some(_) => summary.leased += 1,
+            None => changes.push(Change {
+                key: version.key().to_owned(),
+                seen: 0,
+                earlier: Some(version),
+            }),
+        }
     };
     for now in &page.kvs {
         while let Some(version) = earlier.next_if(|version| version.key() < &*now.key) {
             add_missing(&mut changes, summary, version);
         }
         let before = earlier.next_if(|version| *version.key() == *now.key);
-        if now.lease != 0 || before.is_some_and(|before| before.lease().is_some()) {
+        if now.lease != 0 || before.as_ref().is_some_and(|before| before.lease().is_some()) {
             summary.leased += 1;
             continue;
         }
-        let value = before.map(|before| before.value().bytes());
-        if value != Some(&*now.value) {
-            changes.push(Change { key: now.key.to_vec(), seen: now.mod_revision, value });
+        let change = Change { key: now.key.to_vec(), seen: now.mod_revision, earlier: before };
+        if change.value()?.is_none_or(|earlier| *earlier.value() != *now.value) {
+            changes.push(change);
         }
     }
     earlier.for_each(|version| add_missing(&mut changes, summary, version));
-    changes
+    Ok(changes)
 }
 
 /// Writes changes in transactions. If a key of a transaction has changed meanwhile, the others are
 /// written one by one.
 async fn write(
     client: &mut KvClient<Channel>,
-    changes: Vec<Change<'_>>,
+    changes: Vec<Change>,
     summary: &mut Summary,
 ) -> Result<()> {
     let (mut rest, mut len_max) = (&changes[..], CHANGES_MAX);
     while !rest.is_empty() {
         let mut bytes = 0;
-        let fits = |change: &&Change<'_>| {
-            bytes += change.key.len() * 2 + change.value.map_or(0, <[u8]>::len);
+        let fits = |change: &&Change| {
+            bytes += change.key.len() * 2 + change.earlier.as_ref().map_or(0, Version::value_len);
             bytes <= CHANGES_BYTES
         };
         let len = rest.iter().take(len_max).take_while(fits).count().max(1);
         let (batch, after) = rest.split_at(len);
-        let is_written = match client.txn(transaction(batch)).await {
+        let is_written = match client.txn(transaction(batch)?).await {
             Ok(answer) => answer.into_inner().succeeded,
             // The members have lower limits than the default ones.
             Err(status) if is_too_large(&status) && len > 1 => {
@@ -186,9 +183,10 @@ fn is_too_large(status: &Status) -> bool {
 }
 
 /// Writes a change, unless its key has changed meanwhile. Returns whether it has written it.
-async fn write_one(client: &mut KvClient<Channel>, change: &Change<'_>) -> Result<bool> {
-    let value = match (client.txn(transaction(std::slice::from_ref(change))).await, change.value) {
-        (Err(status), Some(value)) if is_too_large(&status) => value,
+async fn write_one(client: &mut KvClient<Channel>, change: &Change) -> Result<bool> {
+    let answer = client.txn(transaction(std::slice::from_ref(change))?).await;
+    let earlier = match (answer, change.value()?) {
+        (Err(status), Some(earlier)) if is_too_large(&status) => earlier,
         (answer, _) => return Ok(answer?.into_inner().succeeded),
     };
     // The value fits only into a plain put, so the comparison comes just before it.
@@ -196,15 +194,14 @@ async fn write_one(client: &mut KvClient<Channel>, change: &Change<'_>) -> Resul
     let found = client.range(RangeRequest { key: key(), keys_only: true, ..Default::default() });
     let now = found.await?.into_inner().kvs.first().map_or(0, |found| found.mod_revision);
     if now == change.seen {
-        client
-            .put(PutRequest { key: key(), value: value.to_vec().into(), ..Default::default() })
-            .await?;
+        let value = earlier.value().to_vec().into();
+        client.put(PutRequest { key: key(), value, ..Default::default() }).await?;
     }
     Ok(now == change.seen)
 }
 
 /// Returns a transaction that changes keys, unless one of them is not as it was seen.
-fn transaction(changes: &[Change<'_>]) -> TxnRequest {
+fn transaction(changes: &[Change]) -> Result<TxnRequest, Unreadable> {
     let compare = changes.iter().map(|change| Compare {
         result: CompareResult::Equal as i32,
         target: CompareTarget::Mod as i32,
@@ -212,27 +209,35 @@ fn transaction(changes: &[Change<'_>]) -> TxnRequest {
         target_union: Some(TargetUnion::ModRevision(change.seen)),
         ..Compare::default()
     });
-    let success = changes.iter().map(|Change { key, value, .. }| {
-        let key = key.clone().into();
-        RequestOp {
-            request: Some(match value {
-                Some(value) => Request::RequestPut(PutRequest {
+    let success = changes.iter().map(|change| {
+        let key = change.key.clone().into();
+        Ok(RequestOp {
+            request: Some(match change.value()? {
+                Some(earlier) => Request::RequestPut(PutRequest {
                     key,
-                    value: value.to_vec().into(),
+                    value: earlier.value().to_vec().into(),
                     ..PutRequest::default()
                 }),
                 None => {
                     Request::RequestDeleteRange(DeleteRangeRequest { key, ..Default::default() })
                 }
             }),
-        }
+        })
     });
-    TxnRequest { compare: compare.collect(), success: success.collect(), failure: Vec::new() }
+    let success = success.collect::<Result<_, Unreadable>>()?;
+    Ok(TxnRequest { compare: compare.collect(), success, failure: Vec::new() })
+}
+
+impl Change {
+    /// Reads the earlier value; `None` if the key did not exist.
+    fn value(&self) -> Result<Option<Resident>, Unreadable> {
+        self.earlier.as_ref().map(Version::load).transpose()
+    }
 }
 
 impl Summary {
-    fn count(&mut self, change: &Change<'_>) {
-        match change.value {
+    fn count(&mut self, change: &Change) {
+        match change.earlier {
             Some(_) => self.put += 1,
             None => self.deleted += 1,
         }
