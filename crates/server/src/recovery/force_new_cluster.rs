@@ -229,6 +229,7 @@ mod tests {
             tick_millis: 100,
             segment_bytes: wal::Options::SEGMENT_BYTES,
             snapshot_log_bytes_min: 1 << 30,
+            storage: replica::Storage::new(None, usize::MAX, 100),
             request_ticks_max: 100,
             executed_keys_max: replica::EXECUTED_KEYS_MAX,
             command_bytes_max: 1 << 20,
@@ -292,7 +293,7 @@ mod tests {
         assert_eq!(published.members.len(), 1);
         assert_eq!(published.members[&MEMBER].name, "a");
         assert_eq!(published.view.revision().0, 2);
-        assert_eq!(published.view.get(b"k").unwrap().value().bytes(), b"v");
+        assert_eq!(published.view.get(b"k").unwrap().load().unwrap().value(), b"v");
         identity.cluster_id
     }
 
@@ -336,7 +337,7 @@ mod tests {
             let view = &replica.published().view;
             assert_eq!(view.revision().0, 1002);
             assert_eq!(view.compacted(), Some(view.revision()));
-            assert_eq!(view.get(b"k").unwrap().value().bytes(), b"v");
+            assert_eq!(view.get(b"k").unwrap().load().unwrap().value(), b"v");
             replica.identity()
         };
         let first = recover();
