@@ -104,6 +104,7 @@ mod save;
 mod segment;
 mod slot;
 mod snapshot;
+mod spill;
 mod store;
 mod tree;
 mod usage;
@@ -125,6 +126,7 @@ pub use segment::{Finding, Segment, SegmentFile, SegmentSink, Unreadable};
 pub use snapshot::{
     LoadError, Loader, Records, RecordsError, SegmentFiles, Snapshot, segment_named_by,
 };
+pub use spill::{Scratch, ScratchError, Spill};
 pub use store::{CompactError, Footprint, Progress, Store, Transaction};
 pub use usage::{Amount, Depth, RowKind, UsageRow};
 pub use version::{Resident, Version};

@@ -6,6 +6,7 @@
 mod damage;
 mod format;
 mod list;
+mod scattered;
 
 use std::fmt;
 use std::io;
@@ -16,6 +17,7 @@ pub use self::damage::Finding;
 pub use self::format::SegmentSink;
 pub(crate) use self::format::{Index, Writer};
 pub(crate) use self::list::Segments;
+pub(crate) use self::scattered::{Placed, scattered};
 use crate::crc::RecordCrc;
 use crate::meta::{Kind, split_word};
 use crate::revision::{Change, Revision};

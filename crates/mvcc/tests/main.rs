@@ -9,6 +9,7 @@ mod model;
 mod random;
 mod segments;
 mod snapshot;
+mod spill;
 mod threads;
 mod usage;
 mod watch;

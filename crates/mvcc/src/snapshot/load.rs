@@ -10,9 +10,10 @@ pub use self::records::{Records, RecordsError};
 use super::{ChunkKind, FORMAT, FORMAT_WITH_SEGMENTS, HEADER, MAGIC};
 use crate::encoding::KeyValue;
 use crate::hash::hash;
-use crate::meta::Stored;
+use crate::meta::{Meta, Stored};
 use crate::revision::Revision;
 use crate::segment::{Finding, Index, SegmentFile};
+use crate::spill::{Runs, ScratchError, Spill};
 use crate::store::{ByChange, ByKey, Store};
 use crate::version::Version;
 
@@ -34,11 +35,14 @@ pub enum LoadError {
     SegmentMissing(u64),
     /// The index of the segment with this checksum is damaged.
     SegmentDamaged(u64, Finding),
+    /// Only with a [`Spill`]: a temporary file fails.
+    Scratch(ScratchError),
 }
 
 impl fmt::Display for LoadError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            LoadError::Scratch(error) => error.fmt(f),
             LoadError::Damaged(chunk) => {
                 write!(f, "chunk {chunk} of the snapshot is damaged or out of order")
             }
@@ -72,6 +76,7 @@ pub struct Loader {
     checksum: u64,
     stage: Stage,
     files: SegmentFiles,
+    spill: Option<Spill>,
     versions: u64,
     /// The latest versions of existing keys that are attached to a lease.
     leased: Vec<Version>,
@@ -81,7 +86,7 @@ pub struct Loader {
 enum Stage {
     #[default]
     Head,
-    Versions(Box<ByKey>),
+    Versions(Box<ByKey>, Option<Box<Runs>>),
     Segments(Box<ByChange>),
     Done(Box<Store>),
 }
@@ -104,6 +109,12 @@ impl Loader {
         Loader { files, ..Loader::default() }
     }
 
+    /// Lets the values of a stream in format 1 go elsewhere, so that all are cold.
+    #[must_use]
+    pub fn spilling(self, spill: Option<Spill>) -> Loader {
+        Loader { spill, ..self }
+    }
+
     /// Loads the next chunk.
     ///
     /// # Errors
@@ -113,21 +124,27 @@ impl Loader {
         let (kind, payload) = self.open(chunk).ok_or(LoadError::Damaged(self.chunks))?;
         self.stage = match (std::mem::take(&mut self.stage), kind) {
             (Stage::Head, ChunkKind::Head) => self.head(payload)?,
-            (Stage::Versions(mut builder), ChunkKind::Versions) => {
+            (Stage::Versions(mut builder, mut runs), ChunkKind::Versions) => {
                 let mut rest = payload;
                 while !rest.is_empty() {
-                    add_version(&mut builder, &mut rest).map_err(|what| self.wrong(what))?;
+                    self.add_version(&mut builder, runs.as_deref_mut(), &mut rest)?;
                     self.versions += 1;
                 }
-                Stage::Versions(builder)
+                Stage::Versions(builder, runs)
             }
             (Stage::Segments(mut builder), ChunkKind::Segment) => {
                 self.add_segment(&mut builder, payload)?;
                 Stage::Segments(builder)
             }
-            (Stage::Versions(builder), ChunkKind::End) => {
+            (Stage::Versions(builder, runs), ChunkKind::End) => {
+                let built =
+                    match runs.map(|runs| runs.finish()).transpose().map_err(LoadError::Scratch)? {
+                        None => builder.finish(),
+                        Some(Some(segments)) => builder.finish_saved(segments),
+                        Some(None) => Err(ByKey::SAME_CHANGE),
+                    };
                 let store;
-                (store, self.leased) = builder.finish().map_err(|what| self.wrong(what))?;
+                (store, self.leased) = built.map_err(|what| self.wrong(what))?;
                 self.end(store, (self.versions, "the number of versions is wrong"), payload)?
             }
             (Stage::Segments(builder), ChunkKind::End) => {
@@ -136,7 +153,7 @@ impl Loader {
                 let bytes = store.now().live_bytes as u64;
                 self.end(store, (bytes, "the size of the keys is wrong"), payload)?
             }
-            (Stage::Head | Stage::Versions(_) | Stage::Segments(_) | Stage::Done(_), _) => {
+            (Stage::Head | Stage::Versions(..) | Stage::Segments(_) | Stage::Done(_), _) => {
                 return Err(LoadError::Damaged(self.chunks));
             }
         };
@@ -159,7 +176,7 @@ impl Loader {
     pub fn finish(self) -> Result<Store, LoadError> {
         match self.stage {
             Stage::Done(store) => Ok(*store),
-            Stage::Head | Stage::Versions(_) | Stage::Segments(_) => {
+            Stage::Head | Stage::Versions(..) | Stage::Segments(_) => {
                 Err(LoadError::Unfinished(self.chunks))
             }
         }
@@ -205,9 +222,32 @@ impl Loader {
         }
         let digest = read_u64(&payload[24..]);
         Ok(match format {
-            FORMAT => Stage::Versions(Box::new(ByKey::new(revision, compacted, digest))),
+            FORMAT => {
+                let runs = self.spill.clone().map(|spill| Box::new(Runs::new(spill, revision)));
+                Stage::Versions(Box::new(ByKey::new(revision, compacted, digest)), runs)
+            }
             _ => Stage::Segments(Box::new(ByChange::new(revision, compacted, digest))),
         })
+    }
+
+    /// Adds the version at the front of a payload, and removes it there.
+    fn add_version(
+        &self,
+        builder: &mut ByKey,
+        runs: Option<&mut Runs>,
+        rest: &mut &[u8],
+    ) -> Result<(), LoadError> {
+        let (word, fields, encoded) = take_version(rest).map_err(|what| self.wrong(what))?;
+        let meta = Meta::new(word, &fields, encoded.len());
+        if meta.is_tombstone() && !fields.value.is_empty() {
+            return Err(self.wrong("a version contradicts the previous one"));
+        }
+        let stored = match runs {
+            Some(_) => Stored { meta, body: None },
+            None => Stored::of(word, &fields, encoded),
+        };
+        builder.add(fields.key, stored).map_err(|what| self.wrong(what))?;
+        runs.map_or(Ok(()), |runs| runs.add(fields.key, meta, encoded)).map_err(LoadError::Scratch)
     }
 
     fn add_segment(&self, builder: &mut ByChange, payload: &[u8]) -> Result<(), LoadError> {
@@ -236,19 +276,15 @@ impl Loader {
     }
 }
 
-/// Adds the version at the front of a payload, and removes it there.
-fn add_version(builder: &mut ByKey, rest: &mut &[u8]) -> Result<(), &'static str> {
+/// Removes the version at the front of a payload. Returns its word, its fields and their encoding.
+fn take_version<'p>(rest: &mut &'p [u8]) -> Result<(u32, KeyValue<'p>, &'p [u8]), &'static str> {
     let short = "a version is truncated";
     let (header, behind) = rest.split_at_checked(8).ok_or(short)?;
     let len = usize::try_from(read_u32(&header[4..])).map_err(|_| short)?;
     let (encoded, behind) = behind.split_at_checked(len).ok_or(short)?;
     *rest = behind;
     let fields = KeyValue::decode(encoded).ok_or("the encoding of a version is invalid")?;
-    let stored = Stored::of(read_u32(header), &fields, encoded);
-    if stored.meta.is_tombstone() && !fields.value.is_empty() {
-        return Err("a version contradicts the previous one");
-    }
-    builder.add(fields.key, stored)
+    Ok((read_u32(header), fields, encoded))
 }
 
 fn read_u32(bytes: &[u8]) -> u32 {

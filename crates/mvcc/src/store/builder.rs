@@ -9,7 +9,7 @@ use crate::meta::{Meta, Stored};
 use crate::retained::is_kept;
 use crate::revision::{Change, Revision};
 use crate::save::{Held, is_set};
-use crate::segment::{Index, SegmentFile};
+use crate::segment::{Index, Segment, SegmentFile, Segments};
 use crate::slot::Slot;
 use crate::tree::Tree;
 use crate::version::Version;
@@ -129,6 +129,8 @@ impl Store {
 }
 
 impl ByKey {
+    pub(crate) const SAME_CHANGE: &str = "two versions have the same change";
+
     pub(crate) fn new(revision: Revision, compacted: Option<Revision>, digest: u64) -> ByKey {
         let store = Store::to_build(revision, compacted, digest);
         ByKey { store, slots: Vec::new(), last: None, log: Vec::new() }
@@ -163,6 +165,22 @@ impl ByKey {
         Ok(())
     }
 
+    /// Gives the store the segments that have the values which it lacks.
+    pub(crate) fn read_from(&mut self, segments: Vec<Arc<Segment>>) {
+        self.store.now.segments = Segments::new(segments, self.store.now.revision);
+    }
+
+    /// Finishes a store whose values are all in these segments. Its saves write only later ones.
+    pub(crate) fn finish_saved(
+        mut self,
+        segments: Vec<Arc<Segment>>,
+    ) -> Result<Built, &'static str> {
+        self.read_from(segments.clone());
+        let (mut store, leased) = self.finish()?;
+        store.hold_loaded(segments.into_iter().map(Held::new).collect());
+        Ok((store, leased))
+    }
+
     fn check_last(&self, superseded: Option<Revision>) -> Result<(), &'static str> {
         match &self.last {
             Some(last) if !is_kept(last, superseded, self.store.now.compacted) => {
@@ -176,7 +194,7 @@ impl ByKey {
         self.check_last(None)?;
         self.log.sort_unstable_by_key(|(_, stored)| stored.meta.change());
         if self.log.windows(2).any(|pair| pair[0].1.meta.change() == pair[1].1.meta.change()) {
-            return Err("two versions have the same change");
+            return Err(ByKey::SAME_CHANGE);
         }
         for (slot, stored) in self.log {
             self.store.append(&slot, stored);

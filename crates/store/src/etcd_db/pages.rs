@@ -19,7 +19,6 @@
 //!
 //! Numbers are little-endian. The checksum is the FNV-1a hash of bytes 16 to 71.
 
-use std::collections::BTreeSet;
 use std::io;
 
 use thiserror::Error;
@@ -157,8 +156,9 @@ pub(super) struct Tree<'f> {
     damaged_meta: Option<u64>,
 }
 
-/// Reads a record. `is_bucket` tells whether the value describes a bucket.
-type Visit<'v> = dyn FnMut(&[u8], &[u8], bool) -> Result<(), DatabaseError> + 'v;
+/// Reads a record. `is_bucket` tells whether the value describes a bucket, and the
+/// offset where it is in the file, unless its bucket stands in a record.
+type Visit<'v> = dyn FnMut(&[u8], &[u8], bool, Option<u64>) -> Result<(), DatabaseError> + 'v;
 
 /// Key, value and flags.
 type Record<'p> = (&'p [u8], &'p [u8], u32);
@@ -166,7 +166,16 @@ type Record<'p> = (&'p [u8], &'p [u8], u32);
 /// The pages that were reached. Each belongs to one place only, so a damaged file cannot lead in
 /// circles, or give the records of one bucket to another.
 #[derive(Debug, Default)]
-pub(super) struct Reached(BTreeSet<u64>);
+pub(super) struct Reached(Vec<bool>);
+
+impl Reached {
+    /// Adds a page that exists. Returns false if it was reached before.
+    fn insert(&mut self, page: u64) -> bool {
+        let page = usize::try_from(page).expect("the file has this page");
+        self.0.resize(self.0.len().max(page + 1), false);
+        !std::mem::replace(&mut self.0[page], true)
+    }
+}
 
 /// The state of a walk through one tree.
 struct Walk<'v> {
@@ -252,7 +261,7 @@ impl<'f> Tree<'f> {
     /// Returns the names of all buckets.
     pub(super) fn buckets(&self, reached: &mut Reached) -> Result<Vec<Vec<u8>>, DatabaseError> {
         let mut names = Vec::new();
-        self.walk(self.root, reached, &mut |name, _, _| {
+        self.walk(self.root, reached, &mut |name, _, _, _| {
             names.push(name.to_vec());
             Ok(())
         })?;
@@ -267,12 +276,22 @@ impl<'f> Tree<'f> {
         reached: &mut Reached,
         mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), DatabaseError>,
     ) -> Result<(), DatabaseError> {
+        self.placed_records(bucket, reached, |key, value, _| visit(key, value))
+    }
+
+    /// Like [`Tree::records`], with the offset of each value in the file, unless the bucket is tiny.
+    pub(super) fn placed_records(
+        &self,
+        bucket: &[u8],
+        reached: &mut Reached,
+        mut visit: impl FnMut(&[u8], &[u8], Option<u64>) -> Result<(), DatabaseError>,
+    ) -> Result<(), DatabaseError> {
         let invalid = |what: &str| {
             let bucket = String::from_utf8_lossy(bucket).into_owned();
             DatabaseError::Record { bucket, page: None, what: what.to_owned() }
         };
         let mut found = None;
-        self.walk(self.root, &mut Reached::default(), &mut |name, value, is_bucket| {
+        self.walk(self.root, &mut Reached::default(), &mut |name, value, is_bucket, _| {
             if is_bucket && name == bucket {
                 found = Some(value.to_vec());
             }
@@ -282,9 +301,9 @@ impl<'f> Tree<'f> {
         let found = found.ok_or_else(|| DatabaseError::Bucket {
             bucket: String::from_utf8_lossy(bucket).into_owned(),
         })?;
-        let mut visit = |key: &[u8], value: &[u8], is_bucket: bool| match is_bucket {
+        let mut visit = |key: &[u8], value: &[u8], is_bucket: bool, offset| match is_bucket {
             true => Err(invalid("it is another bucket")),
-            false => visit(key, value),
+            false => visit(key, value, offset),
         };
         match long(&found, 0) {
             None => Err(DatabaseError::Page { page: self.root, what: "a bucket is truncated" }),
@@ -292,7 +311,7 @@ impl<'f> Tree<'f> {
             Some(0) => {
                 let page = &found[PAGE_HEAD_BYTES.min(found.len())..];
                 let mut walk = Walk { reached, last: None, least: Vec::new(), visit: &mut visit };
-                leaf(page, self.root, &mut walk)
+                leaf(page, (self.root, None), &mut walk)
             }
             Some(root) => self.walk(root, reached, &mut visit),
         }
@@ -304,7 +323,8 @@ impl<'f> Tree<'f> {
         reached: &mut Reached,
         visit: &mut Visit<'_>,
     ) -> Result<(), DatabaseError> {
-        let mut visit = |key: &[u8], value: &[u8], is_bucket: bool| visit(key, value, is_bucket);
+        let mut visit =
+            |key: &[u8], value: &[u8], is_bucket, offset| visit(key, value, is_bucket, offset);
         let mut walk = Walk { reached, last: None, least: Vec::new(), visit: &mut visit };
         self.page(root, DEPTH_MAX, &mut walk)
     }
@@ -317,14 +337,14 @@ impl<'f> Tree<'f> {
         }
         let page = self.read(number)?;
         let pages = page.len() as u64 / self.page_bytes;
-        if !(number..number + pages).all(|number| walk.reached.0.insert(number)) {
+        if !(number..number + pages).all(|number| walk.reached.insert(number)) {
             return Err(damaged("it belongs to two places"));
         }
         if long(&page, 0) != Some(number) {
             return Err(damaged("it has another number"));
         }
         match half(&page, 8).unwrap_or_default() {
-            LEAF => leaf(&page, number, walk),
+            LEAF => leaf(&page, (number, Some(number * self.page_bytes)), walk),
             BRANCH => {
                 for (key, child) in children(&page).ok_or_else(|| damaged(MISPLACED))? {
                     if key < walk.least.as_slice() || walk.last.as_deref() >= Some(key) {
@@ -357,7 +377,11 @@ impl<'f> Tree<'f> {
 }
 
 /// Visits the records of a leaf, after all of them were checked.
-fn leaf(page: &[u8], number: u64, walk: &mut Walk<'_>) -> Result<(), DatabaseError> {
+fn leaf(
+    page: &[u8],
+    (number, offset): (u64, Option<u64>),
+    walk: &mut Walk<'_>,
+) -> Result<(), DatabaseError> {
     let damaged = |what| DatabaseError::Page { page: number, what };
     let records = records(page).ok_or_else(|| damaged(MISPLACED))?;
     let mut last = walk.last.as_deref();
@@ -372,7 +396,9 @@ fn leaf(page: &[u8], number: u64, walk: &mut Walk<'_>) -> Result<(), DatabaseErr
     }
     walk.last = last.map(<[u8]>::to_vec);
     for (key, value, flags) in records {
-        (walk.visit)(key, value, flags == BUCKET).map_err(|error| error.in_page(number))?;
+        let offset =
+            offset.map(|offset| offset + (value.as_ptr().addr() - page.as_ptr().addr()) as u64);
+        (walk.visit)(key, value, flags == BUCKET, offset).map_err(|error| error.in_page(number))?;
     }
     Ok(())
 }

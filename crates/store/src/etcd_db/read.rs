@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mvcc::{Records, Revision, Store};
+use mvcc::{Records, Revision, SegmentFile, Store};
 
 use super::message::{Field, fields};
 use super::pages::{DatabaseError, Reached, ReadAt, Tree};
@@ -28,6 +28,8 @@ const MAJOR: &str = "3.";
 pub struct EtcdDatabase<'f> {
     tree: Tree<'f>,
     meta: Meta,
+    /// The same file, if an imported store is to read its values there.
+    values: Option<Arc<dyn SegmentFile>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -77,7 +79,14 @@ impl<'f> EtcdDatabase<'f> {
             }
             Ok(())
         })?;
-        Ok(EtcdDatabase { tree, meta })
+        Ok(EtcdDatabase { tree, meta, values: None })
+    }
+
+    /// Lets an import keep no values in memory. They are read from `file` whenever they are needed,
+    /// which must be this database, and must not change.
+    #[must_use]
+    pub fn leaving_values_in(self, file: Arc<dyn SegmentFile>) -> EtcdDatabase<'f> {
+        EtcdDatabase { values: Some(file), ..self }
     }
 
     /// Returns the index of the last log entry in the database. Later entries are only in the log.
@@ -119,10 +128,10 @@ impl<'f> EtcdDatabase<'f> {
     pub(crate) fn contents(&self) -> Result<Contents, DatabaseError> {
         let mut reached = Reached::default();
         let leases = self.leases(&mut reached)?;
-        let mut records = Records::default();
+        let mut records = self.values.clone().map(Records::in_file).unwrap_or_default();
         let mut last = Revision::FIRST;
         let mut skips = Vec::new();
-        self.tree.records(KEY, &mut reached, |key, value| {
+        self.tree.placed_records(KEY, &mut reached, |key, value, offset| {
             let (change, kind) =
                 read_key(key).ok_or_else(|| invalid(KEY, "its key is no revision"))?;
             last = change.revision;
@@ -131,7 +140,8 @@ impl<'f> EtcdDatabase<'f> {
                 skips.push(last);
                 return Ok(());
             }
-            records.push(change, kind, value).map_err(|error| invalid(KEY, &error.to_string()))
+            let pushed = records.push(change, kind, value, offset);
+            pushed.map_err(|error| invalid(KEY, &error.to_string()))
         })?;
         if self.meta.index == 0 && last != Revision::FIRST {
             return Err(invalid(META, "there is no index, although there are keys"));

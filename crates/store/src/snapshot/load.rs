@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mvcc::{SegmentFile, SegmentFiles, Store, hash};
+use mvcc::{SegmentFile, SegmentFiles, Spill, Store, hash};
 use thiserror::Error;
 
 use super::{
@@ -54,6 +54,7 @@ pub struct SnapshotLoader {
     auth: Auth,
     follow: Incomplete,
     segments: SegmentFiles,
+    spill: Option<Spill>,
 }
 
 #[derive(Debug, Default)]
@@ -83,6 +84,11 @@ impl SnapshotLoader {
         SnapshotLoader::default()
     }
 
+    /// Creates a loader that keeps no values in memory, if a spill is given.
+    pub fn spilling(spill: Option<Spill>) -> SnapshotLoader {
+        SnapshotLoader { spill, ..SnapshotLoader::default() }
+    }
+
     /// Makes a segment available that the stream may name. Must be called before the first chunk.
     pub fn add_segment(&mut self, checksum: u64, file: Arc<dyn SegmentFile>) {
         self.segments.insert(checksum, file);
@@ -107,8 +113,8 @@ impl SnapshotLoader {
                 }
             }
             Stage::Leases if self.leases_left == 0 => {
-                let mut loader =
-                    Box::new(mvcc::Loader::with_segments(std::mem::take(&mut self.segments)));
+                let loader = mvcc::Loader::with_segments(std::mem::take(&mut self.segments));
+                let mut loader = Box::new(loader.spilling(self.spill.take()));
                 loader.push(chunk).map_err(LoadError::Keys)?;
                 self.stage = Stage::Keys(loader);
             }
