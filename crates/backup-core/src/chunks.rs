@@ -1,9 +1,10 @@
 //! Loads snapshots that come in pieces of any size, as from a file or an object store.
 
+use mvcc::{ScratchError, Spill};
 use store::{CHUNK_HEADER_BYTES, LoadError, SnapshotLoader, StateMachine, chunk_bytes};
 
 /// Splits a stream of bytes into the chunks of a snapshot, and loads them.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct ChunkLoader {
     loader: SnapshotLoader,
     /// The beginning of a chunk, or what follows the last one.
@@ -12,7 +13,18 @@ pub struct ChunkLoader {
     loaded: u64,
 }
 
+/// Returns the failure of a temporary file, if it is that and not the snapshot that is at fault.
+pub fn scratch_failure(error: &LoadError) -> Option<&ScratchError> {
+    let LoadError::Keys(mvcc::LoadError::Scratch(failure)) = error else { return None };
+    Some(failure)
+}
+
 impl ChunkLoader {
+    /// Creates a loader. Without a spill, all values stay in memory.
+    pub fn new(spill: Option<Spill>) -> ChunkLoader {
+        ChunkLoader { loader: SnapshotLoader::spilling(spill), rest: Vec::new(), loaded: 0 }
+    }
+
     /// Adds bytes.
     pub fn push(&mut self, bytes: &[u8]) -> Result<(), LoadError> {
         self.rest.extend_from_slice(bytes);

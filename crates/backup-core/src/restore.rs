@@ -1,12 +1,12 @@
 //! Restores the state of a cluster at any moment.
 
 use futures_util::{StreamExt, stream};
-use mvcc::Revision;
+use mvcc::{Revision, Spill};
 use store::{ChangeFile, History as Past, HistoryId, StateMachine, Until};
 use thiserror::Error;
 
 use crate::choice::{ChoiceError, Selector, Summary, choose, locate};
-use crate::chunks::ChunkLoader;
+use crate::chunks::{ChunkLoader, scratch_failure};
 use crate::clock::text;
 use crate::file::File;
 use crate::history::{History, Plan, Point, Shortfall, Wanted};
@@ -26,8 +26,10 @@ pub struct Request {
     /// Whether an earlier state will do if the wanted one cannot be restored.
     pub accepts_loss: bool,
     /// Whether the result keeps earlier revisions. If not, they are dropped on the way: the changes
-    /// since a snapshot can be many times larger than the memory of a member.
+    /// since a snapshot can be many times larger than the store.
     pub past: Past,
+    /// Where the values go; `None` to keep them in memory.
+    pub spill: Option<Spill>,
 }
 
 /// A restored state.
@@ -114,7 +116,7 @@ pub async fn restore(
             return Err(refuse(loss.clone()));
         }
         store.on_planned_reads(planned_bytes(&history, &plan));
-        match execute(store, &history, plan, request.past).await {
+        match execute(store, &history, plan, (request.past, request.spill.as_ref())).await {
             Ok((state_machine, point)) => break (state_machine, point, loss),
             Err((path, error)) if error.is_of_file() => {
                 faults.push(error.text);
@@ -171,14 +173,14 @@ pub(crate) async fn execute(
     store: &dyn ObjectStore,
     history: &History,
     plan: Plan,
-    past: Past,
+    kept: (Past, Option<&Spill>),
 ) -> Result<(StateMachine, Point), (String, StoreError)> {
     let floor = history.point(plan.floor);
-    let (mut state_machine, mut moment) = replay(store, history, &plan, past).await?;
+    let (mut state_machine, mut moment) = replay(store, history, &plan, kept).await?;
     // The files of two leaders may have different moments.
     if state_machine.view().revision() < floor.revision {
         drop(state_machine);
-        (state_machine, moment) = replay(store, history, &history.whole(plan.floor), past).await?;
+        (state_machine, moment) = replay(store, history, &history.whole(plan.floor), kept).await?;
     }
     let revision = state_machine.view().revision();
     let point = match plan.until {
@@ -200,12 +202,17 @@ async fn replay(
     store: &dyn ObjectStore,
     history: &History,
     plan: &Plan,
-    past: Past,
+    (past, spill): (Past, Option<&Spill>),
 ) -> Result<(StateMachine, Option<u64>), (String, StoreError)> {
     let files: Vec<&File> = plan.path.iter().map(|at| &history.files()[*at]).collect();
     let of = |file: &File, error| (file.path.clone(), error);
     let (snapshot, changes) = files.split_first().expect("a path begins with a snapshot");
-    let mut state_machine = load(store, snapshot).await.map_err(|error| of(snapshot, error))?;
+    let spill = spill.cloned().map(|spill| match past {
+        Past::Kept => spill,
+        Past::Forgotten => spill.without_history(),
+    });
+    let loaded = load(store, snapshot, spill.clone()).await;
+    let mut state_machine = loaded.map_err(|error| of(snapshot, error))?;
     let changes: Vec<&File> = changes.iter().copied().filter(|file| !file.is_heartbeat()).collect();
     let reads: Vec<_> = changes.iter().map(|file| read_changes(store, file)).collect();
     let mut contents = stream::iter(reads).buffered(FILES_AHEAD);
@@ -213,6 +220,10 @@ async fn replay(
     for file in changes {
         if past == Past::Forgotten {
             state_machine.drop_history();
+        }
+        if let Some(spill) = &spill {
+            let relieved = spill.relieve(state_machine.store_mut());
+            relieved.map_err(|error| of(file, StoreError::new(Cause::Other, error)))?;
         }
         let content = contents.next().await.expect("each file is read");
         let content = content.map_err(|error| of(file, error))?;
@@ -241,11 +252,22 @@ pub(crate) fn planned_bytes(history: &History, plan: &Plan) -> u64 {
 }
 
 /// Loads a snapshot.
-pub(crate) async fn load(store: &dyn ObjectStore, file: &File) -> Result<StateMachine, StoreError> {
-    let mut loader = ChunkLoader::default();
-    let mut push =
-        |piece: &[u8]| loader.push(piece).map_err(|error| StoreError::new(Cause::Unusable, error));
-    store.read(&file.path, &mut push).await.map_err(|error| unreadable(file, error))?;
+pub(crate) async fn load(
+    store: &dyn ObjectStore,
+    file: &File,
+    spill: Option<Spill>,
+) -> Result<StateMachine, StoreError> {
+    let (mut loader, mut failure) = (ChunkLoader::new(spill), None);
+    let mut push = |piece: &[u8]| {
+        let pushed =
+            loader.push(piece).inspect_err(|error| failure = scratch_failure(error).cloned());
+        pushed.map_err(|error| StoreError::new(Cause::Unusable, error))
+    };
+    store.read(&file.path, &mut push).await.map_err(|error| match failure {
+        // Taken for damage, it would lead to other files, and perhaps to an earlier state.
+        Some(failure) => StoreError::new(Cause::Other, failure),
+        None => unreadable(file, error),
+    })?;
     let state_machine = loader.finish().map_err(|error| damaged(file, error))?;
     check(&state_machine, file)?;
     Ok(state_machine)

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use mvcc::Spill;
 use store::{History as Past, HistoryId};
 
 use crate::choice::{ChoiceError, Selector, choose};
@@ -41,7 +42,8 @@ pub struct Verified {
     pub bytes: u64,
 }
 
-/// Restores states in memory, one at a time, and compares the digest of every file on the way.
+/// Restores states, one at a time, and compares the digest of every file on the way. Values are
+/// dropped once they are checked, so this needs no space for them.
 ///
 /// # Errors
 ///
@@ -86,7 +88,8 @@ pub async fn verify(
         for file in path.filter(|file| !file.is_heartbeat()) {
             (files, bytes, from) = (files + 1, bytes + file.bytes, from.min(file.time));
         }
-        let restored = execute(store, history, plan, Past::Forgotten).await;
+        let restored =
+            execute(store, history, plan, (Past::Forgotten, Some(&Spill::nowhere()))).await;
         let (state_machine, point) = restored.map_err(|(_, error)| error)?;
         last = Some((point, state_machine.view().sizes().keys));
     }

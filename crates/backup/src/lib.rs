@@ -20,6 +20,7 @@ pub mod moment;
 pub mod reader;
 mod refusal;
 pub mod repository;
+pub mod scratch;
 mod sealed;
 mod volume;
 

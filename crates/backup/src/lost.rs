@@ -1,5 +1,6 @@
 //! Reads the backups of a cluster that has lost its majority.
 
+use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
@@ -17,6 +18,7 @@ use tokio::sync::Mutex;
 use tonic::Status;
 
 use crate::reader::{Audience, Reader};
+use crate::scratch::TemporaryFiles;
 
 /// How long an answer is repeated. The operator asks every few seconds, and listings cost money.
 const ANSWER_LIFETIME: Duration = Duration::from_secs(10);
@@ -25,6 +27,7 @@ const ANSWER_LIFETIME: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct LostBackups {
     repository: Option<RepositoryConfig>,
+    data_dir: PathBuf,
     /// The last answer, with its time and its question.
     answer: Mutex<Option<(Instant, LostCluster, LatestBackupResponse)>>,
     /// Why a recovery from the backups failed when this process started.
@@ -50,7 +53,12 @@ impl LostBackups {
     /// Creates a reader for the repository that the settings name, if any.
     pub fn new(config: &Config) -> LostBackups {
         let repository = config.backup.as_ref().map(|backup| backup.repository.clone());
-        LostBackups { repository, answer: Mutex::default(), failure: OnceLock::new() }
+        LostBackups {
+            repository,
+            data_dir: config.data_dir.clone(),
+            answer: Mutex::default(),
+            failure: OnceLock::new(),
+        }
     }
 
     /// Answers `Admission.LatestBackup`.
@@ -99,7 +107,9 @@ impl LostBackups {
     /// Restores the latest state that can be restored, which must reach at least `revision`.
     pub async fn restore(&self, lost: LostCluster, revision: Revision) -> Result<Restored> {
         let (selector, wanted) = (lost.selector(), Wanted::Latest);
-        let request = Request { selector, wanted, accepts_loss: true, past: History::Forgotten };
+        let (past, spill) =
+            (History::Forgotten, Some(TemporaryFiles::of_member(&self.data_dir).spill()));
+        let request = Request { selector, wanted, accepts_loss: true, past, spill };
         let restored = self.open(selector.depth()).await?.restore(&request).await?;
         let (reached, cause) = (restored.point.revision, restored.warnings.first());
         ensure!(

@@ -275,9 +275,11 @@ impl Reader {
         let remedy = match &error {
             RestoreError::Choice(ChoiceError::Empty) => return self.empty().await,
             RestoreError::Store(error) => return error.clone().into(),
-            RestoreError::Choice(ChoiceError::Unknown(_) | ChoiceError::Several(_)) => {
-                format!("choose one with {history}")
-            }
+            RestoreError::Choice(ChoiceError::Unknown(_)) => format!("choose one with {history}"),
+            RestoreError::Choice(ChoiceError::Several(_)) => format!(
+                "choose one with {history}, by its ID; after a recovery, the one that began last \
+                 is that of the recovered cluster"
+            ),
             RestoreError::Shortfall(Shortfall::Loss { .. }, _) => {
                 format!("to restore that, set {}", self.word("--accept-loss", "restore.acceptLoss"))
             }

@@ -114,6 +114,8 @@ fn dispatch(words: &[OsString], environment: &Environment, out: &mut Printer<'_>
     if out.chosen == Some(Format::Fields) {
         note("warning: this command has no format `fields`, so it prints `simple`");
     }
+    // A large store has a file for each segment.
+    transport::descriptors::raise_limit();
     match Command::from_arg_matches(&matches)? {
         Command::Dev(dev) => return dev.run(out),
         Command::Backup(backup) => return backup.run(out),

@@ -12,6 +12,7 @@ use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
+use backup::scratch::OpenFile;
 use sha2::{Digest, Sha256};
 use store::{EtcdDatabase, Imported};
 
@@ -76,7 +77,9 @@ impl EtcdMember {
             Some(log_dir) => log_dir.to_owned(),
             None => dir.join("member/wal"),
         };
-        Ok(EtcdMember { dir: dir.to_owned(), database, log: EtcdLog::read(&log)? })
+        // Damage matters only in the database that is read in the end.
+        let applied = EtcdDatabase::open(&Database(&database, None)).map_or(0, |it| it.index());
+        Ok(EtcdMember { dir: dir.to_owned(), database, log: EtcdLog::read(&log, applied)? })
     }
 
     /// Reads the database, and applies the entries that are only in the log.
@@ -101,13 +104,14 @@ impl EtcdMember {
         } else {
             None
         };
+        let values = OpenFile::share(received.as_ref().unwrap_or(&self.database))?;
         let received = received.as_ref().map(|file| Database(file, Some(&progress)));
         if let Some(received) = &received {
             database = EtcdDatabase::open(received).with_context(damaged)?;
         }
         let (index, voters) = (database.index(), database.voters().with_context(damaged)?);
         let Imported { mut state_machine, detached, .. } =
-            database.import().with_context(damaged)?;
+            database.leaving_values_in(values).import().with_context(damaged)?;
         let replayed = self.log.replay(index, &mut state_machine).with_context(damaged)?;
         // Members that are created from the same data must agree on the ID of the new cluster.
         let mut hash = Sha256::new();

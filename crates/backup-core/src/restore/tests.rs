@@ -101,7 +101,8 @@ impl Written {
         let histories = History::of(HISTORY, self.files.clone(), time);
         let listing = Listing { histories, ..Listing::default() };
         let (selector, wanted) = (Selector::default(), Wanted::Time(time));
-        let request = Request { selector, wanted, accepts_loss: false, past: Past::Forgotten };
+        let request =
+            Request { selector, wanted, accepts_loss: false, past: Past::Forgotten, spill: None };
         restore(self, &listing, &request).now_or_never().unwrap().unwrap().point
     }
 }

@@ -4,6 +4,7 @@ use std::iter;
 use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
+use mvcc::Spill;
 use store::HistoryId;
 use tracing::{info, warn};
 
@@ -208,7 +209,7 @@ impl Context<'_> {
         let mut damaged = Vec::new();
         for file in files {
             let read = match file.is_snapshot() {
-                true => load(self.store, file).await.map(drop),
+                true => load(self.store, file, Some(Spill::nowhere())).await.map(drop),
                 false => read_changes(self.store, file).await.map(drop),
             };
             match read {

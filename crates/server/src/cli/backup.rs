@@ -10,10 +10,12 @@ mod status;
 mod verify;
 
 use std::io::{self, IsTerminal};
+use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail, ensure};
 use backup::moment::Typed;
 use backup::reader::{Audience, ReadError, Reader, Reading};
+use backup::scratch::TemporaryFiles;
 use backup_core::choice::{ChoiceError, Selector, choose};
 use backup_core::history::Wanted;
 use backup_core::restore::{Request, Restored};
@@ -21,7 +23,7 @@ use clap::{Args, Subcommand};
 use ctl::Printer;
 use ctl::arguments::number;
 use ctl::failure::note;
-use mvcc::Revision;
+use mvcc::{Revision, Spill};
 use settings::RepositoryConfig;
 use store::{History, HistoryId};
 
@@ -35,9 +37,9 @@ pub(super) enum Backup {
     /// Keep a snapshot no longer than the retention says.
     Release(pins::Release),
     /// Restore a member of a new cluster as of any moment. Default: the latest.
-    Restore(restore::Restore),
+    Restore(Box<restore::Restore>),
     /// Put the keys of a living cluster back to a moment, by ordinary writes.
-    Revert(revert::Revert),
+    Revert(Box<revert::Revert>),
     /// Show which moments and kept snapshots the backups in a repository can restore.
     Status(Repository),
     /// Restore the latest moment in memory, and compare every digest on the way.
@@ -97,6 +99,22 @@ struct Source {
     history: HistoryFlags,
     #[command(flatten)]
     moment: MomentFlags,
+    /// Directory for temporary files, which hold the values of a large store. Default: beside the
+    /// data directory for a restore, $TMPDIR or /tmp for a revert.
+    #[arg(long, value_name = "DIR", hide_short_help = true, help_heading = "Temporary files")]
+    temp_dir: Option<PathBuf>,
+}
+
+/// What to do if temporary files cannot be written.
+const TEMP_REMEDY: &str = "give --temp-dir a writable directory with space for all keys";
+
+impl Source {
+    /// Returns where values go: to the directory of the flag, or else to the given files.
+    fn spill(&self, default: TemporaryFiles) -> Result<Spill> {
+        let given =
+            self.temp_dir.as_deref().map(|dir| TemporaryFiles::new(dir, TEMP_REMEDY).checked());
+        Ok(given.transpose()?.unwrap_or(default).spill())
+    }
 }
 
 /// A moment as the flags name it.
@@ -157,11 +175,11 @@ async fn open(config: &RepositoryConfig, selector: Selector) -> Result<Reader> {
     Ok(reader)
 }
 
-/// Lists the repository, and restores a moment in memory. Warnings go to the standard error.
+/// Lists the repository, and restores a moment. Warnings go to the standard error.
 async fn restored(
     source: &Source,
     (selector, moment): (Selector, Moment),
-    past: History,
+    (past, spill): (History, &Spill),
 ) -> Result<Restored> {
     let reader = open(&source.repository.config()?, selector).await?;
     let wanted = match moment {
@@ -172,7 +190,8 @@ async fn restored(
     };
     let selector = settle(&reader, selector, &wanted)?;
     let accepts_loss = source.moment.accept_loss;
-    let restored = reader.restore(&Request { selector, wanted, accepts_loss, past }).await?;
+    let request = Request { selector, wanted, accepts_loss, past, spill: Some(spill.clone()) };
+    let restored = reader.restore(&request).await?;
     drop(reader);
     restored.warnings.iter().for_each(|warning| warn(warning));
     Ok(restored)

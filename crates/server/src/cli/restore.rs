@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
+use backup::scratch::TemporaryFiles;
 use clap::{ArgAction, Args};
 use ctl::Printer;
 use ctl::arguments::{number, switch};
@@ -101,7 +102,9 @@ impl Restore {
         let restoration = self.cluster.restoration(self.bump_revision, self.past.history())?;
         let check = if self.skip_hash_check { HashCheck::Skipped } else { HashCheck::Done };
         restoration.check()?;
-        let restored = restoration.carry_out(read_snapshot(&self.file, check)?)?;
+        let remedy = "a snapshot of this format needs twice its size on the volume of --data-dir";
+        let spill = TemporaryFiles::beside(&restoration.data_dir, remedy).spill();
+        let restored = restoration.carry_out(read_snapshot(&self.file, check, spill)?)?;
         print(&restoration, &restored, (String::new(), json!({})), out)
     }
 }

@@ -11,6 +11,7 @@ use ctl::failure::note;
 use ctl::{Calling, Client, Format, Printer, block_on, table};
 use etcd_api::etcdserverpb::SnapshotRequest;
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use mvcc::Spill;
 use serde_json::json;
 use settings::escaped_path;
 use sha2::{Digest, Sha256};
@@ -81,7 +82,8 @@ fn save(client: &Client, path: &Path, out: &mut Printer<'_>) -> Result<()> {
     let version = block_on(receive(client, write))?;
     file.sync_all().with_context(|| unwritable(&part))?;
     // Verify the file by reading it back.
-    let import::Snapshot { state_machine, bytes, .. } = read_snapshot(&part, HashCheck::Done)?;
+    let import::Snapshot { state_machine, bytes, .. } =
+        read_snapshot(&part, HashCheck::Done, Spill::nowhere())?;
     fs::rename(&part, path).with_context(|| unwritable(path))?;
     cleanup.keep();
     let (revision, keys) = (state_machine.view().revision().0, state_machine.view().sizes().keys);
@@ -142,7 +144,8 @@ async fn receive(client: &Client, mut write: impl FnMut(&[u8]) -> Result<()>) ->
 
 /// Describes a snapshot.
 fn status(path: &Path, out: &mut Printer<'_>) -> Result<()> {
-    let import::Snapshot { state_machine, bytes, .. } = read_snapshot(path, HashCheck::IfPresent)?;
+    let import::Snapshot { state_machine, bytes, .. } =
+        read_snapshot(path, HashCheck::IfPresent, Spill::nowhere())?;
     let revision = state_machine.view().revision().0;
     let keys = state_machine.view().sizes().keys;
     let digest = format!("{:016x}", state_machine.digest());

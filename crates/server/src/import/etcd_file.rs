@@ -6,6 +6,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use backup::scratch::OpenFile;
 use sha2::{Digest, Sha256};
 use store::{CHUNK_HEADER_BYTES, DatabaseError, EtcdDatabase, Imported, ReadAt, chunk_bytes};
 
@@ -45,8 +46,8 @@ pub(super) fn read(path: &Path, file: &File, bytes: u64, check: HashCheck) -> Re
     let has_hash = bytes % BLOCK_BYTES == HASH_BYTES;
     let content_bytes = if has_hash { bytes - HASH_BYTES } else { bytes };
     let unreadable = || format!("the snapshot {} cannot be read", path.display());
-    // The file is read twice: for its keys, and for its hash.
-    let progress = Progress::new("Reading and checking", bytes.saturating_mul(2));
+    let (values, progress) =
+        (OpenFile::share(file).with_context(unreadable)?, Progress::new("Reading", bytes));
     // The pages are checked first, because their errors say which page is damaged.
     let database = Database(file, Some(&progress));
     let imported = EtcdDatabase::open(&database).and_then(|database| {
@@ -54,7 +55,7 @@ pub(super) fn read(path: &Path, file: &File, bytes: u64, check: HashCheck) -> Re
             HashCheck::Done | HashCheck::IfPresent => database.check_meta()?,
             HashCheck::Skipped => {}
         }
-        database.import()
+        database.leaving_values_in(values).import()
     });
     let Imported { state_machine, detached, .. } = imported.with_context(|| {
         format!("{} is damaged or incomplete; use another snapshot", path.display())
@@ -72,7 +73,9 @@ pub(super) fn read(path: &Path, file: &File, bytes: u64, check: HashCheck) -> Re
          --skip-hash-check if this is a copy of a member's database",
         path.display()
     );
-    let hash = hash(&database, content_bytes).with_context(unreadable)?;
+    drop(progress);
+    let progress = Progress::new("Checking", content_bytes);
+    let hash = hash(&Database(file, Some(&progress)), content_bytes).with_context(unreadable)?;
     if has_hash {
         let mut expected = [0; 32];
         file.read_exact_at(&mut expected, content_bytes).with_context(unreadable)?;

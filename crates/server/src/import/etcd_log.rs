@@ -163,18 +163,20 @@ pub(super) struct EtcdLog {
     pub(super) entries: Vec<Entry>,
     /// The term and index of the newest snapshot that the log names.
     snapshot: (u64, u64),
+    /// The index of the last entry in the database. Entries up to it are kept without their data.
+    applied: u64,
 }
 
 impl EtcdLog {
-    /// Reads all files of a directory.
-    pub(super) fn read(dir: &Path) -> Result<EtcdLog> {
+    /// Reads all files of a directory. The entries up to `applied` are only checked.
+    pub(super) fn read(dir: &Path, applied: u64) -> Result<EtcdLog> {
         let files = files(dir).with_context(|| format!("{} cannot be read", dir.display()))?;
         ensure!(
             !files.is_empty(),
             "{} has no files of etcd's log; use --from-wal-dir if they are elsewhere",
             dir.display()
         );
-        let mut log = EtcdLog::default();
+        let mut log = EtcdLog { applied, ..EtcdLog::default() };
         let mut crc = None;
         let sizes = files.iter().filter_map(|path| Some(path.metadata().ok()?.len()));
         let progress = Progress::new("Reading the log", sizes.sum());
@@ -244,7 +246,11 @@ impl EtcdLog {
     fn take(&mut self, record: Record) -> bool {
         match record.kind {
             ENTRY => {
-                let Ok(entry) = Entry::decode(record.data) else { return false };
+                let Ok(mut entry) = Entry::decode(record.data) else { return false };
+                if entry.index <= self.applied {
+                    // It would keep its whole file in memory.
+                    entry.data = Bytes::new();
+                }
                 if !self.entries.is_empty() && self.last().1.saturating_add(1) < entry.index {
                     return false;
                 }
@@ -292,6 +298,11 @@ impl EtcdLog {
             index <= last,
             "the log ends with entry {last}, but the database contains entry {index}: the log is \
              incomplete or belongs to another member"
+        );
+        let applied = self.applied;
+        ensure!(
+            applied <= index,
+            "a database ends with entry {index}, but an older one with {applied}"
         );
         let from = self.entries.partition_point(|entry| entry.index <= index);
         let entries = &self.entries[from..];

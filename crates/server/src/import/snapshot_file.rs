@@ -4,13 +4,14 @@
 //! Members that write format 1 send the chunks of a snapshot in the format of `store` instead,
 //! with zeros up to a multiple of 512 bytes.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
-use backup_core::chunks::ChunkLoader;
+use backup_core::chunks::{ChunkLoader, scratch_failure};
+use mvcc::Spill;
 use sha2::{Digest, Sha256};
 use store::{CHUNK_HEADER_BYTES, StateMachine};
 
@@ -47,13 +48,17 @@ pub(crate) struct Snapshot {
     pub(crate) detached: usize,
 }
 
-/// Reads and verifies a snapshot.
-pub(crate) fn read_snapshot(path: &Path, check: HashCheck) -> Result<Snapshot> {
+/// Reads and verifies a snapshot. The values of etcd's format stay in the file, and those of ours
+/// go to `spill`.
+pub(crate) fn read_snapshot(path: &Path, check: HashCheck, spill: Spill) -> Result<Snapshot> {
     let unreadable = || format!("the snapshot {} cannot be read", path.display());
-    let file = File::open(path).with_context(unreadable)?;
-    let metadata = file.metadata().with_context(unreadable)?;
+    let no_stream = "a snapshot is read more than once: write it to a file, and name that";
+    ensure!(path != "-" || path.exists(), "the standard input cannot be used, because {no_stream}");
+    let metadata = fs::metadata(path).with_context(unreadable)?;
     ensure!(!metadata.is_dir(), "{} is a directory, not a snapshot", path.display());
-    let bytes = metadata.len();
+    ensure!(metadata.is_file(), "{} is a pipe or a device, but {no_stream}", path.display());
+    let file = File::open(path).with_context(unreadable)?;
+    let bytes = file.metadata().with_context(unreadable)?.len();
     if let Some(program) = compression(&file) {
         bail!("{} is compressed: unpack it with {program}, and use the result", path.display());
     }
@@ -72,7 +77,7 @@ pub(crate) fn read_snapshot(path: &Path, check: HashCheck) -> Result<Snapshot> {
         left: bytes - HASH_BYTES,
         progress: Progress::new("Reading", bytes),
     };
-    let state_machine = content.state_machine(path)?;
+    let state_machine = content.state_machine(path, spill)?;
     let computed: [u8; 32] = content.hash.finalize().into();
     let mut hash = [0; 32];
     content.reader.read_exact(&mut hash).with_context(unreadable)?;
@@ -124,16 +129,20 @@ impl<R: Read> Hashing<R> {
     }
 
     /// Reads the chunks of the snapshot and the padding of the last block.
-    fn state_machine(&mut self, path: &Path) -> Result<StateMachine> {
+    fn state_machine(&mut self, path: &Path, spill: Spill) -> Result<StateMachine> {
         let unreadable = || format!("the snapshot {} cannot be read", path.display());
         let damaged = || format!("{} is damaged", path.display());
-        let mut loader = ChunkLoader::default();
+        let mut loader = ChunkLoader::new(Some(spill));
         let mut buffer = vec![0; 1 << 20];
         while self.left > 0 && loader.end().is_none_or(|end| end.len() < CHUNK_HEADER_BYTES) {
             let len = self.left.min(buffer.len() as u64);
             let piece = &mut buffer[..usize::try_from(len)?];
             self.fill(piece).with_context(unreadable)?;
-            loader.push(piece).with_context(damaged)?;
+            let pushed = loader.push(piece);
+            if let Some(failure) = pushed.as_ref().err().and_then(scratch_failure) {
+                bail!(failure.clone());
+            }
+            pushed.with_context(damaged)?;
         }
         let end = loader.end();
         let end = end.with_context(|| format!("{} ends within a chunk", path.display()))?;

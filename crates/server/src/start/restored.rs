@@ -6,6 +6,7 @@
 use anyhow::{Context, Result, bail, ensure};
 use backup::lost::{LostBackups, LostCluster};
 use backup::reader::{Audience, ReadError, Reader};
+use backup::scratch::TemporaryFiles;
 use backup_core::choice::Selector;
 use backup_core::history::Wanted;
 use backup_core::restore::{Request, Restored};
@@ -84,7 +85,8 @@ async fn restore(config: &Config, wanted: &RestoredMoment) -> Result<Option<Rest
         (_, _, _) => bail!("time, revision and snapshot each name a moment: send one of them"),
     };
     let (accepts_loss, past) = (wanted.accept_loss, History::Forgotten);
-    match reader.restore(&Request { selector, wanted: moment, accepts_loss, past }).await {
+    let spill = Some(TemporaryFiles::of_member(&config.data_dir).spill());
+    match reader.restore(&Request { selector, wanted: moment, accepts_loss, past, spill }).await {
         Ok(restored) => Ok(Some(restored)),
         Err(ReadError::Empty(_)) if wanted.or_empty => Ok(None),
         Err(error) => Err(error.into()),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use backup::reader::{Audience, Reader};
+use backup::scratch::TemporaryFiles;
 use backup_core::choice::Selector;
 use backup_core::clock::{Millis, SECOND, text};
 use backup_core::listing::Depth;
@@ -11,13 +12,14 @@ use backup_core::restore::Restored;
 use clap::Args;
 use ctl::arguments::number;
 use ctl::{Printer, block_on};
+use mvcc::Spill;
 use serde_json::json;
 use settings::escaped_path;
 use store::HistoryId;
 use tokio::time::sleep;
 
 use super::super::restore::{NewCluster, Past, print};
-use super::{Moment, Source, is_empty, restored, selector, warn};
+use super::{Moment, Source, TEMP_REMEDY, is_empty, restored, selector, warn};
 use crate::bootstrap::{restored_cluster_id, restored_hash};
 use crate::import::Snapshot;
 use crate::start::restoration::Restoration;
@@ -58,14 +60,16 @@ pub(super) fn run(flags: &Restore, out: &mut Printer<'_>) -> Result<()> {
     }
     restoration.check()?;
     let is_fixed = matches!(moment, Moment::Kept(_));
-    let restored = match block_on(restored(source, (selector, moment), restoration.history)) {
+    let spill = source.spill(TemporaryFiles::beside(&restoration.data_dir, TEMP_REMEDY))?;
+    let kept = (restoration.history, &spill);
+    let restored = match block_on(restored(source, (selector, moment), kept)) {
         Err(error) if is_empty(&error) && flags.if_backups_exist => {
             return skip(&format!("Nothing is restored: {error}"));
         }
         restored => restored?,
     };
     let restored = match flags.if_no_data && !is_fixed {
-        true => block_on(joining(source, &restoration, restored))?,
+        true => block_on(joining(source, &restoration, &spill, restored))?,
         false => Some(restored),
     };
     let Some(restored) = restored else {
@@ -103,6 +107,7 @@ pub(super) fn run(flags: &Restore, out: &mut Printer<'_>) -> Result<()> {
 async fn joining(
     source: &Source,
     restoration: &Restoration,
+    spill: &Spill,
     found: Restored,
 ) -> Result<Option<Restored>> {
     let Some(founded) = restoration.running_cluster(&found.state_machine).await? else {
@@ -121,7 +126,7 @@ async fn joining(
     if let Some(origin) = origin {
         let selector = Selector { history: Some(origin.history), cluster_id: None };
         let moment = Moment::Revision(origin.revision);
-        let first = restored(source, (selector, moment), restoration.history).await?;
+        let first = restored(source, (selector, moment), (restoration.history, spill)).await?;
         let passed_over = first.passed_over(restoration.passed_over);
         let mut state = first.state_machine.snapshot().into_state_machine();
         state.descend_from(first.history, first.point.time);

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use backup::reader::{Audience, Reader};
+use backup::scratch::TemporaryFiles;
 use backup_core::choice::{self, Selector};
 use backup_core::clock::{FUTURE_MIN, Millis, text};
 use backup_core::history::Point;
@@ -30,7 +31,7 @@ use tokio::time::sleep;
 use tonic::Code;
 
 use self::changes::{Changes, Summary};
-use super::{Moment, Source, ask, restored, selector};
+use super::{Moment, Source, TEMP_REMEDY, ask, restored, selector, warn};
 
 #[derive(Args)]
 pub(crate) struct Revert {
@@ -72,9 +73,11 @@ pub(super) fn run(flags: &Revert, out: &mut Printer<'_>) -> Result<()> {
     let unwritable = |path: &PathBuf| format!("{} cannot be written", escaped_path(path));
     let create = |path| File::create(&path).with_context(|| unwritable(&path));
     let mut file = flags.output_file.clone().filter(|path| path != "-").map(create).transpose()?;
+    let spill =
+        source.spill(TemporaryFiles::new(&std::env::temp_dir(), TEMP_REMEDY).or_memory(warn))?;
     let report = block_on(async {
         let selector = own_history(source, &members, &moment).await?;
-        let restored = restored(source, (selector, moment), History::Forgotten).await?;
+        let restored = restored(source, (selector, moment), (History::Forgotten, &spill)).await?;
         let (mut client, earlier) = (keys(&members).await?, restored.state_machine.view());
         let found = Changes::find(&mut client, &earlier, &prefix).await?;
         let plan = format!("{:016x}", found.fingerprint()?);

@@ -43,7 +43,8 @@ impl Evidence {
         accepts_loss: bool,
     ) -> Result<Restored, RestoreError> {
         let selector = Selector { history, cluster_id: None };
-        let request = Request { selector, wanted, accepts_loss, past: Past::Forgotten };
+        let request =
+            Request { selector, wanted, accepts_loss, past: Past::Forgotten, spill: None };
         complete(restore(&self.files, &self.listing, &request))
     }
 
