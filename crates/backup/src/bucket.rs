@@ -178,3 +178,22 @@ async fn put_parts(
     upload.complete().await.map_err(refusal)?;
     Ok(bytes)
 }
+
+#[cfg(test)]
+mod tests {
+    use object_store::memory::InMemory;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn content_that_fails_in_any_part_leaves_no_file() {
+        let connector = Connector::new(CallerTls::of_object_store(None).unwrap().into());
+        let bucket = Bucket { store: Arc::new(InMemory::new()), connector };
+        let failure = StoreError::new(Cause::Other, "damaged");
+        for bytes in [1, PART_BYTES, 2 * PART_BYTES + 1] {
+            let content = Box::new([Ok(vec![7; bytes]), Err(failure.clone())].into_iter());
+            assert_eq!(bucket.put("a/b", content).await, Err(failure.clone()));
+            assert_eq!(bucket.list("a", "").await, Ok(Vec::new()));
+        }
+    }
+}

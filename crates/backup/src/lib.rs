@@ -22,6 +22,7 @@ mod refusal;
 pub mod repository;
 pub mod scratch;
 mod sealed;
+mod stall;
 mod volume;
 
 use std::sync::Arc;

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use backup_core::clock::Millis;
@@ -16,7 +17,11 @@ use tracing::info;
 use crate::bucket::Bucket;
 use crate::credentials::Credentials;
 use crate::sealed::{Keys, Opener, seal};
+use crate::stall;
 use crate::volume::Volume;
+
+/// How long a volume may take no bytes before an upload is given up.
+const STALL_MAX: Duration = Duration::from_secs(120);
 
 /// A repository for the backups of clusters. It reads its credentials and keys again for each
 /// request, so they can change while it is in use.
@@ -142,7 +147,9 @@ impl ObjectStore for Repository {
             }
         };
         match self.backend()? {
-            Backend::Volume(volume) => volume.put(path, content).await,
+            Backend::Volume(volume) => {
+                stall::watch(content, STALL_MAX, |content| volume.put(path, content)).await
+            }
             Backend::Bucket(bucket) => bucket.put(path, content).await,
         }
     }

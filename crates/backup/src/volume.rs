@@ -213,6 +213,16 @@ mod tests {
         assert!(!missing.exists());
     }
 
+    #[tokio::test]
+    async fn content_that_fails_leaves_no_file() {
+        let directory = tempfile::tempdir().unwrap();
+        let volume = Volume::new(directory.path(), "a");
+        let failure = StoreError::new(Cause::Other, "damaged");
+        let failing = Box::new(content().chain([Err(failure.clone())]));
+        assert_eq!(volume.put("b/c", failing).await, Err(failure));
+        assert_eq!(volume.list("b", "").await, Ok(Vec::new()));
+    }
+
     #[test]
     fn denial_names_the_remedy() {
         let error = failure(io::ErrorKind::PermissionDenied.into());

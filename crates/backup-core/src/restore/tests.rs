@@ -1,9 +1,11 @@
 //! Restores from files that are written by hand.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use futures_util::FutureExt;
+use mvcc::{Scratch, ScratchError, SegmentFile};
 use store::{Command, Moment, Put};
 
 use super::*;
@@ -98,12 +100,21 @@ impl Written {
     }
 
     fn restore(&self, time: Millis) -> Point {
+        self.restore_with(time, None).unwrap().point
+    }
+
+    fn restore_with(&self, time: Millis, spill: Option<Spill>) -> Result<Restored, RestoreError> {
         let histories = History::of(HISTORY, self.files.clone(), time);
         let listing = Listing { histories, ..Listing::default() };
         let (selector, wanted) = (Selector::default(), Wanted::Time(time));
-        let request =
-            Request { selector, wanted, accepts_loss: false, past: Past::Forgotten, spill: None };
-        restore(self, &listing, &request).now_or_never().unwrap().unwrap().point
+        let request = Request {
+            selector,
+            wanted,
+            accepts_loss: spill.is_some(),
+            past: Past::Forgotten,
+            spill,
+        };
+        restore(self, &listing, &request).now_or_never().unwrap()
     }
 }
 
@@ -117,6 +128,32 @@ fn printed_time_gives_the_same_state_if_the_files_of_two_leaders_are_mixed() {
         assert!(point.is_exact && point.time <= time, "{point:?}");
         assert_eq!(written.restore(point.time), point);
     }
+}
+
+#[derive(Debug)]
+struct FullDisk;
+
+impl Scratch for FullDisk {
+    fn keep(&self, _: Vec<u8>) -> Result<Arc<dyn SegmentFile>, ScratchError> {
+        Err(ScratchError("full".to_owned()))
+    }
+}
+
+#[test]
+fn full_disk_does_not_lead_to_an_earlier_state() {
+    let mut written = Written::new(1_000);
+    written.add_changes(Timing::Continuous, &[2_000]);
+    let content = written.state.snapshot().chunks().flat_map(Result::unwrap).collect();
+    written.add(Kind::Snapshot { cluster_id: 1, parent: None }, 2_001, content);
+    written.add_changes(Timing::Continuous, &[3_000]);
+    let full = RestoreError::Store(StoreError::new(Cause::Other, "full"));
+    let spill = Spill::to(Arc::new(FullDisk));
+    assert_eq!(written.restore_with(3_000, Some(spill.clone())).unwrap_err(), full);
+
+    let mut written = Written::new(1_000);
+    written.add_changes(Timing::Continuous, &[2_000]);
+    written.add_changes(Timing::Continuous, &[3_000]);
+    assert_eq!(written.restore_with(3_000, Some(spill.in_runs_of(1))).unwrap_err(), full);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use store::HistoryId;
 use tracing::{info, warn};
 
 use super::batch::{Batch, Tip};
-use super::marks::{Observation, Relation};
+use super::marks::{Goal, Observation, Relation};
 use super::{Member, Settings};
 use crate::choice::Summary;
 use crate::clock::{Clock, Millis, SECOND, StoreTime};
@@ -36,7 +36,7 @@ pub(super) enum Job {
     /// Finds the history, and what is stored of it.
     Open,
     /// Uploads changes after a position.
-    Upload(HistoryId, Position, Box<Batch>, Arc<Observation>),
+    Upload(HistoryId, Position, Box<Batch>, Goal),
     /// Uploads a snapshot at the tip, and pins it if a name is given.
     Snapshot(HistoryId, Box<Tip>, Arc<Observation>, Option<(String, Millis)>),
     /// Lists the recent files, and reads some.
@@ -51,7 +51,7 @@ pub(super) enum Job {
 #[derive(Debug)]
 pub(super) enum Done {
     Opened(Result<Box<Found>, StoreError>),
-    Uploaded(Result<File, StoreError>, Box<Batch>, Arc<Observation>),
+    Uploaded(Result<File, StoreError>, Box<Batch>, Goal),
     Snapshot(Result<(File, Option<Result<Pin, StoreError>>), StoreError>),
     Checked(Result<Box<Found>, StoreError>),
     Surveyed(Result<Survey, StoreError>),
@@ -100,10 +100,10 @@ impl Job {
         let context = Context { settings, member, store };
         match self {
             Job::Open => Done::Opened(context.open().await.map(Box::new)),
-            Job::Upload(history, after, batch, observation) => {
+            Job::Upload(history, after, batch, goal) => {
                 let stored = context.upload(history, after, &batch).await;
                 let stored = stored.map_err(|error| error.context("changes cannot be stored"));
-                Done::Uploaded(stored, batch, observation)
+                Done::Uploaded(stored, batch, goal)
             }
             Job::Snapshot(history, tip, observation, pin) => {
                 let stored = context.snapshot(history, &tip, observation, pin).await;

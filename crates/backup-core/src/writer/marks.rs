@@ -42,6 +42,17 @@ pub(super) struct Observation {
     pub(super) capture: Capture,
 }
 
+/// What an upload of changes keeps of its observation. The state itself would hold all later
+/// changes for as long as the repository hangs.
+#[derive(Debug)]
+pub(super) struct Goal {
+    /// Monotonic times: when it was asked for, and when it was made if it is confirmed.
+    pub(super) asked: Millis,
+    pub(super) confirmed_at: Option<Millis>,
+    /// The observation, if a snapshot of it is to follow.
+    pub(super) for_snapshot: Option<Arc<Observation>>,
+}
+
 /// How a member's state relates to a stored one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Relation {
@@ -78,6 +89,12 @@ impl Observation {
             is_confirmed: is_answered && at - asked <= patience,
         };
         Some(Observation { asked, mark, capture })
+    }
+
+    /// Returns the times of the observation.
+    pub(super) fn goal(&self) -> Goal {
+        let confirmed_at = self.mark.is_confirmed.then_some(self.mark.at);
+        Goal { asked: self.asked, confirmed_at, for_snapshot: None }
     }
 
     /// Returns a view that has the changes after a revision.

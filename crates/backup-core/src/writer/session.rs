@@ -14,7 +14,7 @@ use tracing::warn;
 use self::checks::Checks;
 use super::batch::{Failure, Tip, collect};
 use super::jobs::{Job, Survey};
-use super::marks::{Marks, Observation, Relation};
+use super::marks::{Goal, Marks, Observation, Relation};
 use super::{COMPACTED_KEPT, Request, Settings, Status};
 use crate::clock::{Clock, MINUTE, Millis, Now, SECOND, StoreTime};
 use crate::file::File;
@@ -201,6 +201,7 @@ impl Session {
                 let named = latest.capture.snapshot.lineage().id;
                 let is_renamed = named.is_some_and(|named| named != history);
                 if self.must_reopen || is_renamed {
+                    self.snapshot_of = None;
                     if self.is_quiet() {
                         self.reopen(at);
                     }
@@ -293,14 +294,16 @@ impl Session {
             return None;
         }
         if tip.holds(latest) && !is_beat && !(is_forced && latest.mark.is_confirmed) {
-            self.on_stored(latest);
+            self.on_stored(&latest.goal());
             return None;
         }
         let clock = Clock::new(now, self.store_time);
         match collect(settings, clock, tip, (&marks.marks, latest), self.file_bytes) {
             Ok(batch) => {
                 (self.changes.is_running, self.uploaded_at) = (true, Some(at));
-                Some(Job::Upload(history, tip.position, Box::new(batch), Arc::clone(latest)))
+                let for_snapshot = self.wants_snapshot(at, latest).then(|| Arc::clone(latest));
+                let goal = Goal { for_snapshot, ..latest.goal() };
+                Some(Job::Upload(history, tip.position, Box::new(batch), goal))
             }
             Err(Failure::Unreadable(lost)) => {
                 self.on_failure(StoreError::from(lost).context("changes cannot be stored"), at);
@@ -317,11 +320,9 @@ impl Session {
     }
 
     /// Records that the tip holds an observation.
-    fn on_stored(&mut self, observation: &Observation) {
-        self.stored_asked = Some(observation.asked);
-        if observation.mark.is_confirmed {
-            self.stored_until = Some(observation.mark.at);
-        }
+    fn on_stored(&mut self, goal: &Goal) {
+        self.stored_asked = Some(goal.asked);
+        self.stored_until = goal.confirmed_at.or(self.stored_until);
     }
 
     /// Forgets what is stored, because it does not lead to the member's state.
@@ -343,7 +344,7 @@ impl Session {
             self.run = Some(Range { history, from: time, until: time, first, last: first });
             // Changes follow at once: the first file with changes shows when a history began.
             (self.tip, self.uploaded_at) = (Some(Tip::at(latest, time)), None);
-            self.on_stored(latest);
+            self.on_stored(&latest.goal());
             self.snapshot_of = Some(Arc::clone(latest));
         }
         let (observation, tip) = (self.snapshot_of.take()?, self.tip.clone()?);

@@ -1,7 +1,5 @@
 //! What a session makes of the outcomes of its jobs.
 
-use std::sync::Arc;
-
 use mvcc::Unreadable;
 use tracing::{info, warn};
 
@@ -13,7 +11,7 @@ use crate::pins::Pin;
 use crate::store::{KeyId, StoreError};
 use crate::writer::batch::{Batch, Tip};
 use crate::writer::jobs::{Done, Found, Survey};
-use crate::writer::marks::{Observation, Relation};
+use crate::writer::marks::{Goal, Observation, Relation};
 
 /// Size to which files with changes shrink at most, in bytes.
 const FILE_BYTES_MIN: usize = 64 << 10;
@@ -31,8 +29,8 @@ impl Session {
         match done {
             Done::Opened(Ok(found)) => self.on_opened(*found, now),
             Done::Opened(Err(error)) => self.on_failure(error, at),
-            Done::Uploaded(Ok(file), batch, observation) => {
-                self.on_uploaded(&file, *batch, observation, at);
+            Done::Uploaded(Ok(file), batch, goal) => {
+                self.on_uploaded(&file, *batch, goal, at);
             }
             Done::Uploaded(Err(error), ..) => {
                 self.file_bytes = (self.file_bytes / 4).max(FILE_BYTES_MIN);
@@ -116,13 +114,7 @@ impl Session {
         Ok(())
     }
 
-    fn on_uploaded(
-        &mut self,
-        file: &File,
-        batch: Batch,
-        observation: Arc<Observation>,
-        now: Millis,
-    ) {
+    fn on_uploaded(&mut self, file: &File, batch: Batch, goal: Goal, now: Millis) {
         if self.changes.fault.is_some() {
             // The store is back.
             (self.snapshots.due, self.checks.lane.due) =
@@ -157,10 +149,8 @@ impl Session {
             self.uploaded_at = None;
             return;
         }
-        self.on_stored(&observation);
-        if self.wants_snapshot(now, &observation) {
-            self.snapshot_of = Some(observation);
-        }
+        self.on_stored(&goal);
+        self.snapshot_of = goal.for_snapshot.filter(|wanted| self.wants_snapshot(now, wanted));
     }
 
     fn on_snapshot(&mut self, file: File, pinned: Option<Result<Pin, StoreError>>) {
