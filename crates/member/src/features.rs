@@ -25,7 +25,8 @@ pub enum Feature {
     Users = 2,
     /// The command that gives the history an ID, and snapshots with it.
     Histories = 3,
-    /// Reports between peers, replacing the secret for tokens, and following changes of users.
+    /// Reports between peers, replacing the secret for tokens, following changes of users, and
+    /// sending segments.
     Reports = 4,
 }
 
@@ -38,6 +39,11 @@ pub(crate) struct Features {
 impl Features {
     pub(crate) fn set(&self, peer: u64, feature: Feature) {
         self.by_peer.lock().insert(peer, feature);
+    }
+
+    /// Returns whether a peer has said that it supports a feature.
+    pub(crate) fn supports(&self, peer: u64, feature: Feature) -> bool {
+        self.by_peer.lock().get(&peer).is_some_and(|supported| feature <= *supported)
     }
 
     /// Returns whether all members but `me` support a feature. For those that have not called, the

@@ -12,13 +12,18 @@ use crate::priority;
 /// Starts a job on another thread. Its result arrives in the inbox.
 pub(crate) fn start(job: Job, shared: Arc<Shared>, metrics: Arc<Metrics>) {
     tokio::task::spawn_blocking(move || {
-        let finished = match job {
+        let is_urgent = match &job {
             // Clients wait for these.
-            Job::Segment(_) | Job::Execution(_) => run_job(job, &metrics),
-            Job::Snapshot(_) | Job::Hash(_) | Job::Discard(_) | Job::Removal(..) => {
-                priority::run_low(|| run_job(job, &metrics))
-            }
+            Job::Segment(_) | Job::Execution(_) | Job::Records(..) => true,
+            Job::Snapshot(job) => job.is_urgent(),
+            Job::Hash(_)
+            | Job::Discard(_)
+            | Job::Removal(_)
+            | Job::Verification(_)
+            | Job::Warming(..) => false,
         };
+        let run = || run_job(job, &metrics);
+        let finished = if is_urgent { run() } else { priority::run_low(run) };
         shared.inbox.push(Event::Finished(finished));
     });
 }
@@ -39,6 +44,8 @@ fn run_job(job: Job, metrics: &Metrics) -> Finished {
         | Finished::Execution(_)
         | Finished::Hash
         | Finished::Discard
+        | Finished::Reading
+        | Finished::Records(..)
         | Finished::Removal(_) => {}
     }
     finished

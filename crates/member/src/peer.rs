@@ -47,6 +47,7 @@ mod outbox;
 mod questions;
 mod reverse;
 mod snapshot;
+mod stock;
 mod wire;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -419,6 +420,8 @@ fn refusal_of(to: MemberId, message: PeerMessage) -> Option<Event> {
         }
         PeerMessage::Raft(_)
         | PeerMessage::Report(_)
+        | PeerMessage::RecordsWanted(_)
+        | PeerMessage::Records(_)
         | PeerMessage::ForwardRefused { .. }
         | PeerMessage::LeaseResponse { .. }
         | PeerMessage::LeaseRefused { .. } => None,

@@ -107,6 +107,7 @@ mod snapshot;
 mod spill;
 mod store;
 mod tree;
+mod upkeep;
 mod usage;
 mod version;
 mod view;
@@ -121,10 +122,10 @@ pub use range::{Answer, Filter, RangeRequest, RangeResult, SortOrder, SortTarget
 pub use recent::RecentViews;
 pub use replay::{Difference, ReplayError, Replayed};
 pub use revision::{Change, Revision};
-pub use save::{Save, Saved};
-pub use segment::{Finding, Segment, SegmentFile, SegmentSink, Unreadable};
+pub use save::{Base, Save, Saved};
+pub use segment::{Finding, Segment, SegmentBytes, SegmentFile, SegmentSink, Unreadable};
 pub use snapshot::{
-    LoadError, Loader, Records, RecordsError, SegmentFiles, Snapshot, segment_named_by,
+    ChunkContent, LoadError, Loader, Records, RecordsError, SegmentFiles, Snapshot,
 };
 pub use spill::{Scratch, ScratchError, Spill};
 pub use store::{CompactError, Footprint, Progress, Store, Transaction};

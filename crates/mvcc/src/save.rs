@@ -12,8 +12,8 @@ use std::sync::Arc;
 pub(crate) use self::cleaning::choose;
 use crate::changes::Changes;
 use crate::log::Tail;
-use crate::revision::Change;
-use crate::segment::{Segment, SegmentSink, Writer};
+use crate::revision::{Change, Revision};
+use crate::segment::{Entry, Segment, SegmentSink, Writer};
 use crate::version::{Resident, Version};
 use crate::view::View;
 
@@ -38,6 +38,18 @@ pub struct Save {
     /// nothing is saved yet.
     pub(crate) unsaved: Option<(Tail, Vec<Change>)>,
     pub(crate) segment_bytes: u64,
+    /// What the receiver has, if the save is for a peer that only lacks later versions.
+    pub(crate) base: Base,
+}
+
+/// The segments of one store, which have all its versions up to a revision. A store that is further
+/// ahead in the same history need only send the later ones.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Base {
+    /// The revision.
+    pub revision: Revision,
+    /// The checksum and the dead bits of each segment, oldest first.
+    pub segments: Vec<(u64, Vec<u8>)>,
 }
 
 /// The result of a save: all versions of a view, in segments.
@@ -46,12 +58,13 @@ pub struct Saved {
     pub(crate) held: Vec<Held>,
     /// The segments with the new versions.
     pub(crate) added: Vec<Arc<Segment>>,
+    pub(crate) base: Base,
 }
 
 impl Held {
     pub(crate) fn new(segment: Arc<Segment>) -> Held {
         let dead = vec![0; segment.table().len().div_ceil(8)];
-        let bytes = segment.table().iter().map(crate::segment::Entry::bytes).sum();
+        let bytes = segment.table().iter().map(Entry::bytes).sum();
         Held { segment, dead, bytes, dead_bytes: 0 }
     }
 
@@ -85,6 +98,33 @@ pub(crate) fn is_set(bits: &[u8], at: usize) -> bool {
 }
 
 impl Save {
+    /// Returns whether only the versions since the last save are written.
+    pub fn is_incremental(&self) -> bool {
+        self.unsaved.is_some()
+    }
+
+    /// Leaves out the cleaning, which needs space before it frees any.
+    pub fn skip_cleaning(&mut self) {
+        self.cleaned = 0..0;
+    }
+
+    /// Restricts a save for a peer to the versions after its base. Does nothing unless all changes
+    /// since then are known here: a deletion that is compacted would never reach the peer.
+    pub fn continue_from(&mut self, base: Base) {
+        let revision = base.revision;
+        if Some(revision) < self.view.compacted || self.view.revision < revision {
+            return;
+        }
+        let is_later = |entry: &Entry| revision < entry.change().revision;
+        self.held.retain(|held| held.segment.table().last().is_some_and(is_later));
+        if let Some(first) = self.held.first_mut() {
+            let known = first.segment.table().partition_point(|entry| !is_later(entry));
+            (0..known).for_each(|record| _ = first.kill(record));
+            self.cleaned = 0..usize::from(known > 0);
+        }
+        self.base = base;
+    }
+
     /// Writes the segments. **Waits for the disk.**
     ///
     /// # Errors
@@ -92,12 +132,13 @@ impl Save {
     /// The sink fails, or a record that is to be moved cannot be read. The next save does not try
     /// to move that record again until it is repaired.
     pub fn run<S: SegmentSink>(self, sink: &mut S) -> Result<Saved, S::Error> {
-        let Save { view, mut held, cleaned, unsaved, segment_bytes } = self;
+        let Save { view, mut held, cleaned, unsaved, segment_bytes, base } = self;
         let mut writer = Writer::new(sink, segment_bytes);
         match unsaved {
             Some((from, mut died)) => {
                 died.sort_unstable();
                 let rows = from.rows(view.log.end());
+                let rows = rows.filter(|row| base.revision < row.own.meta.mod_revision());
                 let alive = rows.filter(|row| died.binary_search(&row.own.meta.change()).is_err());
                 write_all(&mut writer, alive.map(|row| view.version(&row.slot, row.own)))?;
             }
@@ -114,7 +155,7 @@ impl Save {
         }
         held.splice(cleaned, writer.finish()?.into_iter().map(Held::new));
         held.extend(added.iter().cloned().map(Held::new));
-        Ok(Saved { view, held, added })
+        Ok(Saved { view, held, added, base })
     }
 }
 
@@ -129,7 +170,7 @@ fn write_all<S: SegmentSink>(
 }
 
 impl Saved {
-    /// Returns the segments, oldest first.
+    /// Returns the segments, oldest first, without those of a [`Base`].
     pub fn segments(&self) -> impl Iterator<Item = &Arc<Segment>> {
         self.held.iter().map(|held| &held.segment)
     }

@@ -3,6 +3,7 @@
 //! The address of a version is its change. A binary search in the table of a segment, which is in
 //! memory, finds the record. So records can move to another file without any change to the keys.
 
+mod bytes;
 mod damage;
 mod format;
 mod list;
@@ -12,6 +13,7 @@ use std::fmt;
 use std::io;
 use std::sync::{Arc, Mutex};
 
+pub use self::bytes::SegmentBytes;
 use self::damage::Damage;
 pub use self::damage::Finding;
 pub use self::format::SegmentSink;

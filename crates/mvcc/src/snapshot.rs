@@ -120,8 +120,11 @@ impl Saved {
     pub fn chunks(&self) -> Vec<Vec<u8>> {
         let mut chain = Chain::default();
         let mut chunks = vec![chain.head(FORMAT_WITH_SEGMENTS, &self.view)];
-        for held in &self.held {
-            let payload = [&held.segment.checksum().to_le_bytes(), &held.dead[..]].concat();
+        let base = self.base.segments.iter().map(|(checksum, dead)| (*checksum, dead));
+        for (checksum, dead) in
+            base.chain(self.held.iter().map(|it| (it.segment.checksum(), &it.dead)))
+        {
+            let payload = [&checksum.to_le_bytes(), &dead[..]].concat();
             chunks.push(chain.chunk(ChunkKind::Segment, &payload));
         }
         chunks.push(chain.end(self.view.live_bytes as u64, &self.view));
@@ -129,12 +132,30 @@ impl Saved {
     }
 }
 
-/// Returns the checksum of the segment that a chunk names, if it names one. The chunk itself is not
-/// verified.
-pub fn segment_named_by(chunk: &[u8]) -> Option<u64> {
-    let kind = chunk.strip_prefix(&MAGIC)?.first_chunk()?;
-    let checksum = u64::from_le_bytes(*chunk.get(HEADER..)?.first_chunk()?);
-    (u32::from_le_bytes(*kind) == ChunkKind::Segment as u32).then_some(checksum)
+/// What a chunk has of the keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChunkContent {
+    /// Versions. Its stream names no segments.
+    Versions,
+    /// The segment with this checksum.
+    Segment(u64),
+    /// Neither.
+    Other,
+}
+
+impl ChunkContent {
+    /// Looks at a chunk of any stream, without verifying it.
+    pub fn of(chunk: &[u8]) -> ChunkContent {
+        let kind = chunk.strip_prefix(&MAGIC).and_then(<[u8]>::first_chunk).copied();
+        let is = |wanted: ChunkKind| kind == Some((wanted as u32).to_le_bytes());
+        match chunk.get(HEADER..).and_then(<[u8]>::first_chunk) {
+            Some(checksum) if is(ChunkKind::Segment) => {
+                ChunkContent::Segment(u64::from_le_bytes(*checksum))
+            }
+            _ if is(ChunkKind::Versions) => ChunkContent::Versions,
+            _ => ChunkContent::Other,
+        }
+    }
 }
 
 impl Snapshot {

@@ -1,7 +1,6 @@
 //! Immutable views of the store at one moment.
 
 mod hash_kv;
-mod segments;
 
 use std::fmt;
 

@@ -26,6 +26,12 @@ pub enum Fault {
     /// A value that is needed cannot be read from its segment.
     #[error("{0}; {advice}", advice = DamagedSnapshot::ADVICE)]
     Unreadable(#[from] mvcc::Unreadable),
+    /// The member is to use snapshots, but has segments.
+    #[error(
+        "{0} has the storage format `segments`, which cannot be changed back: start this member \
+         without asking for `snapshots`, or restore a backup in that format"
+    )]
+    HasSegments(PathBuf),
     /// The directory holds no member.
     #[error(
         "there is no member in {0}: use the directory in which it was created, or create it there"
@@ -130,6 +136,7 @@ impl Fault {
             Fault::Wal(_)
             | Fault::Unreadable(_)
             | Fault::Snapshot(_)
+            | Fault::HasSegments(_)
             | Fault::NoMember(_)
             | Fault::MemberExists(_)
             | Fault::WrongMember { .. }
@@ -160,6 +167,7 @@ impl Fault {
             Fault::DamagedSnapshot(_)
             | Fault::Unreadable(_)
             | Fault::Snapshot(_)
+            | Fault::HasSegments(_)
             | Fault::NoMember(_)
             | Fault::MemberExists(_)
             | Fault::WrongMember { .. }

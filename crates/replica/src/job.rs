@@ -1,9 +1,11 @@
 //! Long work that runs in the background, beside the replica.
 
 use std::fmt::Debug;
+use std::sync::Arc;
 
-use mvcc::CompactionHash;
-use raft::EntryId;
+use bytes::Bytes;
+use mvcc::{Change, CompactionHash, Segment, SegmentFiles, Unreadable, View};
+use raft::{EntryId, MemberId};
 use store::{Applied, LargeCommand, RequestId, StateMachine};
 
 use crate::fault::Fault;
@@ -24,8 +26,14 @@ pub enum Job {
     Hash(CompactionHash),
     /// Frees the memory of a state that is no longer needed.
     Discard(Box<dyn Debug + Send>),
-    /// Deletes the old snapshot file with this name, which takes long if it is large.
-    Removal(SnapshotStore, String),
+    /// Deletes old files, which takes long if they are large.
+    Removal(RemovalJob),
+    /// Reads a whole segment of the store, to find damage.
+    Verification(Arc<Segment>),
+    /// Makes the latest values in a segment resident, up to this number of bytes.
+    Warming(Box<View>, Arc<Segment>, usize),
+    /// Reads the records of some changes for a member that has lost them.
+    Records(Box<View>, MemberId, Vec<Change>),
 }
 
 /// The result of a job that has ended.
@@ -43,7 +51,14 @@ pub enum Finished {
     Discard,
     /// The result of a [`Job::Removal`].
     Removal(Result<(), Fault>),
+    /// A [`Job::Verification`] or a [`Job::Warming`] has ended.
+    Reading,
+    /// The result of a [`Job::Records`].
+    Records(MemberId, Vec<(Change, Bytes)>),
 }
+
+/// The size of the records in one answer to a member that has lost them, in bytes.
+const RECORDS_BYTES: usize = 1 << 20;
 
 impl Job {
     /// Runs the job. It uses no file that the replica uses at the same time.
@@ -52,7 +67,22 @@ impl Job {
             Job::Snapshot(job) => Finished::Snapshot(job.run()),
             Job::Segment(preparation) => Finished::Segment(preparation.run().map_err(Fault::Wal)),
             Job::Execution(job) => Finished::Execution(job.run()),
-            Job::Removal(store, name) => Finished::Removal(store.remove_in_steps(&name)),
+            Job::Removal(job) => Finished::Removal(job.run()),
+            Job::Verification(segment) => {
+                segment.verify();
+                Finished::Reading
+            }
+            Job::Warming(view, segment, bytes_max) => {
+                view.warm(&segment, bytes_max);
+                Finished::Reading
+            }
+            Job::Records(view, to, changes) => {
+                let records = view.records(&changes, RECORDS_BYTES).into_iter();
+                Finished::Records(
+                    to,
+                    records.map(|(change, bytes)| (change, bytes.into())).collect(),
+                )
+            }
             Job::Hash(hash) => {
                 hash.compute();
                 Finished::Hash
@@ -62,6 +92,31 @@ impl Job {
                 Finished::Discard
             }
         }
+    }
+}
+
+/// Deletes files.
+#[derive(Debug)]
+pub struct RemovalJob {
+    pub(crate) store: SnapshotStore,
+    pub(crate) names: Vec<String>,
+    /// The segments that the files name. They must not be deleted first.
+    pub(crate) named: SegmentFiles,
+}
+
+impl RemovalJob {
+    fn run(self) -> Result<(), Fault> {
+        self.run_with(SnapshotStore::remove_in_steps)
+    }
+
+    /// Deletes the files quickly, which may delay the log.
+    pub(crate) fn run_at_once(self) -> Result<(), Fault> {
+        self.run_with(SnapshotStore::remove)
+    }
+
+    fn run_with(self, remove: fn(&SnapshotStore, &str) -> Result<(), Fault>) -> Result<(), Fault> {
+        self.names.iter().try_for_each(|name| remove(&self.store, name))?;
+        if self.named.is_empty() { Ok(()) } else { self.store.sync_dir() }
     }
 }
 
@@ -79,15 +134,18 @@ pub struct ExecutionJob {
 pub struct ExecutionOutcome {
     pub(crate) at: EntryId,
     pub(crate) state_machine: Box<StateMachine>,
-    /// The answer, if a client of this member may wait for it.
-    pub(crate) answer: Option<(RequestId, Applied)>,
+    /// The answer, if a client of this member may wait for it. After an error, the command has had
+    /// no effect.
+    pub(crate) answer: Result<Option<(RequestId, Applied)>, Unreadable>,
 }
 
 impl ExecutionJob {
     fn run(self) -> ExecutionOutcome {
         let id = self.command.id();
         let (state_machine, applied) = self.command.run();
-        let answer = (id.origin == self.member).then_some((id, applied));
+        let is_needed =
+            |applied: &Applied| id.origin == self.member || applied.unreadable().is_some();
+        let answer = applied.map(|applied| is_needed(&applied).then_some((id, applied)));
         ExecutionOutcome { at: self.at, state_machine: Box::new(state_machine), answer }
     }
 }

@@ -124,6 +124,7 @@
 //! reconfiguration.
 
 mod address;
+mod block_file;
 mod clients;
 mod event;
 mod fault;
@@ -137,6 +138,7 @@ mod promise;
 mod proposals;
 mod replica;
 mod rollback;
+mod segment_files;
 mod snapshot_file;
 mod snapshot_store;
 mod status;
@@ -145,13 +147,13 @@ mod verify;
 pub use address::AddressFacts;
 pub use event::{Event, Ticket};
 pub use fault::{DamagedSnapshot, Fault};
-pub use job::{ExecutionJob, ExecutionOutcome, Finished, Job};
+pub use job::{ExecutionJob, ExecutionOutcome, Finished, Job, RemovalJob};
 pub use message::{ForwardRefusal, LeaseRequestKind, LeaseTtl, MembershipRefusal, PeerMessage};
 pub use options::{Bootstrap, EXECUTED_KEYS_MAX, Options, Storage, StorageFormat};
 pub use output::{Outgoing, Output, Published, Reply, TransferRefusal, Unavailable};
 pub use replica::{Capture, Identity, Replica, SoleMember};
 pub use rollback::{Mark, Report, SaveMarks};
-pub use snapshot_file::{SnapshotJob, SnapshotOutcome, SnapshotReader};
+pub use snapshot_file::{SnapshotJob, SnapshotOutcome, SnapshotReader, Stock};
 pub use snapshot_store::{SnapshotReceiver, SnapshotStore};
 pub use status::{Behind, Resource, Shortage, Status, Unsynced};
 pub use verify::{VerifiedSnapshot, VerifyReport, verify};

@@ -68,6 +68,11 @@ pub enum PeerMessage {
     },
     /// Tells how far the disks of both are. Only for peers that send reports themselves.
     Report(Box<Report>),
+    /// Asks for the records of changes that the sender cannot read from its disk. Only for peers
+    /// that send reports.
+    RecordsWanted(Vec<mvcc::Change>),
+    /// Some of those records, in the form of etcd's database. The receiver checks them.
+    Records(Vec<(mvcc::Change, Bytes)>),
 }
 
 /// Why a forwarded command was not proposed.

@@ -75,6 +75,17 @@ pub enum StorageFormat {
     Segments,
 }
 
+impl StorageFormat {
+    /// Returns the format of the snapshot that a store was just loaded from.
+    pub(crate) fn of(store: &mvcc::Store) -> StorageFormat {
+        if store.saved_upto().is_some() {
+            StorageFormat::Segments
+        } else {
+            StorageFormat::Snapshots
+        }
+    }
+}
+
 impl Storage {
     /// Returns the usual settings for a budget of memory and a length of ticks.
     #[must_use]

@@ -8,12 +8,15 @@ mod leases;
 mod propose;
 mod publish;
 mod reads;
+mod repair;
 mod reports;
 mod rights;
 mod snapshots;
 mod sole_member;
 mod startup;
+mod transfers;
 mod turn;
+mod upkeep;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -33,10 +36,13 @@ use self::change::Changes;
 use self::lead::Lead;
 use self::publish::Publication;
 use self::reads::Reads;
+use self::repair::Repair;
 use self::reports::Reports;
 use self::snapshots::Snapshots;
 pub use self::sole_member::SoleMember;
+use self::transfers::Transfers;
 use self::turn::{COMPACTED_WHEN_BUSY, COMPACTED_WHEN_IDLE, Campaign, RunState};
+use self::upkeep::Upkeep;
 use crate::clients::Clients;
 use crate::event::{Event, Ticket};
 use crate::fault::Fault;
@@ -89,6 +95,9 @@ pub struct Replica {
     changes: Changes,
     snapshots: Snapshots,
     snapshot_store: SnapshotStore,
+    transfers: Transfers,
+    upkeep: Upkeep,
+    repair: Repair,
     /// The state that only a leader has.
     lead: Option<Lead>,
     /// Members whose connections broke, and that have sent nothing since.
@@ -222,11 +231,15 @@ impl Replica {
         }
     }
 
-    /// Returns whether compacted history is still to be dropped. Each flush drops only a little, to
-    /// avoid delays: call it again soon, even without events.
+    /// Returns whether compacted history is still to be dropped, or values to be evicted. Each flush
+    /// drops only a little, to avoid delays: call it again soon, even without events.
     #[must_use]
     pub fn is_compacting(&self) -> bool {
-        // A job that executes a command replaces the state machine.
+        self.upkeep.is_evicting || self.is_dropping_history()
+    }
+
+    fn is_dropping_history(&self) -> bool {
+        // A job that executes a command has the store.
         self.state_machine.is_compacting()
             && self.compacted.1 <= self.now
             && !self.backlog.is_executing()
@@ -339,6 +352,10 @@ impl Replica {
             snapshot_under_way: self.snapshots.is_under_way(),
             log_bytes: self.snapshots.log_bytes(),
             sizes: self.state_machine.view_now().sizes(),
+            storage_format: self.snapshots.format,
+            footprint: self.state_machine.store().footprint(),
+            segment_damage: self.repair.damage.clone(),
+            lost_len: self.repair.lost_len,
             live_bytes: self.state_machine.live_bytes(),
             leases_len: self.state_machine.leases().len(),
             waiting_len: self.clients.len(),

@@ -6,9 +6,10 @@
 //!   received-000000000000002a-0.tmp     being received from a peer
 //! ```
 //!
-//! A snapshot is valid once the log names it. Before that, the file may disappear.
+//! A snapshot is valid once the log names it. Before that, the file may disappear. It either has all
+//! versions of the keys, or names the segments that have them (module `segment_files`).
 
-mod blocks;
+mod feed;
 mod format;
 mod job;
 mod reader;
@@ -18,15 +19,19 @@ mod tests;
 use std::path::{Path, PathBuf};
 
 use disk::{Disk, DiskFile, OpenMode};
+use mvcc::ChunkContent;
 use raft::Index;
-use store::{SnapshotLoader, StateMachine};
+use store::{LoadError, SnapshotLoader, StateMachine};
 
-pub(crate) use blocks::BlockFile;
+pub use feed::Stock;
+pub(crate) use feed::segment_piece;
 pub(crate) use format::{Damage, Framer, HEAD_SNAPSHOT, Head, Piece, Scan};
+pub(crate) use job::Written;
 pub use job::{SnapshotJob, SnapshotOutcome};
 pub use reader::SnapshotReader;
 
 use crate::fault::{DamagedSnapshot, Fault, chain_of};
+use crate::segment_files::{PREFIX, SegmentDir};
 
 /// The number of bytes that one call reads.
 const BLOCK_BYTES: usize = 1 << 20;
@@ -43,7 +48,8 @@ pub(crate) enum FileKind {
 impl FileKind {
     /// Returns the kind of the file with this name; `None` if it is not a snapshot file.
     pub(crate) fn of(name: &str) -> Option<FileKind> {
-        let ours = name.starts_with("checkpoint-") || name.starts_with("received-");
+        let ours =
+            ["checkpoint-", "received-", PREFIX].iter().any(|prefix| name.starts_with(prefix));
         if ours && name.ends_with(".tmp") {
             return Some(FileKind::Unfinished);
         }
@@ -102,15 +108,46 @@ pub(crate) fn read_head(disk: &dyn Disk, path: &Path) -> Result<Head, Fault> {
     }
 }
 
-/// Loads the snapshot at an index.
-pub(crate) fn load(disk: &dyn Disk, dir: &Path, index: Index) -> Result<Loaded, Fault> {
+/// Returns the checksums of the segments that the snapshot at an index names.
+pub(crate) fn named_by(disk: &dyn Disk, dir: &Path, index: Index) -> Result<Vec<u64>, Fault> {
+    let mut pieces = Pieces::open(disk, &dir.join(name_of(index)))?;
+    let mut named = Vec::new();
+    while let Some(piece) = pieces.next()? {
+        let Piece::Chunk(chunk) = piece else { continue };
+        match ChunkContent::of(&chunk) {
+            ChunkContent::Segment(checksum) => named.push(checksum),
+            ChunkContent::Versions => break,
+            ChunkContent::Other => {}
+        }
+    }
+    Ok(named)
+}
+
+/// Loads the snapshot at an index. Of segments, it reads no values.
+pub(crate) fn load(
+    disk: &dyn Disk,
+    dir: &Path,
+    segments: &SegmentDir,
+    index: Index,
+) -> Result<Loaded, Fault> {
     let mut pieces = Pieces::open(disk, &dir.join(name_of(index)))?;
     let mut head = None;
     let mut loader = SnapshotLoader::new();
+    segments.all().into_iter().for_each(|(checksum, file)| loader.add_segment(checksum, file));
     while let Some(piece) = pieces.next()? {
         match piece {
             Piece::Head(found) => head = Some(found),
-            Piece::Chunk(chunk) => loader.push(&chunk).map_err(|error| pieces.wrong(&error))?,
+            Piece::Chunk(chunk) => match loader.push(&chunk) {
+                Ok(()) => {}
+                Err(LoadError::Keys(mvcc::LoadError::SegmentDamaged(checksum, finding))) => {
+                    return Err(segments.fault(checksum, finding));
+                }
+                Err(error @ LoadError::Keys(mvcc::LoadError::SegmentMissing(_))) => {
+                    let found = format!("{}, but {}", name_of(index), chain_of(&error));
+                    return Err(Fault::Incomplete { dir: dir.to_owned(), found });
+                }
+                Err(error) => return Err(pieces.wrong(&error)),
+            },
             Piece::End => {}
         }
     }
@@ -158,7 +195,7 @@ impl Pieces {
     }
 
     /// Describes damage that the checksums of the frames did not reveal.
-    fn wrong(&self, error: &store::LoadError) -> Fault {
+    fn wrong(&self, error: &LoadError) -> Fault {
         let expected = "a snapshot of the state machine".to_owned();
         Damage { offset: self.offset, expected, found: chain_of(error) }.of(&self.path)
     }

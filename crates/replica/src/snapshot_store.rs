@@ -1,17 +1,21 @@
 //! Hands snapshots to the threads that send them to peers, and takes them from those that receive.
 
+mod receiver;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
-use bytes::Bytes;
 use disk::{Cause, Disk, DiskError};
+use mvcc::{Base, Save, SegmentFiles};
 use raft::{Body, MemberId, Message, SnapshotMeta};
-use store::{SnapshotLoader, StateMachine};
+use store::StateMachine;
 
-use crate::fault::{Fault, chain_of};
-use crate::snapshot_file::{BlockFile, Damage, Framer, Head, Piece, Scan, SnapshotReader};
+pub use self::receiver::SnapshotReceiver;
+use crate::fault::Fault;
+use crate::segment_files::{SegmentDir, lock};
+use crate::snapshot_file::{Head, SnapshotReader};
 
 /// The time after which a snapshot is dropped that nobody has begun to send, in ticks.
 const OFFER_TICKS: u32 = 20;
@@ -22,6 +26,7 @@ const OFFER_TICKS: u32 = 20;
 pub struct SnapshotStore {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) dir: PathBuf,
+    pub(crate) segments: SegmentDir,
     cluster_id: u64,
     member_id: u64,
     inbox: Arc<Mutex<Inbox>>,
@@ -36,6 +41,15 @@ struct Inbox {
     received: Option<Received>,
     /// The last snapshot for each peer.
     offers: BTreeMap<MemberId, Offer>,
+    /// Whether this member may receive segments, and what it has in its own.
+    takes_segments: bool,
+    base: Option<Base>,
+    /// Whether the last snapshot that relied on this member's files could not be loaded.
+    is_stock_suspect: bool,
+    /// Segments that no checkpoint may name, but that the next transfer may need.
+    spare: SegmentFiles,
+    /// Each receiver holds a clone.
+    receiving: Arc<()>,
 }
 
 /// A snapshot for a peer.
@@ -44,9 +58,17 @@ struct Offer {
     meta: SnapshotMeta,
     /// `None` once a sender has taken it.
     reader: Option<SnapshotReader>,
-    liveness: Weak<()>,
+    liveness: Weak<AtomicBool>,
     /// The time since it was offered.
     ticks: u32,
+}
+
+/// A snapshot that is being sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Sending {
+    pub(crate) to: MemberId,
+    /// Whether it consists of segments, so that another one after it would be small.
+    pub(crate) is_resumable: bool,
 }
 
 /// A snapshot that was received completely.
@@ -62,31 +84,17 @@ pub(crate) struct Received {
     pub(crate) bytes: u64,
 }
 
-/// A snapshot that is being received. It is verified piece by piece. If it is dropped before it is
-/// complete, the file is removed.
-#[derive(Debug)]
-pub struct SnapshotReceiver {
-    snapshot_store: SnapshotStore,
-    announced: Message,
-    meta: SnapshotMeta,
-    file: BlockFile,
-    name: String,
-    is_finished: bool,
-    scan: Scan,
-    /// Frames the chunks for the file, from the head to the end.
-    framer: Option<Framer>,
-    loader: SnapshotLoader,
-}
-
 impl SnapshotStore {
     pub(crate) fn new(
         disk: Arc<dyn Disk>,
         dir: PathBuf,
+        segments: SegmentDir,
         cluster_id: u64,
         member_id: u64,
     ) -> SnapshotStore {
-        let (inbox, next_file) = (Arc::default(), Arc::default());
-        SnapshotStore { disk, dir, cluster_id, member_id, inbox, next_file }
+        let inbox = Arc::new(Mutex::new(Inbox { spare: segments.all(), ..Inbox::default() }));
+        let next_file = Arc::default();
+        SnapshotStore { disk, dir, segments, cluster_id, member_id, inbox, next_file }
     }
 
     /// Takes the snapshot that an `InstallSnapshot` of this member announces. The leader waits for
@@ -107,23 +115,50 @@ impl SnapshotStore {
     }
 
     /// Keeps a state for [`SnapshotStore::read`].
-    pub(crate) fn offer(&self, to: MemberId, meta: SnapshotMeta, state: store::Snapshot) {
+    pub(crate) fn offer(
+        &self,
+        to: MemberId,
+        meta: SnapshotMeta,
+        state: store::Snapshot,
+        save: Option<Save>,
+    ) {
         let head = Head { cluster_id: self.cluster_id, member_id: self.member_id, meta };
-        let reader = SnapshotReader::new(&head, state);
+        let reader = SnapshotReader::for_peer(&head, state, save);
         let liveness = reader.liveness();
         let offer = Offer { meta: head.meta, reader: Some(reader), liveness, ticks: 0 };
         self.lock().offers.insert(to, offer);
     }
 
-    /// Counts a tick, and returns the peers to which snapshots are being sent.
-    pub(crate) fn tick_offers(&self) -> Vec<MemberId> {
+    /// Counts a tick, and returns the snapshots that are being sent.
+    pub(crate) fn tick_offers(&self) -> Vec<Sending> {
         let offers = &mut self.lock().offers;
         offers.retain(|_, offer| {
             offer.ticks = offer.ticks.saturating_add(1);
             offer.reader.take_if(|_| offer.ticks > OFFER_TICKS);
             offer.liveness.strong_count() > 0
         });
-        offers.iter().filter(|(_, offer)| offer.reader.is_none()).map(|(to, _)| *to).collect()
+        let sending = |(to, offer): (&MemberId, &Offer)| {
+            let is_resumable = offer.liveness.upgrade()?.load(Ordering::Relaxed);
+            offer.reader.is_none().then_some(Sending { to: *to, is_resumable })
+        };
+        offers.iter().filter_map(sending).collect()
+    }
+
+    /// Sets whether this member takes segments from now on, and what it has in its own.
+    pub(crate) fn set_stock(&self, takes_segments: bool, base: Option<Base>) {
+        let mut inbox = self.lock();
+        (inbox.takes_segments, inbox.base) = (takes_segments, base);
+    }
+
+    /// Returns whether a snapshot is being received.
+    pub(crate) fn is_receiving(&self) -> bool {
+        Arc::strong_count(&self.lock().receiving) > 1
+    }
+
+    /// Lets go of the segments that were kept for the next transfer.
+    pub(crate) fn release_spare(&self) {
+        let mut inbox = self.lock();
+        (inbox.spare, inbox.is_stock_suspect) = Default::default();
     }
 
     /// Begins to receive the snapshot that a peer's `InstallSnapshot` announces.
@@ -132,23 +167,7 @@ impl SnapshotStore {
     ///
     /// As [`SnapshotReceiver::push`].
     pub fn receive(&self, message: &Message) -> Result<SnapshotReceiver, Fault> {
-        let Body::InstallSnapshot { snapshot } = &message.body else {
-            return Err(Fault::Snapshot(format!("{message} does not announce one")));
-        };
-        let number = self.next_file.fetch_add(1, Ordering::Relaxed);
-        let name = format!("received-{:016x}-{number}.tmp", snapshot.meta.id.index.0);
-        let file = BlockFile::create(self.disk.clone(), self.dir.join(&name))?;
-        Ok(SnapshotReceiver {
-            snapshot_store: self.clone(),
-            announced: message.clone(),
-            meta: snapshot.meta.clone(),
-            file,
-            name,
-            is_finished: false,
-            scan: Scan::default(),
-            framer: None,
-            loader: SnapshotLoader::new(),
-        })
+        SnapshotReceiver::new(self, message, self.next_file.fetch_add(1, Ordering::Relaxed))
     }
 
     /// Removes a file if it exists. After a temporary error, the next start removes it.
@@ -161,14 +180,18 @@ impl SnapshotStore {
         ignore_missing_or_temporary(self.disk.remove_in_steps(&self.dir.join(name)))
     }
 
+    /// Makes removals durable. After a temporary error, they may be undone by a power loss.
+    pub(crate) fn sync_dir(&self) -> Result<(), Fault> {
+        ignore_missing_or_temporary(self.disk.sync_dir(&self.dir))
+    }
+
     /// Takes the snapshot that was received in this file, if it is complete.
     pub(crate) fn take(&self, file: &[u8]) -> Option<Received> {
         self.lock().received.take_if(|received| received.file.as_bytes() == file)
     }
 
     fn lock(&self) -> MutexGuard<'_, Inbox> {
-        // The data is consistent even if a thread has panicked.
-        self.inbox.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.inbox)
     }
 }
 
@@ -179,121 +202,33 @@ fn ignore_missing_or_temporary(removed: Result<(), DiskError>) -> Result<(), Fau
     }
 }
 
-impl SnapshotReceiver {
-    /// Receives the next bytes.
-    ///
-    /// # Errors
-    ///
-    /// [`Fault::Snapshot`] if the bytes are not a snapshot, or not the one that was announced, and
-    /// a fault with [`Fault::is_full`] if there is no space for it. Both end only this transfer.
-    /// After any other fault the member must stop.
-    pub fn push(&mut self, piece: &[u8]) -> Result<(), Fault> {
-        self.scan.push(piece);
-        while let Some(piece) = self.scan.next().map_err(refused)? {
-            match piece {
-                Piece::Head(head) => {
-                    self.check(&head)?;
-                    // The head names this member now. The frames stay valid, because their
-                    // checksums do not include the member.
-                    let own = Head { member_id: self.snapshot_store.member_id, ..head };
-                    let (encoded, framer) = own.encode();
-                    self.file.pending.extend_from_slice(&encoded);
-                    self.framer = Some(framer);
-                }
-                Piece::Chunk(chunk) => {
-                    let taken = self.loader.push(&chunk);
-                    taken.map_err(|error| Fault::Snapshot(chain_of(&error)))?;
-                    let framer = self.framer.as_mut().expect("the head comes first");
-                    framer.put_chunk(&mut self.file.pending, &chunk);
-                }
-                Piece::End => {
-                    let framer = self.framer.take().expect("the head comes first");
-                    framer.put_end(&mut self.file.pending);
-                }
-            }
-            self.file.write_blocks()?;
-        }
-        Ok(())
-    }
-
-    /// Makes the snapshot durable, and returns the message for [`crate::Event::SnapshotReceived`].
-    ///
-    /// # Errors
-    ///
-    /// As [`SnapshotReceiver::push`].
-    pub fn finish(mut self) -> Result<Message, Fault> {
-        self.scan.finish().map_err(refused)?;
-        let loader = std::mem::take(&mut self.loader);
-        let state_machine = loader.finish().map_err(|error| Fault::Snapshot(chain_of(&error)))?;
-        let bytes = self.file.write_rest()?;
-        self.file.sync_all()?;
-        let mut message = self.announced.clone();
-        let Body::InstallSnapshot { snapshot } = &mut message.body else {
-            unreachable!("only an `InstallSnapshot` is received")
-        };
-        snapshot.data = Bytes::copy_from_slice(self.name.as_bytes());
-        let meta = self.meta.clone();
-        let received = Received { file: self.name.clone(), meta, state_machine, bytes };
-        self.snapshot_store.lock().received = Some(received);
-        self.is_finished = true;
-        Ok(message)
-    }
-
-    /// Checks that the snapshot is the announced one, and from this cluster.
-    fn check(&self, head: &Head) -> Result<(), Fault> {
-        let own = self.snapshot_store.cluster_id;
-        if head.cluster_id != own {
-            let found = head.cluster_id;
-            return Err(Fault::Snapshot(format!("it is from cluster {found:x}, not {own:x}")));
-        }
-        let announced = &self.meta;
-        if head.meta != *announced {
-            let (announced, found) = (announced.id, head.meta.id);
-            return Err(Fault::Snapshot(format!(
-                "{announced} was announced, but it is at {found}"
-            )));
-        }
-        Ok(())
-    }
-}
-
-impl Drop for SnapshotReceiver {
-    fn drop(&mut self) {
-        if !self.is_finished {
-            // If it cannot be removed now, the next start removes it.
-            let _left_behind =
-                self.snapshot_store.disk.remove(&self.snapshot_store.dir.join(&self.name));
-        }
-    }
-}
-
-fn refused(damage: Damage) -> Fault {
-    let Damage { offset, expected, found } = damage;
-    Fault::Snapshot(format!("at offset {offset}, expected {expected}, found {found}"))
-}
-
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
     use raft::{EntryId, Index, Membership, Snapshot, Term};
 
     use super::*;
 
     #[test]
     fn offer_lasts_as_long_as_it_is_being_sent() {
-        let store = SnapshotStore::new(Arc::new(disk::RealDisk::new()), PathBuf::new(), 1, 1);
+        let (disk, dir) = (Arc::new(disk::SimDisk::new(1)), PathBuf::from("/"));
+        let segments = SegmentDir::open(disk.clone(), &dir).unwrap();
+        let store = SnapshotStore::new(disk, dir, segments, 1, 1);
         let (from, to, term) = (MemberId(1), MemberId(2), Term(1));
         let membership = Membership::of_voters([from, to]);
         let meta = SnapshotMeta { id: EntryId::new(Index(1), term), membership };
         let snapshot = Snapshot { meta: meta.clone(), data: Bytes::new() };
         let message = Message { from, to, term, body: Body::InstallSnapshot { snapshot } };
 
-        store.offer(to, meta.clone(), StateMachine::new().snapshot());
+        store.offer(to, meta.clone(), StateMachine::new().snapshot(), None);
         assert!((0..=OFFER_TICKS).all(|_| store.tick_offers().is_empty()));
         store.read(&message).unwrap_err();
 
-        store.offer(to, meta, StateMachine::new().snapshot());
+        store.offer(to, meta, StateMachine::new().snapshot(), None);
         let reader = store.read(&message).unwrap();
-        assert!((0..=OFFER_TICKS).all(|_| store.tick_offers() == [to]));
+        assert!(
+            (0..=OFFER_TICKS).all(|_| store.tick_offers() == [Sending { to, is_resumable: false }])
+        );
         drop(reader);
         assert_eq!(store.tick_offers(), []);
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use raft::{Index, MemberId, Status as CoreStatus};
 
 use crate::fault::{Fault, chain_of};
+use crate::options::StorageFormat;
 
 /// A replica's view of itself and, if it leads, of the others.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,6 +30,14 @@ pub struct Status {
     pub log_bytes: u64,
     /// The numbers and sizes of keys and versions.
     pub sizes: mvcc::Sizes,
+    /// The format of new checkpoints; `None` while a member that joins has not got its data.
+    pub storage_format: Option<StorageFormat>,
+    /// What the keys take of memory, and of the disk in segments.
+    pub footprint: mvcc::Footprint,
+    /// The damage of a segment that is still in use.
+    pub segment_damage: Option<Arc<str>>,
+    /// The number of versions that cannot be read, until another member has sent them.
+    pub lost_len: usize,
     /// The size of the latest versions and the leases, in bytes, which counts for the quota. It is
     /// the same on all members.
     pub live_bytes: u64,

@@ -1,7 +1,9 @@
 //! The offline check of all files of a member.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
+use std::sync::Arc;
 
 use disk::Disk;
 use mvcc::Revision;
@@ -9,6 +11,7 @@ use raft::{EntryId, Index};
 
 use crate::fault::Fault;
 use crate::replica::Identity;
+use crate::segment_files::SegmentDir;
 use crate::snapshot_file::{list, load, name_of};
 
 /// The contents of a member's directory.
@@ -29,7 +32,7 @@ pub struct VerifiedSnapshot {
     pub identity: Identity,
     /// The last log entry that the snapshot includes.
     pub at: EntryId,
-    /// The size of the file in bytes.
+    /// The size of the file and its segments in bytes.
     pub bytes: u64,
     /// The revision of the keys.
     pub revision: Revision,
@@ -45,15 +48,17 @@ pub struct VerifiedSnapshot {
 ///
 /// If the directory holds no member, or its files cannot be read. Damage is not an error: it is in
 /// the report.
-pub fn verify(disk: &dyn Disk, dir: &Path) -> Result<VerifyReport, Fault> {
+pub fn verify(shared: Arc<dyn Disk>, dir: &Path) -> Result<VerifyReport, Fault> {
+    let disk = &*Arc::clone(&shared);
     let indexes = list(disk, dir)?;
     if indexes.is_empty() {
         return Err(Fault::NoMember(dir.to_owned()));
     }
     // The log comes first: its lock proves that no process writes here.
     let wal = wal::verify(disk, &dir.join("wal"))?;
-    let snapshots: Vec<_> =
-        indexes.iter().map(|index| (name_of(*index), check(disk, dir, *index))).collect();
+    let (segments, mut sound) = (SegmentDir::open(shared, dir)?, BTreeSet::new());
+    let check = |index: &Index| (name_of(*index), check(disk, dir, &segments, *index, &mut sound));
+    let snapshots: Vec<_> = indexes.iter().map(check).collect();
     let sound = snapshots.iter().filter_map(|(_, found)| Some(found.as_ref().ok()?.at));
     let gap = match &wal.verdict {
         Ok(log) => gap(sound, log.base, log.last),
@@ -62,13 +67,28 @@ pub fn verify(disk: &dyn Disk, dir: &Path) -> Result<VerifyReport, Fault> {
     Ok(VerifyReport { snapshots, wal, gap })
 }
 
-fn check(disk: &dyn Disk, dir: &Path, index: Index) -> Result<VerifiedSnapshot, Fault> {
-    let loaded = load(disk, dir, index)?;
+/// Checks a snapshot and its segments, except those that are known to be `sound`.
+fn check(
+    disk: &dyn Disk,
+    dir: &Path,
+    segments: &SegmentDir,
+    index: Index,
+    sound: &mut BTreeSet<u64>,
+) -> Result<VerifiedSnapshot, Fault> {
+    let loaded = load(disk, dir, segments, index)?;
     let view = loaded.state_machine.view();
+    for segment in view.segments() {
+        if !sound.contains(&segment.checksum())
+            && let Some(finding) = segment.verify()
+        {
+            return Err(segments.fault(segment.checksum(), finding));
+        }
+        sound.insert(segment.checksum());
+    }
     Ok(VerifiedSnapshot {
         identity: Identity { cluster_id: loaded.head.cluster_id, member_id: loaded.head.member_id },
         at: loaded.head.meta.id,
-        bytes: loaded.bytes,
+        bytes: loaded.bytes + view.segments().iter().map(|it| it.file().size()).sum::<u64>(),
         revision: view.revision(),
         keys: view.sizes().keys,
         digest: loaded.state_machine.digest(),

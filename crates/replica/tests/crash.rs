@@ -131,7 +131,8 @@ impl Run {
                 assert!(key.is_empty(), "{key} was acknowledged, but is missing");
                 continue;
             };
-            let text = String::from_utf8_lossy(version.load().unwrap().value()).into_owned();
+            let text = String::from_utf8_lossy(version.load().expect("it can be read").value())
+                .into_owned();
             let found: u64 = text.trim_end_matches('x').parse().expect("values are numbers");
             let last = self.attempted[key];
             let fits = *value <= found && found <= last;

@@ -38,6 +38,8 @@ pub(crate) fn message(message: &PeerMessage) -> String {
         }
         PeerMessage::LeaseRefused { .. } => "LeaseRefused".to_owned(),
         PeerMessage::Report(report) => format!("{report:?}"),
+        PeerMessage::RecordsWanted(changes) => format!("wants {} records", changes.len()),
+        PeerMessage::Records(records) => format!("{} records", records.len()),
     }
 }
 

@@ -12,7 +12,7 @@ use mvcc::KeyRange;
 use raft::{Body, Config, MemberId, Membership, Message, RoleKind};
 use replica::{
     Bootstrap, Event, Fault, Job, Options, Output, PeerMessage, Published, Replica, Reply, Status,
-    Ticket,
+    Storage, StorageFormat, Ticket,
 };
 use store::{Command, MemberAttributes};
 
@@ -36,6 +36,8 @@ pub(crate) struct TestCluster {
     pub(crate) is_loud: bool,
     pub(crate) settings: Settings,
     next_ticket: u64,
+    /// The size of all snapshots that were sent.
+    pub(crate) sent_bytes: usize,
 }
 
 /// Settings of all members.
@@ -44,6 +46,7 @@ pub(crate) struct Settings {
     pub(crate) election_ticks: u32,
     pub(crate) catch_up_entries: u64,
     pub(crate) snapshot_log_bytes_min: u64,
+    pub(crate) storage: Storage,
     pub(crate) request_ticks_max: u32,
     pub(crate) quota_bytes: Option<u64>,
     pub(crate) executed_keys_max: usize,
@@ -80,6 +83,7 @@ impl Default for Settings {
             election_ticks: 10,
             catch_up_entries: 0,
             snapshot_log_bytes_min: 1 << 20,
+            storage: Storage::new(Some(StorageFormat::Snapshots), usize::MAX, 100),
             request_ticks_max: 50,
             quota_bytes: None,
             executed_keys_max: 1000,
@@ -103,7 +107,7 @@ impl Settings {
             tick_millis: 100,
             segment_bytes: self.segment_bytes,
             snapshot_log_bytes_min: self.snapshot_log_bytes_min,
-            storage: replica::Storage::new(None, usize::MAX, 100),
+            storage: self.storage,
             request_ticks_max: self.request_ticks_max,
             executed_keys_max: self.executed_keys_max,
             command_bytes_max: self.command_bytes_max,
@@ -148,6 +152,7 @@ impl TestCluster {
             is_loud: false,
             settings,
             next_ticket: 1,
+            sent_bytes: 0,
         }
     }
 
@@ -211,7 +216,7 @@ impl TestCluster {
     pub(crate) fn value(&self, member: u64, key: &str) -> String {
         let published = self.published(member);
         let version = published.view.get(key.as_bytes());
-        let value = version.map(|version| version.load().unwrap().value().to_vec());
+        let value = version.map(|version| version.load().expect("it can be read").value().to_vec());
         value.map_or("nothing".to_owned(), |value| String::from_utf8_lossy(&value).into_owned())
     }
 
@@ -225,7 +230,11 @@ impl TestCluster {
             .iter()
             .map(|version| {
                 let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-                format!("{}={}", text(version.key()), text(version.load().unwrap().value()))
+                format!(
+                    "{}={}",
+                    text(version.key()),
+                    text(version.load().expect("it can be read").value())
+                )
             })
             .collect()
     }
@@ -464,7 +473,11 @@ impl TestCluster {
         let sender = self.nodes[&from].replica.as_ref().expect("the sender is running");
         let mut receiver = self.replica(to).receive_snapshot(message)?;
         let (mut reader, mut file) = (sender.read_snapshot(message)?, Vec::new());
+        if let Some(stock) = receiver.stock() {
+            reader.send_segments(stock)?;
+        }
         while reader.read_into(&mut file)? {}
+        self.sent_bytes += file.len();
         // Small pieces, so that heads and frames are split.
         for piece in file.chunks(100) {
             receiver.push(piece)?;

@@ -2,7 +2,7 @@
 //! wait for the disk.
 
 use bytes::Bytes;
-use mvcc::{KeyRange, View};
+use mvcc::{KeyRange, Unreadable, View};
 
 use crate::codec::{DecodeError, decode_put};
 use crate::command::{
@@ -11,7 +11,7 @@ use crate::command::{
 use crate::range::positive;
 use crate::response::Applied;
 use crate::state_machine::StateMachine;
-use crate::txn::may_be_cold;
+use crate::txn::{Plan, may_be_cold};
 
 /// The result of [`StateMachine::apply_within`].
 #[derive(Debug)]
@@ -110,11 +110,27 @@ impl LargeCommand {
         self.id
     }
 
-    /// Executes the command. Returns the resulting state machine.
-    pub fn run(mut self) -> (StateMachine, Applied) {
-        let applied = self.state_machine.apply(&self.command);
+    /// Executes the command. Returns the resulting state machine. If a value that the command needs
+    /// is found to be lost beforehand, the state machine is unchanged, and may try again after a
+    /// repair.
+    pub fn run(mut self) -> (StateMachine, Result<Applied, Unreadable>) {
+        let checked = check_readable(self.state_machine.view_now(), self.command.content());
+        let applied = checked.map(|()| self.state_machine.apply(&self.command));
         (self.state_machine, applied)
     }
+}
+
+/// Reads the values that a command will need.
+fn check_readable(view: &View, command: &Command) -> Result<(), Unreadable> {
+    if let Command::Put(put) = command {
+        put.check_readable(view)?;
+    }
+    if let Command::Txn(txn) = command
+        && txn.needs_cold_values(view)
+    {
+        txn.check_readable(view, &Plan::of(view, txn)?)?;
+    }
+    Ok(())
 }
 
 /// Both branches are counted, because the comparisons have not been evaluated yet.
@@ -191,6 +207,7 @@ mod tests {
             let Execution::TooLarge(large) = execution else { panic!("{command:?} is done") };
             assert_eq!((left, there.digest()), (keys - 1, state_machine().digest()), "{command:?}");
             let (after, applied) = large.run();
+            let applied = applied.unwrap();
             left = keys;
             let execution = here.apply_within(&bytes, &mut left).unwrap();
             let Execution::Done(_, expected) = execution else { panic!("{command:?} is not done") };

@@ -197,6 +197,14 @@ pub enum Rejection {
     RootRoleNotGranted,
 }
 
+impl Applied {
+    /// Returns the value that the command could not read. The state machine must then be discarded.
+    pub fn unreadable(&self) -> Option<Unreadable> {
+        let Err(Rejection::Unreadable(lost)) = self.result else { return None };
+        Some(lost)
+    }
+}
+
 impl TxnResponse {
     /// Returns whether the transaction changed anything, and so has its own revision.
     pub fn has_changed(&self) -> bool {

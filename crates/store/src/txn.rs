@@ -135,8 +135,33 @@ impl Txn {
             })
     }
 
+    /// Reads the values that the planned operations keep or sort by.
+    pub(crate) fn check_readable(&self, view: &View, plan: &Plan) -> Result<(), Unreadable> {
+        let mut nested = plan.nested.iter();
+        self.branch(plan).iter().try_for_each(|operation| match operation {
+            Operation::Range(range) if range.target == Target::Value => {
+                let Err(Rejection::Unreadable(lost)) = range_checked(view, range) else {
+                    return Ok(());
+                };
+                Err(lost)
+            }
+            Operation::Put(put) => put.check_readable(view),
+            Operation::Range(_) | Operation::DeleteRange(_) => Ok(()),
+            Operation::Txn(inner) => inner
+                .check_readable(view, nested.next().expect("the plan has each nested transaction")),
+        })
+    }
+
     fn branch(&self, plan: &Plan) -> &[Operation] {
         if plan.succeeded { &self.success } else { &self.failure }
+    }
+}
+
+impl Put {
+    /// Reads the value that the put keeps.
+    pub(crate) fn check_readable(&self, view: &View) -> Result<(), Unreadable> {
+        let kept = self.ignore_value.then(|| view.get(&self.key)).flatten();
+        kept.map_or(Ok(()), |kept| kept.load().map(drop))
     }
 }
 

@@ -40,7 +40,7 @@ struct State {
     counted: usize,
     /// Whether a write to the connection has failed.
     broken: bool,
-    /// Whether the peer on this connection understands reports.
+    /// Whether the peer on this connection understands reports and requests for records.
     takes_reports: bool,
 }
 
@@ -60,14 +60,16 @@ impl Outbox {
         if state.sink.is_none() || state.broken || state.waiting.len() > WAITING_BYTES_MAX {
             return Posted::Dropped;
         }
-        if !state.takes_reports && matches!(message, PeerMessage::Report(_)) {
+        if !state.takes_reports
+            && matches!(message, PeerMessage::Report(_) | PeerMessage::RecordsWanted(_))
+        {
             return Posted::Dropped;
         }
         put_message(&mut state.waiting, message);
         Posted::Waiting
     }
 
-    /// Records that the peer on this connection understands reports.
+    /// Records that the peer on this connection understands reports and requests for records.
     pub(crate) fn allow_reports(&self) {
         self.state.lock().takes_reports = true;
     }

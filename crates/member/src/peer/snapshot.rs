@@ -6,21 +6,23 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use raft::{MemberId, Message};
-use replica::{Event, PeerMessage, SnapshotReader};
+use replica::{Event, Fault, PeerMessage, SnapshotReader, Stock};
 use settings::Url;
 use tokio::io::AsyncWriteExt;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::{spawn_blocking, yield_now};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
+use super::bytes::Reader;
 use super::dial::Answer;
 use super::frame::put_snapshot_waits;
 use super::hello::{Purpose, Verdict};
 use super::net::{Frames, Stream, read_hello};
+use super::stock::{put_stock, stock};
 use super::wire::{message, put_frame, put_message};
 use super::{Link, Local};
-use crate::priority;
+use crate::{Feature, priority};
 
 /// Time without progress after which a transfer is aborted.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -29,7 +31,7 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum length of a piece of the snapshot in one frame, in bytes.
-const PIECE_BYTES_MAX: usize = 1 << 20;
+const PIECE_BYTES_MAX: usize = 2 << 20;
 
 /// Number of frames that are encoded before they can be sent.
 const FRAMES_AHEAD: usize = 8;
@@ -40,6 +42,8 @@ const PIECE: u8 = 1;
 const END: u8 = 2;
 /// The receiver's answer once the snapshot is on its disk.
 const RECEIVED: u8 = 3;
+/// Asks, before the first piece, which segments the receiver has. It answers with one frame.
+const ASK_STOCK: u8 = 4;
 
 /// Sends a snapshot in the background. If that fails, the replica gets an event.
 pub(crate) fn send(local: &Arc<Local>, link: &Arc<Link>, announced: Message) {
@@ -58,19 +62,23 @@ pub(crate) fn send(local: &Arc<Local>, link: &Arc<Link>, announced: Message) {
 }
 
 async fn send_whole(local: &Local, link: &Link, announced: Message) -> Result<u64> {
-    let mut frames = encode(local.snapshot_store.read(&announced)?);
-    let mut stream = open(local, link, announced.to).await?;
+    let (to, reader) = (announced.to, local.snapshot_store.read(&announced)?);
+    let asks = reader.has_segments() && local.shared.features.supports(to.0, Feature::Reports);
+    let (stock, mut frames) = encode(reader);
+    let mut stream = open(local, link, to).await?;
     let mut first = Vec::new();
     put_message(&mut first, &PeerMessage::Raft(announced));
-    let (mut next, mut sent) = (Some(first), 0);
-    while let Some(frame) = next {
+    stream.write_all(&first).await?;
+    let _is_encoding = stock.send(if asks { ask_stock(&mut stream).await? } else { None });
+    let mut sent = 0;
+    while let Some(frame) = frames.recv().await {
+        let frame = frame?;
         timeout(STALL_TIMEOUT, stream.write_all(&frame))
             .await
             .context("the peer stopped reading")??;
         sent += frame.len() as u64;
         // Requests of clients are served between two frames.
         yield_now().await;
-        next = frames.recv().await;
     }
     stream.flush().await?;
     let answer = timeout(STALL_TIMEOUT, read_hello(&mut stream))
@@ -80,27 +88,44 @@ async fn send_whole(local: &Local, link: &Link, announced: Message) -> Result<u6
     Ok(sent)
 }
 
-/// Turns a snapshot into frames on another thread, which also frees it.
-fn encode(mut reader: SnapshotReader) -> mpsc::Receiver<Vec<u8>> {
-    let (sender, frames) = mpsc::channel(FRAMES_AHEAD);
+async fn ask_stock(stream: &mut Stream) -> Result<Option<Stock>> {
+    let mut question = Vec::new();
+    put_frame(&mut question, |out| out.push(ASK_STOCK));
+    stream.write_all(&question).await?;
+    stream.flush().await?;
+    let answer = next(&mut Frames::default(), stream).await?.pop();
+    Ok(stock(Reader::new(answer.context("the peer did not say what it has")?))?)
+}
+
+/// The frames of a snapshot, as they are encoded.
+type Encoded = mpsc::Receiver<Result<Vec<u8>, Fault>>;
+
+/// Turns a snapshot into frames on another thread, which also frees it. That thread begins when it
+/// is told what the receiver has.
+fn encode(mut reader: SnapshotReader) -> (oneshot::Sender<Option<Stock>>, Encoded) {
+    let ((tell, told), (sender, frames)) = (oneshot::channel(), mpsc::channel(FRAMES_AHEAD));
     let work = move || {
         let send = |kind, payload: &[u8]| {
-            let mut frame = Vec::new();
+            let mut frame = Vec::with_capacity(payload.len() + 16);
             put_frame(&mut frame, |out| {
                 out.push(kind);
                 out.extend_from_slice(payload);
             });
-            sender.blocking_send(frame).ok()
+            sender.blocking_send(Ok(frame)).ok()
         };
+        let fail = |fault| _ = sender.blocking_send(Err(fault));
+        if let Some(stock) = told.blocking_recv().ok()? {
+            reader.send_segments(stock).map_err(fail).ok()?;
+        }
         let mut read = Vec::new();
-        while reader.read_into(&mut read).ok()? {
+        while reader.read_into(&mut read).map_err(fail).ok()? {
             read.chunks(PIECE_BYTES_MAX).try_for_each(|piece| send(PIECE, piece))?;
             read.clear();
         }
         send(END, &[])
     };
     spawn_blocking(|| priority::run_low(work));
-    frames
+    (tell, frames)
 }
 
 /// Opens a connection for a snapshot. If this member cannot connect, the peer is asked to.
@@ -161,9 +186,15 @@ pub(crate) async fn receive(local: &Arc<Local>, mut stream: Stream, from: u64) -
                 Some(&PIECE) => {
                     receiver = spawn_blocking(move || {
                         receiver.push(&piece[1..])?;
-                        Ok::<_, replica::Fault>(receiver)
+                        Ok::<_, Fault>(receiver)
                     })
                     .await??;
+                }
+                Some(&ASK_STOCK) => {
+                    let mut answer = Vec::new();
+                    put_frame(&mut answer, |out| put_stock(out, receiver.stock().as_ref()));
+                    stream.write_all(&answer).await?;
+                    stream.flush().await?;
                 }
                 Some(&END) => {
                     let message = spawn_blocking(move || receiver.finish()).await??;

@@ -24,6 +24,7 @@ use replica::{
 use store::{MembershipContext, RequestId};
 
 use super::bytes::{Reader, WireError, put_bytes, put_i64, put_list, put_u8, put_u64};
+use super::stock::{put_revision_and_sub, revision_and_sub};
 
 /// Maximum length of a frame's body, in bytes. A body holds a batch of entries, or a single larger
 /// entry. A client's request is shorter than 2 GiB.
@@ -117,6 +118,17 @@ pub(crate) fn put_message(out: &mut Vec<u8>, message: &PeerMessage) {
             put_u8(out, 8);
             put_report(out, report);
         }
+        PeerMessage::RecordsWanted(changes) => {
+            put_u8(out, 9);
+            put_list(out, changes.iter(), |out, change| put_revision_and_sub(out, *change));
+        }
+        PeerMessage::Records(records) => {
+            put_u8(out, 10);
+            put_list(out, records.iter(), |out, (change, record)| {
+                put_revision_and_sub(out, *change);
+                put_bytes(out, record);
+            });
+        }
     });
 }
 
@@ -158,6 +170,8 @@ pub(crate) fn message(body: Bytes) -> Result<PeerMessage, WireError> {
         },
         7 => PeerMessage::LeaseRefused { nonce: from.u64()? },
         8 => PeerMessage::Report(Box::new(report(&mut from)?)),
+        9 => PeerMessage::RecordsWanted(from.list(revision_and_sub)?),
+        10 => PeerMessage::Records(from.list(|from| Ok((revision_and_sub(from)?, from.bytes()?)))?),
         found => return Err(unknown("a kind of message", found)),
     };
     from.finish()?;

@@ -37,9 +37,7 @@ impl Segment {
 
     /// Reads the whole file and checks it. Returns the first damage that was ever found.
     pub fn verify(&self) -> Option<Finding> {
-        if let Err(finding) = Index::read(&*self.file, self.checksum) {
-            lock(&self.damage).finding.get_or_insert(finding);
-        }
+        self.read_index();
         let (all, lost): (Vec<usize>, _) = ((0..self.table.len()).collect(), self.lost());
         let Ok(()) = self.read(&all, |record, bytes| {
             // A failure of the disk may have passed.
@@ -51,6 +49,12 @@ impl Segment {
             Ok::<(), Infallible>(())
         });
         self.finding()
+    }
+
+    /// Reads the index again. Records its damage.
+    pub(crate) fn read_index(&self) -> Option<Index> {
+        let index = Index::read(&*self.file, self.checksum);
+        index.map_err(|finding| _ = lock(&self.damage).finding.get_or_insert(finding)).ok()
     }
 
     /// Returns the numbers of the records that cannot be read.
@@ -69,7 +73,7 @@ impl Segment {
     }
 
     /// Reads one record after a failure, which may have been that of a neighbor, or a passing one.
-    pub(super) fn read_again(&self, record: usize) -> Result<Arc<[u8]>, Unreadable> {
+    pub(crate) fn read_again(&self, record: usize) -> Result<Arc<[u8]>, Unreadable> {
         if let Some(bytes) = lock(&self.damage).repaired.get(&record) {
             return Ok(Arc::clone(bytes));
         }

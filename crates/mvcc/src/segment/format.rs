@@ -29,7 +29,7 @@ use crate::hash::hash;
 use crate::meta::{Kind, Meta, split_word};
 use crate::revision::Revision;
 
-const HEAD: &[u8; 16] = b"HOLDFSEG\x01\0\0\0\0\0\0\0";
+pub(super) const HEAD: &[u8; 16] = b"HOLDFSEG\x01\0\0\0\0\0\0\0";
 const END_BYTES: u64 = 16;
 
 /// Usual size of a record's part of the index, in bytes.
@@ -114,10 +114,9 @@ impl<'s, S: SegmentSink> Writer<'s, S> {
         if self.table.is_empty() {
             return Ok(());
         }
-        let mut index = std::mem::take(&mut self.index);
-        let checksum = hash(&index, self.offset);
-        index.extend([self.offset, checksum].into_iter().flat_map(u64::to_le_bytes));
-        self.sink.write(&index)?;
+        let (offset, bytes) = (self.offset, std::mem::take(&mut self.index));
+        let checksum = hash(&bytes, offset);
+        self.sink.write(&Index { offset, checksum, bytes }.into_bytes())?;
         let (file, table) = (self.sink.finish(checksum)?, std::mem::take(&mut self.table).into());
         self.written.push(Arc::new(Segment { file, checksum, table, damage: Mutex::default() }));
         self.offset = 0;
@@ -128,6 +127,7 @@ impl<'s, S: SegmentSink> Writer<'s, S> {
 /// The verified index of a segment. It may come from a peer, so its contents are checked too.
 pub(crate) struct Index {
     offset: u64,
+    checksum: u64,
     bytes: Vec<u8>,
 }
 
@@ -162,7 +162,13 @@ impl Index {
             let expected = format!("an index with the checksum {checksum:016x}");
             return Err(wrong(offset, &expected, "another one"));
         }
-        Ok(Index { offset, bytes })
+        Ok(Index { offset, checksum, bytes })
+    }
+
+    /// Returns the index with the end of the file.
+    pub(super) fn into_bytes(mut self) -> Vec<u8> {
+        self.bytes.extend([self.offset, self.checksum].into_iter().flat_map(u64::to_le_bytes));
+        self.bytes
     }
 
     /// Calls `visit` with the number, the key and the numbers of each record, and returns the
@@ -200,7 +206,7 @@ impl Index {
         if table.is_empty() || next != self.offset {
             return Err(invalid);
         }
-        let checksum = hash(&self.bytes, self.offset);
+        let checksum = self.checksum;
         Ok(Segment { file, checksum, table: table.into(), damage: Mutex::default() })
     }
 }

@@ -6,7 +6,7 @@ use super::{Footprint, Store};
 use crate::log::Tail;
 use crate::meta::Meta;
 use crate::revision::{Change, Revision};
-use crate::save::{Held, Save, Saved, choose};
+use crate::save::{Base, Held, Save, Saved, choose};
 use crate::segment::Segments;
 
 /// The segments of a store, and what the next save has to write.
@@ -92,7 +92,14 @@ impl Store {
         let saving = self.saving.as_ref().expect("a save has begun");
         let held = saving.held.iter().filter(|held| held.live_bytes() > 0).cloned().collect();
         let unsaved = saving.unsaved.clone().map(|from| (from, saving.died.clone()));
-        Save { view: self.view(), held, cleaned: 0..0, unsaved, segment_bytes }
+        Save {
+            view: self.view(),
+            held,
+            cleaned: 0..0,
+            unsaved,
+            segment_bytes,
+            base: Base::default(),
+        }
     }
 
     /// Ends a save, whose versions may then be evicted. `saved` is `None` if it has failed. The
@@ -102,7 +109,7 @@ impl Store {
         let Some(saving) = &mut self.saving else { return };
         let Some((died_before, bytes)) = saving.begun.take() else { return };
         let segments = &mut self.now.segments;
-        if let Some(Saved { view, held, added }) =
+        if let Some(Saved { view, held, added, .. }) =
             saved.filter(|it| it.view.kept.is_same(&self.now.kept))
         {
             let compacted = view.compacted.unwrap_or_default();
@@ -121,6 +128,13 @@ impl Store {
         if saving.unsaved.is_none() {
             self.saving = None;
         }
+    }
+
+    /// Returns what the store has in segments; `None` before the first save has ended.
+    pub fn base(&self) -> Option<Base> {
+        let held = self.saving.iter().flat_map(|saving| &saving.held);
+        let segments = held.map(|held| (held.segment.checksum(), held.dead.clone())).collect();
+        Some(Base { revision: self.saved_upto()?, segments })
     }
 
     /// Returns whether a save would free space or replace a damaged file, even without new versions.
@@ -149,7 +163,7 @@ impl Store {
     }
 
     /// Returns the last revision that is saved; `None` before the first save has ended.
-    pub(super) fn saved_upto(&self) -> Option<Revision> {
+    pub fn saved_upto(&self) -> Option<Revision> {
         self.saving.as_ref()?.unsaved.as_ref().map(|_| self.now.segments.upto())
     }
 

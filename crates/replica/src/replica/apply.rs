@@ -2,7 +2,7 @@
 //!
 //! The thread that runs the replica also receives heartbeats, so a flush executes only commands
 //! that together read and write at most [`Options::executed_keys_max`] keys. The next command is
-//! executed by a [`Job`], on a clone of the state machine. Until the job has ended, later entries
+//! executed by a [`Job`], which takes the state machine with it. So is one that needs a cold value. Until the job has ended, later entries
 //! wait in the backlog, and reads, snapshots and published state show the state before the command.
 //!
 //! [`Options::executed_keys_max`]: crate::Options::executed_keys_max
@@ -15,9 +15,17 @@ use store::{Execution, LeaseChange, StateMachine};
 
 use super::Replica;
 use super::change::decode_context;
+use super::turn::COMPACTED_WHEN_IDLE;
 use crate::fault::Fault;
 use crate::job::{ExecutionJob, ExecutionOutcome, Job};
 use crate::lease::LeaseClock;
+use crate::options::StorageFormat;
+use crate::segment_files::files_of;
+
+/// How long a command waits for the repair of a value before it is tried again, in ticks.
+const BLOCKED_TICKS: u64 = 10;
+/// The member stops after this many attempts: nobody may have the value any more.
+const ATTEMPTS_MAX: u32 = 10;
 
 /// Committed entries that are not executed yet.
 #[derive(Debug)]
@@ -28,6 +36,10 @@ pub(super) struct Backlog {
     entries: VecDeque<Entry>,
     /// The number of keys that the commands of this flush may still read and write.
     keys_left: usize,
+    /// The tick until which the first entry waits, because it needs a value that is lost.
+    blocked_until: Option<u64>,
+    /// How often it has been tried.
+    attempts: u32,
 }
 
 #[derive(Debug)]
@@ -39,16 +51,23 @@ struct Executing {
 
 impl Backlog {
     pub(super) fn new(keys_max: usize) -> Backlog {
-        Backlog { executing: None, entries: VecDeque::new(), keys_left: keys_max }
+        Backlog {
+            executing: None,
+            entries: VecDeque::new(),
+            keys_left: keys_max,
+            blocked_until: None,
+            attempts: 0,
+        }
     }
 
     pub(super) fn is_executing(&self) -> bool {
         self.executing.is_some()
     }
 
-    /// Returns whether a job has been executing the same command for more than a tick.
+    /// Returns whether a command is blocked, or a job has been executing it for more than a tick.
     pub(super) fn is_slow(&self, now: u64) -> bool {
-        self.executing.as_ref().is_some_and(|executing| executing.since + 1 < now)
+        self.blocked_until.is_some()
+            || self.executing.as_ref().is_some_and(|executing| executing.since + 1 < now)
     }
 }
 
@@ -72,6 +91,7 @@ impl Replica {
     fn work_off(&mut self) -> Result<(), Fault> {
         let before = self.applied;
         while !self.backlog.is_executing()
+            && self.backlog.blocked_until.is_none()
             && let Some(entry) = self.backlog.entries.pop_front()
         {
             self.apply(entry)?;
@@ -110,8 +130,27 @@ impl Replica {
             }
             Payload::Membership(change) => self.apply_membership(change).map_err(wrong)?,
         }
-        self.applied = id;
-        self.snapshots.on_applied(&entry);
+        self.on_applied(&entry);
+        Ok(())
+    }
+
+    fn on_applied(&mut self, entry: &Entry) {
+        self.applied = entry.id();
+        self.snapshots.on_applied(entry);
+        self.transfers.applied_bytes += entry.size() as u64;
+    }
+
+    /// Tries a command again whose value was lost.
+    pub(super) fn retry_unreadable(&mut self) -> Result<(), Fault> {
+        if self.backlog.blocked_until.take_if(|until| *until <= self.now).is_none() {
+            return Ok(());
+        }
+        if let Some(lead) = &mut self.lead {
+            // Renewals had to wait for the command.
+            lead.clock.hold(self.now, self.core.patience_ticks());
+        }
+        self.work_off()?;
+        self.answer_ready();
         Ok(())
     }
 
@@ -132,13 +171,23 @@ impl Replica {
         }
         let before = mem::replace(&mut self.state_machine, *state_machine);
         self.discard(before);
-        if let Some((command, applied)) = answer {
+        self.backlog.attempts = if answer.is_ok() { 0 } else { self.backlog.attempts + 1 };
+        if (1..ATTEMPTS_MAX).contains(&self.backlog.attempts) {
+            self.backlog.entries.push_front(entry);
+            self.backlog.blocked_until = Some(self.now + BLOCKED_TICKS);
+            return Ok(());
+        }
+        if let Some((command, applied)) = answer? {
+            applied.unreadable().map_or(Ok(()), Err)?;
             self.on_executed(command, applied, at);
         }
-        self.applied = at;
-        self.snapshots.on_applied(&entry);
+        self.on_applied(&entry);
         self.core.feed(Input::Applied(at.index));
         self.follow_leases(at.index);
+        // The next command may take the store away again.
+        self.start_snapshot();
+        self.on_snapshot_requests(Vec::new());
+        self.evict(COMPACTED_WHEN_IDLE);
         self.work_off()?;
         self.answer_ready();
         Ok(())
@@ -185,7 +234,7 @@ impl Replica {
     /// Replaces the state by a snapshot from the leader. The received file becomes one of this
     /// member's snapshot files, and is durable before the log names it.
     pub(super) fn install(&mut self, snapshot: &Snapshot) -> Result<(), Fault> {
-        let received = self.snapshots.take_incoming(&snapshot.data);
+        let received = self.transfers.take_incoming(&snapshot.data);
         let received = received.expect("the core only installs snapshots that have arrived");
         let meta = &snapshot.meta;
         assert!(received.meta == *meta, "snapshot {} arrived as {}", received.meta.id, meta.id);
@@ -204,11 +253,19 @@ impl Replica {
         let replaced = mem::replace(&mut self.state_machine, received.state_machine);
         self.discard(replaced);
         // The snapshot includes all entries before it.
-        self.backlog.entries.clear();
-        self.backlog.executing = None;
+        self.backlog = Backlog::new(self.backlog.keys_left);
         self.applied = meta.id;
         self.applied_membership.clone_from(&meta.membership);
-        self.snapshots.on_installed(meta.id.index, received.bytes);
+        let store = self.state_machine.store();
+        self.snapshots.on_installed(
+            meta.id.index,
+            received.bytes,
+            files_of(store.now().segments()),
+        );
+        self.snapshots.format.get_or_insert(StorageFormat::of(store));
+        self.snapshot_store.release_spare();
+        self.upkeep.on_loaded();
+        self.on_store_changed();
         self.proposals.on_skipped(meta.id.term);
         // If a change of a client here was skipped, its result is unknown. Clients whose change is
         // already committed can still learn that the joint configuration was left.

@@ -116,7 +116,9 @@ impl Replica {
             (true, true) => SpaceVerdict::Fine,
             (true, false) if self.yields_leadership() => return,
             (true, false) => SpaceVerdict::Raise,
-            (false, _) => self.state_machine.space_verdict(member, quota),
+            (false, _) => {
+                self.with_index_verdict(self.state_machine.space_verdict(member, quota), is_raised)
+            }
         };
         let is_disk_full = self.is_log_short_of_space();
         let counted_bytes = self.state_machine.counted_bytes();

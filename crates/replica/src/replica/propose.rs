@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use raft::{MemberId, ProposeError, Term};
+use raft::{EntryId, MemberId, ProposeError, Term};
 use store::{Applied, Command, Rejection, RequestId};
 
 use super::Replica;
@@ -126,6 +126,11 @@ impl Replica {
         self.proposals.put_back(later);
     }
 
+    /// Proposes a client's command, unless the memory for new versions is used up.
+    fn propose_command(&mut self, command: Bytes) -> Result<EntryId, ProposeError> {
+        if self.is_checkpoint_late() { Err(ProposeError::Busy) } else { self.core.propose(command) }
+    }
+
     fn propose_one(&mut self, sequence: u64) -> Sending {
         let Some(content) = self.proposals.due(sequence) else { return Sending::Done };
         match content.clone() {
@@ -134,7 +139,7 @@ impl Replica {
                 self.answer_proposal(sequence, reply);
                 Sending::Done
             }
-            Content::Command(command) => match self.core.propose(command) {
+            Content::Command(command) => match self.propose_command(command) {
                 Ok(id) => {
                     self.proposals.sent(sequence, id.term, self.id);
                     Sending::Done
@@ -222,7 +227,7 @@ impl Replica {
                 busy.push(sequence);
                 continue;
             }
-            match self.core.propose(command) {
+            match self.propose_command(command) {
                 Ok(id) => assert!(id.term == term, "a command of term {term} was proposed in {id}"),
                 Err(ProposeError::Busy) => busy.push(sequence),
                 Err(ProposeError::NotLeader { .. } | ProposeError::Transferring { .. }) => {

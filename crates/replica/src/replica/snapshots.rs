@@ -1,13 +1,17 @@
-//! Decides when snapshots are written, which files are kept, and which peers get one.
+//! Decides when snapshots are written, and which files are kept.
 
-use bytes::Bytes;
-use raft::{Entry, Index, Input, Message, Snapshot, SnapshotMeta, SnapshotRequest};
+use std::collections::BTreeMap;
+
+use mvcc::{Saved, SegmentFiles};
+use raft::{Entry, Index, Input, SnapshotMeta};
 
 use super::Replica;
 use crate::fault::Fault;
-use crate::job::{Finished, Job};
-use crate::snapshot_file::{FileKind, Head, SnapshotJob, SnapshotOutcome, name_of};
-use crate::snapshot_store::Received;
+use crate::job::{Finished, Job, RemovalJob};
+use crate::options::StorageFormat;
+use crate::proposals::spread;
+use crate::segment_files::files_of;
+use crate::snapshot_file::{Head, SnapshotJob, SnapshotOutcome, Written, name_of};
 use crate::status::{Resource, Shortage};
 
 /// The time until the next attempt after the disk was full, in ticks.
@@ -15,6 +19,13 @@ const RETRY_TICKS: u64 = 20;
 /// The number of snapshot files that are kept, with the log since the oldest one. If the newest is
 /// damaged, the member starts from the one before. While the disk is full, only one is kept.
 const KEPT: usize = 2;
+/// From this size on, in bytes, the log between two snapshots is up to a quarter shorter by chance,
+/// so that members do not write theirs at the same moment.
+const STAGGERED_BYTES_MIN: u64 = 1 << 20;
+/// A leader holds commands back while this many segments of new versions wait for a checkpoint, and
+/// at least this number of bytes.
+const UNSAVED_SEGMENTS_MAX: u64 = 4;
+const UNSAVED_BYTES_MIN: u64 = 64 << 20;
 
 /// The snapshots of this member.
 #[derive(Debug)]
@@ -25,6 +36,14 @@ pub(super) struct Snapshots {
     unmarked: Vec<(Index, u64)>,
     /// The undamaged files that the durable log names or has named, the oldest first.
     files: Vec<Index>,
+    /// The segments that each of these snapshots names. Holding them keeps their files.
+    named: BTreeMap<Index, SegmentFiles>,
+    /// The format of new snapshots; `None` until a member that joins gets one from the leader.
+    pub(super) format: Option<StorageFormat>,
+    /// The result of a save that has ended while the store was lent.
+    ended_save: Option<EndedSave>,
+    /// Whether the next snapshot is due to free space or to replace a damaged segment.
+    is_cleaning_due: bool,
     /// The snapshot that the log names, if it was damaged when the member started. The next one
     /// replaces it.
     damaged: Option<Index>,
@@ -37,17 +56,19 @@ pub(super) struct Snapshots {
     /// The resources that were missing for the last snapshot and for the last prepared segment;
     /// `None` if the attempt succeeded.
     shortages: [Option<Shortage>; 2],
-    /// Snapshots from the leader that have arrived and were passed to the core.
-    incoming: Vec<Received>,
     /// The size of the entries applied since the newest snapshot was begun, in bytes.
     log_bytes: u64,
     /// The value of `log_bytes` when the current snapshot was begun, in case that fails.
     begun_bytes: u64,
 }
 
+/// The result of a save; `None` if it has failed.
+#[derive(Debug)]
+struct EndedSave(Option<Box<Saved>>);
+
 /// Whether a job of one kind is running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum BackgroundJob {
+pub(super) enum BackgroundJob {
     /// None is running, and none may start before this tick.
     Idle {
         from: u64,
@@ -56,9 +77,9 @@ enum BackgroundJob {
 }
 
 impl BackgroundJob {
-    const READY: BackgroundJob = BackgroundJob::Idle { from: 0 };
+    pub(super) const READY: BackgroundJob = BackgroundJob::Idle { from: 0 };
 
-    fn may_begin(self, now: u64) -> bool {
+    pub(super) fn may_begin(self, now: u64) -> bool {
         match self {
             BackgroundJob::Idle { from } => from <= now,
             BackgroundJob::UnderWay => false,
@@ -68,24 +89,28 @@ impl BackgroundJob {
 
 impl Snapshots {
     /// Returns the snapshots of a member that starts: the one that it has loaded, all undamaged
-    /// files up to that, and the size of the log after it.
+    /// files up to that with their segments, and the size of the log after it.
     pub(super) fn new(
         durable: SnapshotMeta,
         bytes: u64,
-        files: Vec<Index>,
+        named: BTreeMap<Index, SegmentFiles>,
+        format: Option<StorageFormat>,
         log_bytes: u64,
     ) -> Snapshots {
         Snapshots {
             durable: (durable, bytes),
             unmarked: Vec::new(),
-            files,
+            files: named.keys().copied().collect(),
+            named,
+            format,
+            ended_save: None,
+            is_cleaning_due: false,
             damaged: None,
             trimmable: Index::ZERO,
             job: BackgroundJob::READY,
             segment: BackgroundJob::READY,
             hash: BackgroundJob::READY,
             shortages: [None, None],
-            incoming: Vec::new(),
             log_bytes,
             begun_bytes: 0,
         }
@@ -127,16 +152,19 @@ impl Snapshots {
         self.unmarked.last().map_or(self.durable_index(), |(index, _)| *index)
     }
 
-    /// Takes the snapshot that was received in this file.
-    pub(super) fn take_incoming(&mut self, file: &[u8]) -> Option<Received> {
-        let at = self.incoming.iter().position(|snapshot| snapshot.file.as_bytes() == file)?;
-        Some(self.incoming.swap_remove(at))
+    /// Records that a snapshot from the leader was installed.
+    pub(super) fn on_installed(&mut self, index: Index, bytes: u64, named: SegmentFiles) {
+        self.unmarked.push((index, bytes));
+        self.named.insert(index, named);
+        self.log_bytes = 0;
     }
 
-    /// Records that a snapshot from the leader was installed.
-    pub(super) fn on_installed(&mut self, index: Index, bytes: u64) {
-        self.unmarked.push((index, bytes));
-        self.log_bytes = 0;
+    /// Returns the size of the segments that only the oldest snapshot names, in bytes.
+    fn bytes_of_oldest_alone(&self) -> u64 {
+        let mut named = self.named.values();
+        let (Some(oldest), Some(newest)) = (named.next(), named.next_back()) else { return 0 };
+        let alone = oldest.iter().filter(|(checksum, _)| !newest.contains_key(checksum));
+        alone.map(|(_, file)| file.size()).sum()
     }
 }
 
@@ -183,18 +211,46 @@ impl Replica {
             self.snapshots.hash = BackgroundJob::UnderWay;
             self.out.jobs.push(Job::Hash(hash.clone()));
         }
-        if self.is_snapshot_due()
-            && let Some(meta) = self.core.snapshot_meta(self.applied.index)
-        {
-            assert!(meta.id == self.applied, "a snapshot at {} of {}", meta.id, self.applied);
-            let (disk, dir) = (self.snapshot_store.disk.clone(), self.snapshot_store.dir.clone());
-            let cluster_id = self.identity.cluster_id;
-            let head = Head { cluster_id, member_id: self.id.0, meta };
-            let job = SnapshotJob::new(disk, dir, head, self.state_machine.snapshot());
-            self.snapshots.job = BackgroundJob::UnderWay;
-            self.snapshots.begun_bytes = std::mem::take(&mut self.snapshots.log_bytes);
-            self.out.jobs.push(Job::Snapshot(Box::new(job)));
+        self.start_snapshot();
+    }
+
+    /// Gives the store the result of the last save, and begins the next snapshot if it is due. Both
+    /// wait while a job executes a command.
+    pub(super) fn start_snapshot(&mut self) {
+        if self.backlog.is_executing() {
+            return;
         }
+        if let Some(EndedSave(saved)) = self.snapshots.ended_save.take() {
+            self.state_machine.store_mut().end_save(saved.as_deref());
+            self.out.jobs.extend(saved.map(|saved| Job::Discard(saved)));
+            // The published view holds the old segments.
+            self.publication.is_stale |= self.has_segments();
+            self.on_store_changed();
+        }
+        if !self.is_snapshot_due() {
+            return;
+        }
+        let Some(meta) = self.core.snapshot_meta(self.applied.index) else { return };
+        assert!(meta.id == self.applied, "a snapshot at {} of {}", meta.id, self.applied);
+        let save = self.has_segments().then(|| {
+            let segment_bytes = self.options.storage.segment_bytes;
+            let mut save = self.state_machine.store_mut().begin_save(segment_bytes);
+            if self.snapshots.shortages[0].is_some() {
+                save.skip_cleaning();
+            }
+            (save, self.snapshot_store.segments.writer())
+        });
+        let (disk, dir) = (self.snapshot_store.disk.clone(), self.snapshot_store.dir.clone());
+        let head = Head { cluster_id: self.identity.cluster_id, member_id: self.id.0, meta };
+        let job = SnapshotJob::new(disk, dir, head, self.state_machine.snapshot(), save);
+        self.snapshots.job = BackgroundJob::UnderWay;
+        self.snapshots.is_cleaning_due = false;
+        self.snapshots.begun_bytes = std::mem::take(&mut self.snapshots.log_bytes);
+        self.out.jobs.push(Job::Snapshot(Box::new(job)));
+    }
+
+    pub(super) fn has_segments(&self) -> bool {
+        self.snapshots.format == Some(StorageFormat::Segments)
     }
 
     fn is_snapshot_due(&self) -> bool {
@@ -203,21 +259,74 @@ impl Replica {
         if !snapshots.job.may_begin(self.now) || !snapshots.unmarked.is_empty() {
             return false;
         }
+        if snapshots.damaged.is_some_and(|damaged| self.applied.index < damaged) {
+            return false;
+        }
+        let store = self.state_machine.store();
+        let is_switch = self.has_segments() && store.saved_upto().is_none();
+        if (is_switch || snapshots.is_cleaning_due) && Index::ZERO < self.applied.index {
+            // If nothing was applied, the newest snapshot is replaced by an equivalent one.
+            return true;
+        }
         if self.applied.index <= snapshots.newest() {
             return false;
         }
-        if snapshots.damaged.is_some_and(|damaged| damaged <= self.applied.index) {
+        if snapshots.damaged.is_some() {
             return true;
         }
+        let unsaved = store.footprint().unsaved_bytes;
         if self.is_log_short_of_space() {
             // A snapshot that is smaller than the log before it frees space.
-            let snapshot_bytes = self.state_machine.view_now().sizes();
-            let snapshot_bytes = (snapshot_bytes.live_bytes + snapshot_bytes.past_bytes) as u64;
-            return (self.options.segment_bytes / 2).max(2 * snapshot_bytes) <= snapshots.log_bytes;
+            let sizes = store.now().sizes();
+            let all = (sizes.live_bytes + sizes.past_bytes) as u64;
+            let bytes = if self.has_segments() { all.min(unsaved / 4) } else { all };
+            return (self.options.segment_bytes / 2).max(2 * bytes) <= snapshots.log_bytes;
         }
-        let half_state = snapshots.durable_bytes() / 2;
-        let limit = self.options.snapshot_log_bytes_min.max(half_state);
-        limit <= snapshots.log_bytes
+        // The file is written whole each time, so it must be small against the work between two.
+        let file_bytes = snapshots.durable_bytes();
+        let least = if self.has_segments() { 2 * file_bytes } else { file_bytes / 2 };
+        let limit = |bytes: u64| self.stagger(bytes.max(least));
+        limit(self.options.snapshot_log_bytes_min) <= snapshots.log_bytes
+            || limit(self.options.storage.segment_bytes) <= unsaved
+    }
+
+    fn stagger(&self, bytes: u64) -> u64 {
+        if bytes < STAGGERED_BYTES_MIN {
+            return bytes;
+        }
+        bytes - spread(self.options.core.seed ^ self.snapshots.newest().0) % (bytes / 4)
+    }
+
+    /// Returns whether so many new versions wait for the running checkpoint that no more should come.
+    pub(super) fn is_checkpoint_late(&self) -> bool {
+        let bytes_max = UNSAVED_SEGMENTS_MAX.saturating_mul(self.options.storage.segment_bytes);
+        let store = self.state_machine.store();
+        self.snapshots.is_under_way()
+            && store.saved_upto().is_some()
+            && bytes_max.max(UNSAVED_BYTES_MIN) <= store.footprint().unsaved_bytes
+    }
+
+    /// Finds out whether a snapshot would free space, even without new entries.
+    pub(super) fn plan_cleaning(&mut self) -> Result<(), Fault> {
+        let snapshots = &self.snapshots;
+        if snapshots.is_under_way() || snapshots.ended_save.is_some() || self.backlog.is_executing()
+        {
+            return Ok(());
+        }
+        let (store, segment_bytes) =
+            (self.state_machine.store(), self.options.storage.segment_bytes);
+        let worthwhile = segment_bytes.max(store.footprint().segment_bytes / 8);
+        let is_oldest_costly =
+            snapshots.unmarked.is_empty() && worthwhile < snapshots.bytes_of_oldest_alone();
+        let has_applied = snapshots.newest() < self.applied.index;
+        // Halfway through a compaction, a segment would be written again that is about to die.
+        let is_wasteful =
+            !self.state_machine.is_compacting() && store.is_cleaning_due(segment_bytes);
+        self.snapshots.is_cleaning_due = is_wasteful || (is_oldest_costly && has_applied);
+        if is_oldest_costly && !has_applied {
+            self.remove_oldest(1)?;
+        }
+        Ok(())
     }
 
     /// Handles the end of a job.
@@ -228,6 +337,14 @@ impl Replica {
             Finished::Execution(outcome) => self.on_execution(outcome),
             Finished::Hash => {
                 self.snapshots.hash = BackgroundJob::READY;
+                Ok(())
+            }
+            Finished::Reading => {
+                self.upkeep.on_read();
+                Ok(())
+            }
+            Finished::Records(to, records) => {
+                self.on_records_read(to, records);
                 Ok(())
             }
             Finished::Discard => Ok(()),
@@ -249,7 +366,7 @@ impl Replica {
             Err(fault) if fault.is_temporary() => {
                 self.snapshots.segment = BackgroundJob::Idle { from: self.now + RETRY_TICKS };
                 self.snapshots.shortages[1] = Some(Shortage::of(&fault));
-                self.remove_oldest()?;
+                self.remove_oldest(KEPT)?;
                 self.trim_log()?;
             }
             Err(fault) => return Err(fault),
@@ -260,18 +377,17 @@ impl Replica {
     /// Handles a written snapshot: the log names it next.
     fn on_written(&mut self, outcome: SnapshotOutcome) -> Result<(), Fault> {
         self.snapshots.job = BackgroundJob::READY;
-        let SnapshotOutcome { meta, bytes } = outcome;
-        let index = meta.id.index;
+        let SnapshotOutcome { meta, written } = outcome;
         self.snapshots.shortages[0] = None;
-        match bytes {
-            Ok(_) if index <= self.snapshots.newest() => {
-                // A newer snapshot from the leader was installed meanwhile.
-                self.snapshot_store.remove(&name_of(index))?;
+        self.snapshots.ended_save = Some(EndedSave(None));
+        match written {
+            Ok(Written { bytes, saved, .. }) => {
+                let named = files_of(saved.iter().flat_map(|saved| saved.segments()));
+                self.snapshots.ended_save = Some(EndedSave(saved));
+                self.keep_written(meta, bytes, named)?;
             }
-            Ok(bytes) => {
-                self.snapshots.unmarked.push((index, bytes));
-                self.journal.mark(meta)?;
-            }
+            // Cleaning has found a record damaged, and will leave it alone until it is repaired.
+            Err(Fault::Unreadable(_)) => self.snapshots.log_bytes += self.snapshots.begun_bytes,
             Err(fault) if fault.is_temporary() => {
                 self.snapshots.job = BackgroundJob::Idle { from: self.now + RETRY_TICKS };
                 self.snapshots.log_bytes += self.snapshots.begun_bytes;
@@ -283,6 +399,29 @@ impl Replica {
             Err(fault) => return Err(fault),
         }
         Ok(())
+    }
+
+    fn keep_written(
+        &mut self,
+        meta: SnapshotMeta,
+        bytes: u64,
+        named: SegmentFiles,
+    ) -> Result<(), Fault> {
+        let (index, snapshots) = (meta.id.index, &mut self.snapshots);
+        if let Some(replaced) = snapshots.named.get_mut(&index) {
+            *replaced = named;
+            if index == snapshots.durable_index() {
+                snapshots.durable.1 = bytes;
+            }
+            Ok(())
+        } else if index <= snapshots.newest() {
+            // A newer snapshot from the leader was installed meanwhile.
+            self.removal(index, named).run_at_once()
+        } else {
+            snapshots.unmarked.push((index, bytes));
+            snapshots.named.insert(index, named);
+            self.journal.mark(meta)
+        }
     }
 
     /// Makes a snapshot the current one, now that the durable log names it: tells the core, and
@@ -304,72 +443,30 @@ impl Replica {
             self.snapshot_store.remove(&name_of(damaged))?;
         }
         self.snapshots.damaged = None;
-        self.remove_oldest()?;
-        Ok(())
+        self.remove_oldest(KEPT)
     }
 
     /// Deletes the oldest snapshot files if there are more than should be kept.
-    fn remove_oldest(&mut self) -> Result<(), Fault> {
-        let kept = if self.is_log_short_of_space() { 1 } else { KEPT };
+    fn remove_oldest(&mut self, kept: usize) -> Result<(), Fault> {
+        let kept = if self.is_log_short_of_space() { 1 } else { kept };
         while kept < self.snapshots.files.len() {
-            let oldest = name_of(self.snapshots.files.remove(0));
-            if self.is_log_short_of_space() {
-                self.snapshot_store.remove(&oldest)?;
-            } else {
-                self.out.jobs.push(Job::Removal(self.snapshot_store.clone(), oldest));
-            }
+            let oldest = self.snapshots.files.remove(0);
+            let named = self.snapshots.named.remove(&oldest).unwrap_or_default();
+            self.remove_files(self.removal(oldest, named))?;
         }
         Ok(())
     }
 
-    // === Giving them to peers ===
-
-    /// Offers the current state to each member that needs a snapshot.
-    pub(super) fn on_snapshot_requests(&mut self, requests: Vec<SnapshotRequest>) {
-        for SnapshotRequest { to, .. } in requests {
-            let Some(meta) = self.core.snapshot_meta(self.applied.index) else {
-                self.core.feed(Input::SnapshotFailed { to });
-                continue;
-            };
-            assert!(meta.id == self.applied, "a snapshot at {} of {}", meta.id, self.applied);
-            self.snapshot_store.offer(to, meta.clone(), self.state_machine.snapshot());
-            let snapshot = Snapshot { meta, data: Bytes::new() };
-            self.core.feed(Input::SnapshotReady { to, snapshot });
-        }
+    fn removal(&self, index: Index, named: SegmentFiles) -> RemovalJob {
+        RemovalJob { store: self.snapshot_store.clone(), names: vec![name_of(index)], named }
     }
 
-    // === Taking them from the leader ===
-
-    /// Passes a received snapshot to the core.
-    pub(super) fn on_snapshot_received(&mut self, message: Message) {
-        let raft::Body::InstallSnapshot { snapshot } = &message.body else {
-            self.violations += 1;
-            return;
-        };
-        // If two arrived at about the same time, only the later one is there.
-        match self.snapshot_store.take(&snapshot.data) {
-            Some(received) => {
-                self.snapshots.incoming.push(received);
-                if self.reports.rollback.admit(&message) {
-                    self.core.feed(Input::Message(message));
-                }
-            }
-            None => {
-                self.dropped += 1;
-                let name = String::from_utf8_lossy(&snapshot.data).into_owned();
-                if FileKind::of(&name) == Some(FileKind::Unfinished) {
-                    // If it cannot be removed, the next start removes it.
-                    let _left_behind = self.snapshot_store.remove(&name);
-                }
-            }
+    /// Deletes files in the background, or at once if the log needs their space.
+    pub(super) fn remove_files(&mut self, job: RemovalJob) -> Result<(), Fault> {
+        if self.is_log_short_of_space() {
+            return job.run_at_once();
         }
-    }
-
-    /// Removes received snapshots that the core did not install.
-    pub(super) fn discard_incoming(&mut self) -> Result<(), Fault> {
-        for snapshot in std::mem::take(&mut self.snapshots.incoming) {
-            self.snapshot_store.remove(&snapshot.file)?;
-        }
+        self.out.jobs.push(Job::Removal(job));
         Ok(())
     }
 }

@@ -58,7 +58,10 @@ impl Replica {
         match &entry.payload {
             Payload::Noop => {}
             Payload::Command(command) => {
-                self.state_machine.apply_encoded(command).map_err(|error| error.to_string())?;
+                let applied = self.state_machine.apply_encoded(command);
+                if let Some(lost) = applied.map_err(|error| error.to_string())?.1.unreadable() {
+                    return Err(lost.to_string());
+                }
             }
             Payload::Membership(change) => {
                 self.applied_membership.clone_from(&change.membership);

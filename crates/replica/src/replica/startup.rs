@@ -8,6 +8,8 @@
 //!   open the log ─► write checkpoint-….tmp, sync ─► the log names it, sync ─► rename, sync
 //! ```
 
+mod origin;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
@@ -20,6 +22,7 @@ use raft::{
 use store::{MemberAttributes, MembershipContext, StateMachine};
 use wal::{Batch, Recovered, Wal, WalError};
 
+use self::origin::{Candidates, Origin};
 use super::apply::Backlog;
 use super::change::Changes;
 use super::publish::Publication;
@@ -27,18 +30,20 @@ use super::reads::Reads;
 use super::reports::Reports;
 use super::snapshots::Snapshots;
 use super::turn::RunState;
+use super::upkeep::Upkeep;
 use super::{Identity, Replica};
 use crate::clients::Clients;
 use crate::fault::Fault;
 use crate::journal::Journal;
 use crate::lease::LeaseRequests;
-use crate::options::{Bootstrap, Options};
+use crate::options::{Bootstrap, Options, StorageFormat};
 use crate::output::Output;
 use crate::promise::EarlierPromises;
 use crate::proposals::{Proposals, spread};
 use crate::rollback::Files;
+use crate::segment_files::{SegmentDir, files_of};
 use crate::snapshot_file::{
-    self, Damage, Head, Loaded, SnapshotJob, list, load, name_of, read_head, remove_unfinished,
+    Head, Loaded, SnapshotJob, list, name_of, read_head, remove_unfinished,
 };
 use crate::snapshot_store::SnapshotStore;
 
@@ -76,13 +81,21 @@ pub(super) fn create(
     if exists(&*disk, &dir)? {
         return Err(Fault::MemberExists(dir));
     }
-    let (cluster_id, meta, state_machine) = begin(bootstrap);
+    let (cluster_id, meta, mut state_machine) = begin(bootstrap);
     let (mut wal, recovered) = open_wal(disk.clone(), &options)?;
     check_unused(&dir, &recovered)?;
     remove_unfinished(&*disk, &dir)?;
+    let segments = SegmentDir::open(disk.clone(), &dir)?;
+    segments.take_unused().iter().try_for_each(|name| disk.remove(&dir.join(name)))?;
+    let is_joining = meta.id == EntryId::ZERO;
+    let format = options.storage.format.or((!is_joining).then_some(StorageFormat::Segments));
+    let save = (format == Some(StorageFormat::Segments) && !is_joining).then(|| {
+        (state_machine.store_mut().begin_save(options.storage.segment_bytes), segments.writer())
+    });
     let head = Head { cluster_id, member_id: options.core.id.0, meta: meta.clone() };
-    let job = SnapshotJob::new(disk.clone(), dir.clone(), head, state_machine.snapshot());
-    let (unfinished, bytes) = job.write_unfinished()?;
+    let job = SnapshotJob::new(disk.clone(), dir.clone(), head, state_machine.snapshot(), save);
+    let (unfinished, written) = job.write_unfinished()?;
+    state_machine.store_mut().end_save(written.saved.as_deref());
     let id = meta.id;
     let hard_state = HardState { term: id.term, vote: None, commit: id.index };
     let hard_state = hard_state_of(&recovered, hard_state);
@@ -97,8 +110,9 @@ pub(super) fn create(
         entries: Vec::new(),
     };
     let identity = Identity { cluster_id, member_id: options.core.id.0 };
-    let snapshots = Snapshots::new(meta, bytes, vec![id.index], 0);
-    assemble(Parts { disk, options, identity, wal, state_machine, durable, snapshots })
+    let kept = BTreeMap::from([(id.index, files_of(state_machine.view_now().segments()))]);
+    let snapshots = Snapshots::new(meta, written.bytes, kept, format, 0);
+    assemble(Parts { disk, segments, options, identity, wal, state_machine, durable, snapshots })
 }
 
 /// Returns the state in which a new member begins.
@@ -169,95 +183,46 @@ pub(super) fn open(disk: Arc<dyn Disk>, options: Options) -> Result<Replica, Fau
     let mut files = list(&*disk, &dir)?;
     let unnamed: Vec<Index> = files.extract_if(.., |file| mark.id.index < *file).collect();
     let holds = |id: EntryId| id == base || entries.iter().any(|entry| entry.id() == id);
-    let Origin { loaded, damage } = find_origin(&*disk, &dir, &mut files, &mark, holds)?;
+    let segments = SegmentDir::open(disk.clone(), &dir)?;
+    let candidates = Candidates { disk: &*disk, dir: &dir, segments: &segments, files: &files };
+    let Origin { loaded, damage, kept } = candidates.find(&mark, holds)?;
     let Loaded { head, state_machine, bytes } = loaded;
     let identity = Identity { cluster_id: head.cluster_id, member_id: head.member_id };
     check_member(&dir, identity, &options)?;
+    let snapshot = head.meta;
+    let format = match (options.storage.format, StorageFormat::of(state_machine.store())) {
+        (Some(StorageFormat::Snapshots), StorageFormat::Segments) => {
+            return Err(Fault::HasSegments(dir));
+        }
+        (None, found) if snapshot.id != EntryId::ZERO => Some(found),
+        (wanted, _) => wanted,
+    };
     // Snapshots that the log does not name are not valid, and may be written again later.
     for index in unnamed {
         disk.remove(&dir.join(name_of(index)))?;
     }
     remove_unfinished(&*disk, &dir)?;
-    let snapshot = head.meta;
+    if !segments.all().is_empty() {
+        // The last run may have replaced a snapshot without a sync. The segments that the old one
+        // names are about to be deleted.
+        disk.sync_dir(&dir)?;
+    }
     let behind = entries.iter().filter(|entry| snapshot.id.index < entry.index);
     let log_bytes = behind.map(|entry| entry.size() as u64).sum();
-    let snapshots = Snapshots::new(snapshot.clone(), bytes, files, log_bytes);
+    let snapshots = Snapshots::new(snapshot.clone(), bytes, kept, format, log_bytes);
     let snapshots = snapshots.replacing(damage.as_ref().map(|_| mark.id.index));
     // The log names only snapshots of committed entries, so everything up to there is committed and
     // can be executed again.
     let hard_state = HardState { commit: hard_state.commit.max(mark.id.index), ..hard_state };
     let durable = DurableState { hard_state, snapshot, base, entries };
-    let parts = Parts { disk, options, identity, wal, state_machine, durable, snapshots };
+    let parts = Parts { disk, segments, options, identity, wal, state_machine, durable, snapshots };
     Ok(Replica { damage, ..assemble(parts)? })
-}
-
-/// The snapshot that a member starts from.
-struct Origin {
-    loaded: Loaded,
-    /// The damage of the snapshot that the log names, if the member starts from an older one.
-    damage: Option<String>,
-}
-
-/// Loads the snapshot that the log names. If it is damaged or missing, loads the newest one before
-/// it that the log continues, so that nothing is lost. Removes damaged ones from `files`.
-fn find_origin(
-    disk: &dyn Disk,
-    dir: &Path,
-    files: &mut Vec<Index>,
-    mark: &SnapshotMeta,
-    holds: impl Fn(EntryId) -> bool,
-) -> Result<Origin, Fault> {
-    let fault = match load_named(disk, dir, files, mark) {
-        Ok(loaded) => return Ok(Origin { loaded, damage: None }),
-        Err(fault) if fault.is_damage() => fault,
-        Err(fault) => return Err(fault),
-    };
-    files.retain(|file| *file < mark.id.index);
-    while let Some(index) = files.last() {
-        match load(disk, dir, *index) {
-            Ok(loaded) if holds(loaded.head.meta.id) => {
-                return Ok(Origin { loaded, damage: Some(fault.finding()) });
-            }
-            Ok(_) => break,
-            Err(other) if other.is_damage() => files.truncate(files.len() - 1),
-            Err(other) => return Err(other),
-        }
-    }
-    Err(fault)
-}
-
-/// Loads the snapshot that the log names.
-fn load_named(
-    disk: &dyn Disk,
-    dir: &Path,
-    files: &[Index],
-    mark: &SnapshotMeta,
-) -> Result<Loaded, Fault> {
-    let name = name_of(mark.id.index);
-    if !files.contains(&mark.id.index) {
-        let found = format!("a log that names {name}, which is missing");
-        return Err(Fault::Incomplete { dir: dir.to_owned(), found });
-    }
-    let loaded = load(disk, dir, mark.id.index)?;
-    check_head(dir, &loaded.head, mark)?;
-    Ok(loaded)
 }
 
 fn check_member(dir: &Path, found: Identity, options: &Options) -> Result<(), Fault> {
     let (found, expected) = (found.member_id, options.core.id.0);
     if found != expected {
         return Err(Fault::WrongMember { dir: dir.to_owned(), found, expected });
-    }
-    Ok(())
-}
-
-/// Checks that a snapshot is the one that the log names.
-fn check_head(dir: &Path, head: &Head, mark: &SnapshotMeta) -> Result<(), Fault> {
-    if head.meta != *mark {
-        let describe = |meta: &SnapshotMeta| format!("{} of {}", meta.id, meta.membership);
-        let (expected, found) = (describe(mark), describe(&head.meta));
-        let damage = Damage { offset: snapshot_file::HEAD_SNAPSHOT as u64, expected, found };
-        return Err(damage.of(&dir.join(name_of(mark.id.index))));
     }
     Ok(())
 }
@@ -283,6 +248,7 @@ fn open_wal(disk: Arc<dyn Disk>, options: &Options) -> Result<(Wal, Recovered), 
 
 struct Parts {
     disk: Arc<dyn Disk>,
+    segments: SegmentDir,
     options: Options,
     identity: Identity,
     wal: Wal,
@@ -292,7 +258,7 @@ struct Parts {
 }
 
 fn assemble(parts: Parts) -> Result<Replica, Fault> {
-    let Parts { disk, options, identity, wal, state_machine, durable, snapshots } = parts;
+    let Parts { disk, segments, options, identity, wal, state_machine, durable, snapshots } = parts;
     let SnapshotMeta { id: applied, membership } = durable.snapshot.clone();
     let base = durable.base;
     let core = Raft::restore(options.core.clone(), durable);
@@ -310,8 +276,13 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
     core.refuse_votes(earlier_promises.ticks());
     let seed = options.core.seed;
     let id = options.core.id;
-    let snapshot_store =
-        SnapshotStore::new(disk, options.dir.clone(), identity.cluster_id, identity.member_id);
+    let snapshot_store = SnapshotStore::new(
+        disk,
+        options.dir.clone(),
+        segments,
+        identity.cluster_id,
+        identity.member_id,
+    );
     let mut replica = Replica {
         id,
         identity,
@@ -332,6 +303,9 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         changes: Changes::default(),
         snapshots,
         snapshot_store,
+        transfers: super::Transfers::default(),
+        upkeep: Upkeep::new(seed),
+        repair: super::Repair::default(),
         lead: None,
         unreachable: BTreeSet::new(),
         refused_by: None,
@@ -348,6 +322,7 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         violations: 0,
         options,
     };
+    replica.on_store_changed();
     replica.set_campaigning(true);
     replica.run_state.mark_dirty();
     Ok(replica)

@@ -103,8 +103,11 @@ impl Replica {
         self.answer_forwarded_lease_requests();
         self.follow_transfers();
         self.watch_space();
-        self.compact(compacted_max, self.applied.index.0 - before.0);
+        let executed = usize::try_from(self.applied.index.0 - before.0).unwrap_or(0);
+        let steps_max = compacted_max.saturating_add(executed.saturating_mul(COMPACTED_PER_ENTRY));
+        self.compact(steps_max, compacted_max == COMPACTED_WHEN_IDLE);
         self.start_jobs();
+        self.evict(steps_max);
         self.renew_backlog();
         self.run_state.take_fault()?;
         self.publish();
@@ -168,9 +171,7 @@ impl Replica {
         if let Err(fault) = self.earlier_promises.on_tick(self.now) {
             self.run_state.record_fault(fault);
         }
-        for to in self.snapshot_store.tick_offers() {
-            self.core.extend_snapshot_timeout(to);
-        }
+        self.watch_transfers();
         self.core.feed(Input::Tick);
         if self.journal.is_full() && self.core.is_disk_stalled() {
             // A leader must be able to log its clients' commands.
@@ -187,6 +188,10 @@ impl Replica {
         self.expire_leases();
         self.promote_ready();
         self.send_reports();
+        self.watch_damage();
+        if let Err(fault) = self.keep_up().and_then(|()| self.retry_unreadable()) {
+            self.run_state.record_fault(fault);
+        }
     }
 
     pub(super) fn on_paused(&mut self) {
@@ -230,7 +235,7 @@ impl Replica {
     }
 
     /// Drops a small part of the compacted history, so that requests are not delayed.
-    fn compact(&mut self, changes_max: NonZeroUsize, executed: u64) {
+    fn compact(&mut self, changes_max: NonZeroUsize, is_alone: bool) {
         let compacted = self.state_machine.view_now().compacted();
         if self.compacted.0 != compacted {
             let is_short =
@@ -240,12 +245,10 @@ impl Replica {
             self.keep_uncompacted();
         }
         self.free_uncompacted();
-        if self.is_compacting() {
-            let more = usize::try_from(executed).unwrap_or(0).saturating_mul(COMPACTED_PER_ENTRY);
-            let progress = self.state_machine.compact_step(changes_max.saturating_add(more));
+        if self.is_dropping_history() {
+            let progress = self.state_machine.compact_step(changes_max);
             // The published state keeps dropped history in memory until the next one is published.
             // To free all of it at once would take long.
-            let is_alone = changes_max == COMPACTED_WHEN_IDLE;
             self.publication.is_stale |= is_alone || progress == Progress::Finished;
         }
     }
@@ -257,6 +260,8 @@ impl Replica {
         match message {
             PeerMessage::Raft(message) => self.on_raft(from, message),
             PeerMessage::Report(report) => self.on_report(from, *report),
+            PeerMessage::RecordsWanted(changes) => self.on_records_wanted(from, changes),
+            PeerMessage::Records(records) => self.on_records(from, &records),
             PeerMessage::Forward { term, commands } => self.on_forward(from, term, commands),
             PeerMessage::ForwardChange { term, id, changes, context } => {
                 self.on_forward_change(from, term, id, changes, context);

@@ -1,22 +1,27 @@
-//! Writes a snapshot file.
+//! Writes a checkpoint: a snapshot file, and before it the new segments that it names.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use disk::Disk;
+use mvcc::{Save, Saved};
 use raft::SnapshotMeta;
-use store::Snapshot;
+use store::{Chunks, Snapshot};
 
-use super::{BlockFile, Head, SnapshotReader, name_of};
+use super::{Head, SnapshotReader, name_of};
+use crate::block_file::BlockFile;
 use crate::fault::Fault;
+use crate::segment_files::SegmentWriter;
 
-/// Writes a snapshot of the state, as it was when the job was created, to a file.
+/// Writes a snapshot of the state, as it was when the job was created.
 #[derive(Debug)]
 pub struct SnapshotJob {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     head: Head,
     snapshot: Snapshot,
+    /// The work on segments; `None` if the file is to have all versions.
+    save: Option<(Save, SegmentWriter)>,
 }
 
 /// The result of a [`SnapshotJob`].
@@ -24,44 +29,78 @@ pub struct SnapshotJob {
 pub struct SnapshotOutcome {
     /// The last entry that the snapshot includes, and the configuration there.
     pub(crate) meta: SnapshotMeta,
-    /// The size of the durable file in bytes.
-    pub(crate) bytes: Result<u64, Fault>,
+    pub(crate) written: Result<Written, Fault>,
+}
+
+/// A durable snapshot file.
+#[derive(Debug)]
+pub(crate) struct Written {
+    /// The size of the file in bytes.
+    pub(crate) bytes: u64,
+    /// The size of the new segments in bytes.
+    segment_bytes: u64,
+    /// The segments that it names.
+    pub(crate) saved: Option<Box<Saved>>,
 }
 
 impl SnapshotOutcome {
-    /// Returns the size of the durable file in bytes; `None` if it could not be written.
+    /// Returns the size of the new durable files in bytes; `None` if they could not be written.
     #[must_use]
     pub fn bytes(&self) -> Option<u64> {
-        self.bytes.as_ref().ok().copied()
+        self.written.as_ref().ok().map(|written| written.bytes + written.segment_bytes)
     }
 }
 
 impl SnapshotJob {
-    pub(crate) fn new(disk: Arc<dyn Disk>, dir: PathBuf, head: Head, snapshot: Snapshot) -> Self {
-        SnapshotJob { disk, dir, head, snapshot }
+    pub(crate) fn new(
+        disk: Arc<dyn Disk>,
+        dir: PathBuf,
+        head: Head,
+        snapshot: Snapshot,
+        save: Option<(Save, SegmentWriter)>,
+    ) -> Self {
+        SnapshotJob { disk, dir, head, snapshot, save }
     }
 
-    /// Runs the job. If there is no space, no file is left behind.
+    /// Returns whether the job is short, and values stay in memory until it has ended. It then must
+    /// not run with a low priority.
+    #[must_use]
+    pub fn is_urgent(&self) -> bool {
+        self.save.as_ref().is_some_and(|(save, _)| save.is_incremental())
+    }
+
+    /// Runs the job. If there is no space, no incomplete file is left behind.
     pub(crate) fn run(self) -> SnapshotOutcome {
         let meta = self.head.meta.clone();
-        SnapshotOutcome { meta, bytes: self.write() }
+        SnapshotOutcome { meta, written: self.write() }
     }
 
     /// Writes the file and makes it durable before it gets its final name.
-    fn write(self) -> Result<u64, Fault> {
-        let path = self.dir.join(name_of(self.head.meta.id.index));
-        let (unfinished, bytes) = self.write_unfinished()?;
-        self.disk.rename(&unfinished, &path)?;
-        self.disk.sync_dir(&self.dir)?;
-        Ok(bytes)
+    fn write(self) -> Result<Written, Fault> {
+        let (disk, dir) = (self.disk.clone(), self.dir.clone());
+        let path = dir.join(name_of(self.head.meta.id.index));
+        let (unfinished, written) = self.write_unfinished()?;
+        disk.rename(&unfinished, &path)?;
+        disk.sync_dir(&dir)?;
+        Ok(written)
     }
 
-    /// Writes the file under a temporary name and makes it durable. Returns that name and the size
-    /// in bytes. If there is no space, no file is left behind.
-    pub(crate) fn write_unfinished(&self) -> Result<(PathBuf, u64), Fault> {
+    /// Writes the file under a temporary name and makes it durable, and returns that name.
+    pub(crate) fn write_unfinished(mut self) -> Result<(PathBuf, Written), Fault> {
+        let (mut saved, mut segment_bytes) = (None, 0);
+        if let Some((save, mut writer)) = self.save.take() {
+            saved = Some(Box::new(save.run(&mut writer)?));
+            writer.sync_names()?;
+            segment_bytes = writer.bytes;
+        }
+        let snapshot = self.snapshot.clone();
+        let chunks = match &saved {
+            Some(saved) => snapshot.chunks_with(saved),
+            None => snapshot.chunks(),
+        };
         let path = self.dir.join(format!("{}.tmp", name_of(self.head.meta.id.index)));
-        match self.write_to(&path) {
-            Ok(bytes) => Ok((path, bytes)),
+        match self.write_to(&path, chunks) {
+            Ok(bytes) => Ok((path, Written { bytes, segment_bytes, saved })),
             Err(fault) => {
                 if fault.is_temporary() {
                     // If it cannot be removed, the next start removes it.
@@ -72,9 +111,9 @@ impl SnapshotJob {
         }
     }
 
-    fn write_to(&self, path: &Path) -> Result<u64, Fault> {
+    fn write_to(&self, path: &Path, chunks: Chunks) -> Result<u64, Fault> {
         let mut file = BlockFile::create(self.disk.clone(), path.to_owned())?;
-        let mut reader = SnapshotReader::new(&self.head, self.snapshot.clone());
+        let mut reader = SnapshotReader::new(&self.head, chunks);
         while reader.read_into(&mut file.pending)? {
             file.write_blocks()?;
         }

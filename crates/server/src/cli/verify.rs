@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use clap::Args;
@@ -38,7 +39,7 @@ fn verify(dir: &Path, out: &mut Printer<'_>) -> Result<u8> {
         }
     }
     let progress = Progress::new("Verifying", size(dir) + size(&dir.join("wal")));
-    let report = replica::verify(&MeteredDisk::new(progress, None), dir)
+    let report = replica::verify(Arc::new(MeteredDisk::new(progress, None)), dir)
         .with_context(|| format!("cannot verify {}", dir.display()))?;
     let mut findings = report.to_string();
     let incarnations = peer::Incarnations::verify(&RealDisk::new(), dir);

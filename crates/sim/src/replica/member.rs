@@ -96,6 +96,11 @@ impl Process {
 }
 
 impl Member {
+    /// Returns whether a read of this member's disk may fail, or may have failed.
+    pub(crate) fn may_lose(&self) -> bool {
+        self.has_errors || self.is_rotten || self.disk.is_off()
+    }
+
     pub(crate) fn is_up(&self) -> bool {
         self.process.is_some()
     }

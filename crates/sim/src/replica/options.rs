@@ -3,6 +3,9 @@
 //! Most faults are off in most runs (swarm testing). Each [`Fault`] can be switched off afterwards
 //! without changing the others.
 
+mod storage;
+
+pub use self::storage::StorageSettings;
 use raft::ReadConfirmation;
 use replica::Options as MemberOptions;
 
@@ -49,6 +52,8 @@ pub struct MemberSettings {
     pub segment_bytes: u64,
     /// Minimum size of the log after which a snapshot is created.
     pub snapshot_log_bytes_min: u64,
+    /// How the keys are stored.
+    pub storage: StorageSettings,
     /// Ticks after which a request is given up.
     pub request_ticks_max: u32,
     /// Largest command.
@@ -276,6 +281,7 @@ impl MemberSettings {
                 (2, 20_000),
                 (1, u64::MAX),
             ]),
+            storage: StorageSettings::draw(random),
             request_ticks_max: random.weighted(&[(1, 20), (2, 60), (1, 200)]),
             quota_bytes: random.weighted(&[(4, None), (1, Some(3000)), (1, Some(10_000))]),
             command_bytes_max: 2000,
@@ -285,8 +291,8 @@ impl MemberSettings {
         }
     }
 
-    /// Returns the options for one start of a member.
-    pub(crate) fn options(&self, id: u64, seed: u64, tick: u64) -> MemberOptions {
+    /// Returns the options for one start of a member, which may be its first.
+    pub(crate) fn options(&self, id: u64, seed: u64, tick: u64, is_new: bool) -> MemberOptions {
         let mut core = self.core.config(raft::MemberId(id), seed);
         if self.leases == Leases::Changing && seed.is_multiple_of(3) {
             core.read_confirmation = ReadConfirmation::Quorum;
@@ -297,7 +303,7 @@ impl MemberSettings {
             tick_millis: u32::try_from(tick / MILLISECOND).expect("a tick is short"),
             segment_bytes: self.segment_bytes,
             snapshot_log_bytes_min: self.snapshot_log_bytes_min,
-            storage: replica::Storage::new(None, usize::MAX, 100),
+            storage: self.storage.options(seed, is_new),
             request_ticks_max: self.request_ticks_max,
             // With some seeds, almost every command runs in a background job.
             executed_keys_max: if seed.is_multiple_of(4) { 3 } else { 100 },

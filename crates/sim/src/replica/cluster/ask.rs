@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use mvcc::Unreadable;
 use raft::membership::Change;
 use raft::{MemberId, RoleKind};
 use replica::{Bootstrap, Event, LeaseTtl, Reply, Ticket, Unavailable};
@@ -131,7 +132,7 @@ impl Cluster {
                 let Question::Get { key } = record.question else {
                     return violation("answers", format!("operation {operation} may read"));
                 };
-                Ending::Read(self.value_at(at, key))
+                self.value_at(at, key).map_or(Ending::Refused, Ending::Read)
             }
             Reply::LeaseRenewed(ttl) => {
                 return self.on_lease_reply(at, operation, record.call, ttl, LeaseReply::Renewed);
@@ -162,13 +163,14 @@ impl Cluster {
     }
 
     /// Returns the value of a register at a member, right after the member has allowed the read.
-    fn value_at(&mut self, at: usize, key: u64) -> Option<u64> {
+    fn value_at(&mut self, at: usize, key: u64) -> Result<Option<u64>, Unreadable> {
         let published = self.members[at].process().published.clone();
         let leads = published.role == RoleKind::Leader;
         self.probes.hit(if leads { Probe::ReadAtLeader } else { Probe::ReadAtFollower });
-        let version = published.view.get(key_of(key).as_bytes())?;
-        let text = String::from_utf8_lossy(version.load().unwrap().value()).into_owned();
-        Some(operation_of(&text).expect("only operations write"))
+        let Some(version) = published.view.get(key_of(key).as_bytes()) else { return Ok(None) };
+        self.probes.hit_if(Probe::ColdValueRead, version.is_cold());
+        let text = String::from_utf8_lossy(version.load_and_keep()?.value()).into_owned();
+        Ok(Some(operation_of(&text).expect("only operations write")))
     }
 
     /// Handles the result of an executed command.

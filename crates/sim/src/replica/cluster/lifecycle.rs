@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use disk::{Chances, Disk, SimDisk, Survivors};
 use raft::{Index, RoleKind};
-use replica::Replica;
+use replica::{Replica, StorageFormat};
 
 use super::Cluster;
 use crate::checker::Verdict;
@@ -46,12 +46,12 @@ impl Cluster {
         member.doom = None;
         member.since = self.now;
         let seed = member.random.draw();
-        let options = self.options.member.options(member.id, seed, tick);
         let (disk, bootstrap) = (member.disk.clone(), member.bootstrap.clone());
         let dir = Path::new(DIR);
         let newest = newest_snapshot(&disk);
         let exists = Replica::exists(&disk, dir);
         let is_new = matches!(exists, Ok(false));
+        let options = self.options.member.options(member.id, seed, tick, is_new);
         let replica = exists.and_then(|exists| {
             let disk = Arc::new(disk.clone());
             if exists {
@@ -72,6 +72,10 @@ impl Cluster {
             Ok(replica) => {
                 let is_unnamed = newest.is_some_and(|newest| replica.status().snapshot < newest);
                 self.probes.hit_if(Probe::RestartBetweenSnapshotAndMark, is_unnamed);
+                let is_switch = replica.status().storage_format == Some(StorageFormat::Segments)
+                    && replica.published().view.segments().is_empty()
+                    && replica.status().sizes.keys > 0;
+                self.probes.hit_if(Probe::FormatSwitched, is_switch);
                 self.begin_incarnation(at, replica)
             }
             Err(fault) => self.on_failed_start(at, &fault),

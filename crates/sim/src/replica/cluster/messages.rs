@@ -56,8 +56,10 @@ impl Cluster {
             PeerMessage::ForwardChange { .. } => self.probes.hit(Probe::ChangeForwarded),
             PeerMessage::ForwardRefused { .. } => self.probes.hit(Probe::CommandRefused),
             PeerMessage::LeaseRefused { .. } => self.probes.hit(Probe::LeaseRefused),
+            PeerMessage::Records(_) => self.probes.hit(Probe::RecordsSent),
             PeerMessage::Raft(_)
             | PeerMessage::Report(_)
+            | PeerMessage::RecordsWanted(_)
             | PeerMessage::LeaseRequest { .. }
             | PeerMessage::LeaseResponse { .. } => {}
         }
@@ -148,6 +150,8 @@ fn refusal_of(to: MemberId, message: &PeerMessage) -> Option<Event> {
         }
         PeerMessage::Raft(_)
         | PeerMessage::Report(_)
+        | PeerMessage::RecordsWanted(_)
+        | PeerMessage::Records(_)
         | PeerMessage::ForwardRefused { .. }
         | PeerMessage::LeaseResponse { .. }
         | PeerMessage::LeaseRefused { .. } => None,

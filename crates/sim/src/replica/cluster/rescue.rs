@@ -25,7 +25,7 @@ const RESCUE_LEASES: i64 = 1 << 40;
 /// State of the recovery phase.
 #[derive(Debug, Default)]
 pub(super) struct Rescue {
-    healed: BTreeSet<u64>,
+    pub(super) healed: BTreeSet<u64>,
     /// Pending requests: member, operation and task.
     asked: Vec<(u64, u64, u64)>,
     /// Finished tasks of each member: a write, a read and a renewed lease.
@@ -305,14 +305,15 @@ impl Cluster {
                 .map(|(_, task)| *task)
                 .collect();
             format!(
-                "m{id} {}@{} of {:?} at {}, log {}..{}, has done {done:?}, {} leases",
+                "m{id} {}@{} of {:?} at {}, log {}..{}, has done {done:?}, {} leases, damage {:?}",
                 published.role,
                 published.term,
                 published.leader,
                 published.applied,
                 status.core.base,
                 status.core.last,
-                status.leases_len
+                status.leases_len,
+                status.segment_damage
             )
         });
         let following = self.following.as_ref().map(|following| following.describe(&self.history));
@@ -345,12 +346,22 @@ impl Cluster {
                 let process = self.members[index_of(*id)].process.as_ref();
                 process.is_some_and(|process| !process.replica.leases().is_empty())
             });
-        let is_in_step = self.is_in_step();
+        let is_in_step = self.is_in_step() && self.is_repaired();
         if let Some(rescue) = &mut self.rescue {
             rescue.is_over = all_done(rescue) && applied.len() == 1 && !leases_left && is_in_step;
         }
         self.queue.push(self.now + LOOK_INTERVAL, SimEvent::Look);
         Ok(())
+    }
+
+    /// Returns whether the healed members have replaced their damaged segments, as far as one of them
+    /// has sound files.
+    fn is_repaired(&self) -> bool {
+        let healed: Vec<_> =
+            self.healed().into_iter().map(|id| &self.members[index_of(id)]).collect();
+        let mut processes = healed.iter().filter_map(|member| member.process.as_ref());
+        healed.iter().all(|member| member.is_rotten)
+            || processes.all(|process| process.replica.status().segment_damage.is_none())
     }
 
     /// Sends a healed member the request for its first unfinished task.
@@ -396,7 +407,9 @@ impl Cluster {
     fn check_healed(&mut self) -> Verdict {
         for id in self.healed() {
             let Some(process) = &self.members[index_of(id)].process else { continue };
-            self.history.contains(id, &process.published.view)?;
+            let published = process.published.clone();
+            self.history.contains(id, &published.view)?;
+            self.check_segments(index_of(id), &published, &published)?;
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use replica::{Event, Fault as ReplicaFault, SnapshotReader, SnapshotReceiver};
 
 use super::turn::chain;
 use super::{Cluster, index_of};
-use crate::checker::Verdict;
+use crate::checker::{Verdict, violation};
 use crate::replica::event::SimEvent;
 use crate::replica::options::Fault;
 use crate::replica::probe::Probe;
@@ -33,7 +33,7 @@ impl Cluster {
             self.members[at].process().refused.push(Event::SnapshotFailed(message.to));
             return Ok(());
         }
-        let reader = match self.members[at].process().replica.read_snapshot(&message) {
+        let mut reader = match self.members[at].process().replica.read_snapshot(&message) {
             Ok(reader) => reader,
             Err(fault) => {
                 // A newer snapshot has already replaced it.
@@ -42,13 +42,24 @@ impl Cluster {
                 return Ok(());
             }
         };
-        let receiver = match self.members[target].process().replica.receive_snapshot(&message) {
+        let mut receiver = match self.members[target].process().replica.receive_snapshot(&message) {
             Ok(receiver) => receiver,
             Err(fault) => {
                 self.members[at].process().refused.push(Event::SnapshotFailed(message.to));
                 return self.on_snapshot_fault(target, &fault);
             }
         };
+        if reader.has_segments()
+            && let Some(stock) = receiver.stock()
+        {
+            self.probes.hit(Probe::SegmentsSent);
+            let has_base = stock.base.as_ref().is_some_and(|base| !base.segments.is_empty());
+            self.probes.hit_if(Probe::OnlyLaterVersionsSent, has_base);
+            if let Err(fault) = reader.send_segments(stock) {
+                self.members[at].process().refused.push(Event::SnapshotFailed(message.to));
+                return self.on_unreadable(at, &fault);
+            }
+        }
         let number = self.next_transfer;
         self.next_transfer += 1;
         let incarnations = (self.members[at].incarnation, self.members[target].incarnation);
@@ -75,7 +86,13 @@ impl Cluster {
             }
             return self.break_off(transfer);
         }
-        while transfer.reader.read_into(&mut transfer.rest).unwrap() {}
+        // In steps, so that the sender evicts, cleans and deletes files meanwhile.
+        for _ in 0..=self.nemesis.random.below(8) {
+            if let Err(fault) = transfer.reader.read_into(&mut transfer.rest) {
+                self.on_unreadable(from.0, &fault)?;
+                return self.break_off(transfer);
+            }
+        }
         if transfer.rest.is_empty() {
             return self.end_transfer(transfer);
         }
@@ -139,6 +156,15 @@ impl Cluster {
         }
     }
 
+    /// Checks that a sender has a reason for not being able to read its segments.
+    fn on_unreadable(&self, at: usize, fault: &ReplicaFault) -> Verdict {
+        let member = &self.members[at];
+        if member.may_lose() {
+            return Ok(());
+        }
+        violation("fault", format!("m{} cannot send a snapshot: {}", member.id, chain(fault)))
+    }
+
     /// Handles an error of a receiver that stores a snapshot.
     fn on_snapshot_fault(&mut self, at: usize, fault: &ReplicaFault) -> Verdict {
         let member = &self.members[at];
@@ -149,7 +175,8 @@ impl Cluster {
             }
             return Ok(());
         }
-        if fault.is_full() {
+        // A damaged segment of the receiver may have been taken as the base.
+        if fault.is_full() || member.is_rotten && matches!(fault, ReplicaFault::Snapshot(_)) {
             return Ok(());
         }
         if member.is_up() { self.on_fault(at, fault) } else { Ok(()) }

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use mvcc::Segment;
 use raft::RoleKind;
 use replica::{Event, Fault as ReplicaFault, Finished, Job, Output, Published, UnitWrite};
 use store::FollowStage;
@@ -250,7 +251,9 @@ impl Cluster {
             self.history.forks_at(revision.0)?;
         }
         let may_add = !published.follow.is_active();
-        for (revision, change) in self.history.shows(id, &published.view, shown, may_add)? {
+        let news = self.history.shows(id, &published.view, shown, may_add)?;
+        self.check_segments(at, &before, &published)?;
+        for (revision, change) in news {
             self.shown.entry(revision).or_insert(self.now);
             if change.value.is_none()
                 && let Some(lease) = lease_of(&change.key)
@@ -271,6 +274,28 @@ impl Cluster {
             self.event(|_| What::Membership { member: id, membership });
         }
         Ok(())
+    }
+
+    /// Checks that segments are damaged only by faults, so that the oracles may excuse lost values.
+    pub(super) fn check_segments(
+        &mut self,
+        at: usize,
+        before: &Published,
+        now: &Published,
+    ) -> Verdict {
+        let (old, new) = (before.view.segments(), now.view.segments());
+        let is_gone = |old: &Arc<Segment>| !new.iter().any(|new| Arc::ptr_eq(old, new));
+        self.probes.hit_if(
+            Probe::SegmentCleaned,
+            before.applied == now.applied && old.iter().any(is_gone),
+        );
+        let Some(finding) = new.iter().find_map(|segment| segment.finding()) else { return Ok(()) };
+        self.probes.hit(Probe::SegmentDamaged);
+        let member = &self.members[at];
+        if member.may_lose() {
+            return Ok(());
+        }
+        violation("fault", format!("m{} has a damaged segment: {finding:?}", member.id))
     }
 
     fn see_published(&mut self, before: &Published, now: &Published) {
@@ -337,6 +362,16 @@ impl Cluster {
             return Ok(());
         }
         let (id, has_errors) = (member.id, member.has_errors);
+        if member.is_rotten && matches!(fault, ReplicaFault::Unreadable(_)) {
+            // Nobody could send the value in time.
+            self.note(|_| format!("m{id} is damaged: {}", chain(fault)));
+            self.die(at);
+            self.members[at].standing = Standing::Broken;
+            if let Some(rescue) = &mut self.rescue {
+                rescue.healed.remove(&id);
+            }
+            return Ok(());
+        }
         if !has_errors {
             return violation("fault", format!("m{id} stops: {}", chain(fault)));
         }

@@ -6,7 +6,10 @@
 
 use std::collections::BTreeMap;
 
-use mvcc::{EventFilter, EventLimits, KeyRange, Kind, Previous, RangeRequest, Revision, View};
+use mvcc::{
+    EventFilter, EventLimits, KeyRange, Kind, Previous, RangeRequest, Revision, Unreadable,
+    Version, View,
+};
 
 use crate::checker::{Verdict, Violation, violation};
 
@@ -94,7 +97,7 @@ impl History {
         }
         let mut news = Vec::new();
         let mut next = from;
-        for (at, changes) in changes(view, from) {
+        for (at, changes) in self.changes(view, from) {
             if at != next {
                 return Err(say(format!("shows {at} where {next} should follow, from {from} on")));
             }
@@ -153,7 +156,7 @@ impl History {
             };
             let found: BTreeMap<String, String> = found
                 .into_iter()
-                .map(|version| (text(version.key()), text(version.load().unwrap().value())))
+                .map(|version| (text(version.key()), self.value(&version)))
                 .collect();
             let expected = self.contents(at.0);
             if found != expected {
@@ -177,33 +180,46 @@ impl History {
         }
         contents
     }
-}
 
-/// Reads the changes in a view from a revision on, in small steps like a watch.
-fn changes(view: &View, from: u64) -> Vec<(u64, Vec<Change>)> {
-    let keys = KeyRange::From(b"");
-    let filter = EventFilter { keys, kind: None, previous: Previous::Unwanted };
-    let mut revisions: Vec<(u64, Vec<Change>)> = Vec::new();
-    let mut next = Revision(from);
-    while next <= view.revision() {
-        let found = view.events(next, &filter, &PAGE).expect("what is not compacted can be read");
-        assert!(next < found.next, "a watch makes no progress at {next:?}");
-        next = found.next;
-        for event in found.events {
-            let version = event.version;
-            let value = match version.kind() {
-                Kind::Put => Some(text(version.load().unwrap().value())),
-                Kind::Delete => None,
-            };
-            let change = Change { key: text(version.key()), value };
-            let at = version.mod_revision().0;
-            match revisions.last_mut() {
-                Some((last, changes)) if *last == at => changes.push(change),
-                Some(_) | None => revisions.push((at, vec![change])),
+    /// Returns the value of a version. If the member cannot read it, which another oracle judges,
+    /// returns the value that it should have.
+    fn value(&self, version: &Version) -> String {
+        version.load().map(|version| text(version.value())).unwrap_or_else(|Unreadable(change)| {
+            let changes = usize::try_from(change.revision.0 - EMPTY - 1)
+                .ok()
+                .and_then(|at| self.revisions.get(at));
+            let known = changes.and_then(|changes| changes.get(change.sub as usize)?.value.clone());
+            known.unwrap_or_else(|| "a value that no member has shown".to_owned())
+        })
+    }
+
+    /// Reads the changes in a view from a revision on, in small steps like a watch.
+    fn changes(&self, view: &View, from: u64) -> Vec<(u64, Vec<Change>)> {
+        let keys = KeyRange::From(b"");
+        let filter = EventFilter { keys, kind: None, previous: Previous::Unwanted };
+        let mut revisions: Vec<(u64, Vec<Change>)> = Vec::new();
+        let mut next = Revision(from);
+        while next <= view.revision() {
+            let found =
+                view.events(next, &filter, &PAGE).expect("what is not compacted can be read");
+            assert!(next < found.next, "a watch makes no progress at {next:?}");
+            next = found.next;
+            for event in found.events {
+                let version = event.version;
+                let value = match version.kind() {
+                    Kind::Put => Some(self.value(&version)),
+                    Kind::Delete => None,
+                };
+                let change = Change { key: text(version.key()), value };
+                let at = version.mod_revision().0;
+                match revisions.last_mut() {
+                    Some((last, changes)) if *last == at => changes.push(change),
+                    Some(_) | None => revisions.push((at, vec![change])),
+                }
             }
         }
+        revisions
     }
-    revisions
 }
 
 fn text(bytes: &[u8]) -> String {

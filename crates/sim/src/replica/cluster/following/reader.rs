@@ -163,9 +163,9 @@ impl Cluster {
         if copies || is_behind || self.rescue.is_none() && random.chance(5) {
             self.probes.hit_if(Probe::CopyReplaced, !copies);
             let applied = source.published.applied;
-            let file = EtcdFile::new(&source.replica.snapshot(), applied.index.0, applied.term.0)
-                .map(Result::unwrap);
-            let bytes = Bytes::from(file.flatten().collect::<Vec<u8>>());
+            let file = EtcdFile::new(&source.replica.snapshot(), applied.index.0, applied.term.0);
+            let Ok(pages) = file.collect::<Result<Vec<_>, _>>() else { return Ok(None) };
+            let bytes = Bytes::from(pages.concat());
             reader.sending = Some(Sending { bytes, at: 0, replays: None });
             return Ok(reader.next_piece());
         }

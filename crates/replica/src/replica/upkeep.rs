@@ -1,0 +1,173 @@
+//! Looks after the store's memory and segments: evicts, warms, verifies, and deletes unused files.
+
+use std::num::NonZeroUsize;
+
+use mvcc::Progress;
+use store::SpaceVerdict;
+
+use super::Replica;
+use super::snapshots::BackgroundJob;
+use crate::fault::Fault;
+use crate::job::{Job, RemovalJob};
+use crate::options::StorageFormat;
+use crate::proposals::spread;
+
+/// How many rows and keys eviction looks at for each that a compaction would: most keys of a large
+/// store are cold already.
+const EVICTED_FACTOR: NonZeroUsize = NonZeroUsize::new(4).expect("more than none");
+
+/// After a start, values are loaded until this part of the budget is left.
+const UNWARMED_DIVISOR: usize = 4;
+
+/// How long segments that no checkpoint names are kept for a transfer that may resume, in ticks.
+const SPARE_TICKS: u64 = 600;
+
+/// How long to wait before a segment with lost records is read again, in ticks.
+const REREAD_TICKS: u64 = 100;
+
+/// The state of this work.
+#[derive(Debug)]
+pub(super) struct Upkeep {
+    /// Whether more values have to be evicted than the last turn had time for.
+    pub(super) is_evicting: bool,
+    /// The job that warms or verifies.
+    reading: BackgroundJob,
+    /// The number of segments that may still be warmed, from the newest of them on.
+    unwarmed: usize,
+    /// The position of the next segment to verify, and the tick at which the last one was begun.
+    verified: (u64, u64),
+    /// The tick from which a segment with lost records is read again.
+    reread_from: u64,
+    /// The last tick at which a snapshot was being received.
+    received_at: u64,
+}
+
+impl Upkeep {
+    pub(super) fn new(seed: u64) -> Upkeep {
+        // A member that restarts often must not verify the same segments each time.
+        let verified = (spread(seed) >> 1, 0);
+        let (reading, unwarmed) = (BackgroundJob::READY, usize::MAX);
+        Upkeep { is_evicting: false, reading, unwarmed, verified, reread_from: 0, received_at: 0 }
+    }
+
+    pub(super) fn on_read(&mut self) {
+        self.reading = BackgroundJob::READY;
+    }
+
+    /// Records that another store was loaded, whose values may all be cold.
+    pub(super) fn on_loaded(&mut self) {
+        self.unwarmed = usize::MAX;
+    }
+}
+
+impl Replica {
+    /// Tells the receivers of snapshots what the store has in segments now.
+    pub(super) fn on_store_changed(&mut self) {
+        // A copy of another cluster may yet be replaced by one with another history.
+        let is_final = !self.state_machine.follow().is_active();
+        let base = self.state_machine.store().base().filter(|_| is_final);
+        self.snapshot_store
+            .set_stock(self.snapshots.format != Some(StorageFormat::Snapshots), base);
+    }
+
+    /// Evicts some values if the store is above its budget.
+    pub(super) fn evict(&mut self, steps_max: NonZeroUsize) {
+        self.upkeep.is_evicting = false;
+        if self.has_segments() && !self.backlog.is_executing() {
+            let budget = self.budget();
+            let steps_max = steps_max.saturating_mul(EVICTED_FACTOR);
+            let progress = self.state_machine.store_mut().evict(budget, steps_max);
+            self.upkeep.is_evicting = progress == Progress::Unfinished;
+        }
+    }
+
+    /// Returns the memory for the store. A snapshot that arrives needs a second index.
+    fn budget(&self) -> usize {
+        let is_receiving = self.upkeep.received_at == self.now && self.now > 0;
+        let second =
+            if is_receiving { self.state_machine.store().footprint().index_bytes } else { 0 };
+        self.options.storage.memory_bytes.saturating_sub(second)
+    }
+
+    /// Adds the size of the index, which cannot be evicted, to a verdict about the quota.
+    pub(super) fn with_index_verdict(
+        &self,
+        verdict: SpaceVerdict,
+        is_raised: bool,
+    ) -> SpaceVerdict {
+        let bytes = self.state_machine.store().footprint().index_bytes;
+        let bytes_max = self.options.storage.index_bytes_max;
+        match is_raised {
+            _ if !self.has_segments() => verdict,
+            false if bytes_max <= bytes => SpaceVerdict::Raise,
+            true if bytes_max - bytes_max / 10 <= bytes => SpaceVerdict::Fine,
+            true | false => verdict,
+        }
+    }
+
+    /// Does the work of a tick.
+    pub(super) fn keep_up(&mut self) -> Result<(), Fault> {
+        if self.snapshot_store.is_receiving() {
+            self.upkeep.received_at = self.now;
+        } else if self.upkeep.received_at + SPARE_TICKS <= self.now || self.shortage().is_some() {
+            self.snapshot_store.release_spare();
+        }
+        self.plan_cleaning()?;
+        self.start_reading();
+        let names = self.snapshot_store.segments.take_unused();
+        if names.is_empty() {
+            return Ok(());
+        }
+        let store = self.snapshot_store.clone();
+        self.remove_files(RemovalJob { store, names, named: mvcc::SegmentFiles::new() })
+    }
+
+    /// Starts the job that warms or verifies a segment, if one is due.
+    fn start_reading(&mut self) {
+        if !self.upkeep.reading.may_begin(self.now) {
+            return;
+        }
+        let job = self.reread().or_else(|| self.warm()).or_else(|| self.verify());
+        if let Some(job) = job {
+            self.upkeep.reading = BackgroundJob::UnderWay;
+            self.out.jobs.push(job);
+        }
+    }
+
+    /// Verifies a damaged segment: more of it may be lost, or the failure may have passed.
+    fn reread(&mut self) -> Option<Job> {
+        if self.repair.lost_len == 0 || self.now < self.upkeep.reread_from {
+            return None;
+        }
+        self.upkeep.reread_from = self.now + REREAD_TICKS;
+        let segments = self.state_machine.view_now().segments().iter();
+        let damaged: Vec<_> = segments.filter(|segment| segment.finding().is_some()).collect();
+        Some(Job::Verification((*in_turn(&damaged, self.now / REREAD_TICKS)?).clone()))
+    }
+
+    fn warm(&mut self) -> Option<Job> {
+        let (budget, store) = (self.budget(), self.state_machine.store());
+        let used = store.footprint().index_bytes + store.footprint().value_bytes;
+        let room = (budget - budget / UNWARMED_DIVISOR).saturating_sub(used);
+        let segments = store.now().segments();
+        let at = self.upkeep.unwarmed.min(segments.len()).checked_sub(1).filter(|_| room > 0);
+        self.upkeep.unwarmed = at.unwrap_or(0);
+        Some(Job::Warming(Box::new(store.view()), segments[at?].clone(), room))
+    }
+
+    fn verify(&mut self) -> Option<Job> {
+        let segments = self.state_machine.view_now().segments();
+        let (next, begun) = self.upkeep.verified;
+        let pause = self.options.storage.verify_ticks.checked_div(segments.len() as u64)?;
+        if self.now < begun.saturating_add(pause) {
+            return None;
+        }
+        self.upkeep.verified = (next + 1, self.now);
+        Some(Job::Verification(in_turn(segments, next)?.clone()))
+    }
+}
+
+/// Returns the item whose turn it is.
+pub(super) fn in_turn<T>(items: &[T], turn: u64) -> Option<&T> {
+    items.get(usize::try_from(turn.checked_rem(items.len() as u64)?).ok()?)
+}

@@ -1,0 +1,101 @@
+//! A snapshot for a peer that takes segments: the files that it lacks, and then the checkpoint.
+//!
+//! The files travel as chunks before all others:
+//!
+//! ```text
+//! 0        4                        12
+//! "HFSG"   checksum of the segment  the next bytes of its file; none after the last
+//! ```
+
+use std::collections::{BTreeSet, VecDeque};
+use std::io;
+use std::sync::Arc;
+
+use mvcc::{Base, Save, SegmentBytes, SegmentFile, SegmentSink, Unreadable};
+use store::Snapshot;
+
+const MAGIC: &[u8; 4] = b"HFSG";
+
+/// What a member has already, and need not be sent.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Stock {
+    /// The checksums of its segments, also of those from an interrupted transfer.
+    pub files: BTreeSet<u64>,
+    /// Its own versions.
+    pub base: Option<Base>,
+}
+
+/// The chunks of the snapshot. It holds no view, however long the transfer takes.
+#[derive(Debug)]
+pub(super) struct Feed {
+    files: VecDeque<(u64, SegmentBytes)>,
+    checkpoint: std::vec::IntoIter<Vec<u8>>,
+}
+
+/// A segment with versions that were not saved yet. It exists only in memory, so that a peer can be
+/// fed while the disk is full.
+#[derive(Debug, Default)]
+struct InMemory(Vec<u8>);
+
+impl SegmentFile for InMemory {
+    fn size(&self) -> u64 {
+        self.0.len() as u64
+    }
+
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        let rest = usize::try_from(offset).ok().and_then(|offset| self.0.get(offset..));
+        io::Read::read_exact(&mut rest.unwrap_or_default(), buffer)
+    }
+}
+
+impl SegmentSink for InMemory {
+    type Error = Unreadable;
+
+    fn write(&mut self, bytes: &[u8]) -> Result<(), Unreadable> {
+        self.0.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    fn finish(&mut self, _checksum: u64) -> Result<Arc<dyn SegmentFile>, Unreadable> {
+        Ok(Arc::new(std::mem::take(self)))
+    }
+}
+
+impl Feed {
+    pub(super) fn new(
+        snapshot: Snapshot,
+        mut save: Save,
+        stock: Stock,
+    ) -> Result<Feed, Unreadable> {
+        if let Some(base) = stock.base {
+            save.continue_from(base);
+        }
+        let saved = save.run(&mut InMemory::default())?;
+        let lacking = saved.segments().filter(|segment| !stock.files.contains(&segment.checksum()));
+        let files = lacking.map(|it| (it.checksum(), SegmentBytes::of(Arc::clone(it)))).collect();
+        let checkpoint = snapshot.chunks_with(&saved).collect::<Result<Vec<_>, _>>()?.into_iter();
+        Ok(Feed { files, checkpoint })
+    }
+}
+
+impl Iterator for Feed {
+    type Item = Result<Vec<u8>, Unreadable>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let Some((checksum, bytes)) = self.files.front_mut() else {
+            return self.checkpoint.next().map(Ok);
+        };
+        let checksum = checksum.to_le_bytes();
+        let piece = bytes.next().unwrap_or_else(|| {
+            self.files.pop_front();
+            Ok(Vec::new())
+        });
+        Some(piece.map(|piece| [MAGIC, &checksum[..], &piece].concat()))
+    }
+}
+
+/// Returns the checksum and the bytes in a chunk with a piece of a segment.
+pub(crate) fn segment_piece(chunk: &[u8]) -> Option<(u64, &[u8])> {
+    let (checksum, bytes) = chunk.strip_prefix(MAGIC)?.split_first_chunk()?;
+    Some((u64::from_le_bytes(*checksum), bytes))
+}

@@ -1,0 +1,194 @@
+//! Receives a snapshot from a peer.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use mvcc::{Base, SegmentSink};
+use raft::{Body, Message, SnapshotMeta};
+use store::SnapshotLoader;
+
+use super::{Received, SnapshotStore};
+use crate::block_file::BlockFile;
+use crate::fault::{Fault, chain_of};
+use crate::segment_files::SegmentWriter;
+use crate::snapshot_file::{Damage, Framer, Head, Piece, Scan, Stock, segment_piece};
+
+/// A snapshot that is being received. It is verified piece by piece. If it is dropped before it is
+/// complete, the file is removed. Complete segments stay for the next attempt.
+#[derive(Debug)]
+pub struct SnapshotReceiver {
+    snapshot_store: SnapshotStore,
+    announced: Message,
+    meta: SnapshotMeta,
+    file: BlockFile,
+    name: String,
+    is_finished: bool,
+    scan: Scan,
+    /// Frames the chunks for the file, from the head to the end.
+    framer: Option<Framer>,
+    loader: SnapshotLoader,
+    segments: SegmentWriter,
+    /// Whether the sender was told what this member has.
+    has_offered_stock: bool,
+    _receiving: Arc<()>,
+}
+
+impl SnapshotReceiver {
+    pub(super) fn new(
+        store: &SnapshotStore,
+        message: &Message,
+        number: u64,
+    ) -> Result<Self, Fault> {
+        let Body::InstallSnapshot { snapshot } = &message.body else {
+            return Err(Fault::Snapshot(format!("{message} does not announce one")));
+        };
+        let name = format!("received-{:016x}-{number}.tmp", snapshot.meta.id.index.0);
+        Ok(SnapshotReceiver {
+            file: BlockFile::create(store.disk.clone(), store.dir.join(&name))?,
+            snapshot_store: store.clone(),
+            announced: message.clone(),
+            meta: snapshot.meta.clone(),
+            name,
+            is_finished: false,
+            scan: Scan::default(),
+            framer: None,
+            loader: SnapshotLoader::new(),
+            segments: store.segments.writer(),
+            has_offered_stock: false,
+            _receiving: Arc::clone(&store.lock().receiving),
+        })
+    }
+
+    /// Returns what this member has already, for [`crate::SnapshotReader::send_segments`]. `None` if
+    /// it does not take segments.
+    pub fn stock(&mut self) -> Option<Stock> {
+        let mut inbox = self.snapshot_store.lock();
+        if !inbox.takes_segments {
+            return None;
+        }
+        if inbox.is_stock_suspect {
+            return Some(Stock::default());
+        }
+        let files = self.snapshot_store.segments.all();
+        let has_all = |base: &Base| base.segments.iter().all(|(it, _)| files.contains_key(it));
+        let base = inbox.base.clone().filter(has_all);
+        let stock = Stock { files: files.keys().copied().collect(), base };
+        inbox.spare.clone_from(&files);
+        files.into_iter().for_each(|(checksum, file)| self.loader.add_segment(checksum, file));
+        self.has_offered_stock = true;
+        Some(stock)
+    }
+
+    /// Receives the next bytes.
+    ///
+    /// # Errors
+    ///
+    /// [`Fault::Snapshot`] if the bytes are not a snapshot, or not the one that was announced, and
+    /// a fault with [`Fault::is_full`] if there is no space for it. Both end only this transfer.
+    /// After any other fault the member must stop.
+    pub fn push(&mut self, piece: &[u8]) -> Result<(), Fault> {
+        self.scan.push(piece);
+        while let Some(piece) = self.scan.next().map_err(refused)? {
+            match piece {
+                Piece::Head(head) => {
+                    self.check(&head)?;
+                    // The head names this member now. The frames stay valid, because their
+                    // checksums do not include the member.
+                    let own = Head { member_id: self.snapshot_store.member_id, ..head };
+                    let (encoded, framer) = own.encode();
+                    self.file.pending.extend_from_slice(&encoded);
+                    self.framer = Some(framer);
+                }
+                Piece::Chunk(chunk) => self.take_chunk(&chunk)?,
+                Piece::End => {
+                    let framer = self.framer.take().expect("the head comes first");
+                    framer.put_end(&mut self.file.pending);
+                }
+            }
+            self.file.write_blocks()?;
+        }
+        Ok(())
+    }
+
+    fn take_chunk(&mut self, chunk: &[u8]) -> Result<(), Fault> {
+        match segment_piece(chunk) {
+            Some((checksum, [])) => {
+                let file = self.segments.finish(checksum)?;
+                self.snapshot_store.lock().spare.insert(checksum, Arc::clone(&file));
+                self.loader.add_segment(checksum, file);
+            }
+            Some((_, bytes)) => self.segments.write(bytes)?,
+            None => {
+                self.loader.push(chunk).map_err(|error| self.refuse(&error))?;
+                let framer = self.framer.as_mut().expect("the head comes first");
+                framer.put_chunk(&mut self.file.pending, chunk);
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a snapshot that cannot be loaded. This member's own files may be the cause, so the
+    /// next attempt does without them.
+    fn refuse(&self, error: &store::LoadError) -> Fault {
+        self.snapshot_store.lock().is_stock_suspect = self.has_offered_stock;
+        Fault::Snapshot(chain_of(error))
+    }
+
+    /// Makes the snapshot durable, and returns the message for [`crate::Event::SnapshotReceived`].
+    ///
+    /// # Errors
+    ///
+    /// As [`SnapshotReceiver::push`].
+    pub fn finish(mut self) -> Result<Message, Fault> {
+        self.scan.finish().map_err(refused)?;
+        let loader = std::mem::take(&mut self.loader);
+        let state_machine = loader.finish().map_err(|error| self.refuse(&error))?;
+        if !state_machine.view_now().segments().is_empty() {
+            self.segments.sync_names()?;
+        }
+        let bytes = self.file.write_rest()?;
+        self.file.sync_all()?;
+        let mut message = self.announced.clone();
+        let Body::InstallSnapshot { snapshot } = &mut message.body else {
+            unreachable!("only an `InstallSnapshot` is received")
+        };
+        snapshot.data = Bytes::copy_from_slice(self.name.as_bytes());
+        let meta = self.meta.clone();
+        let received = Received { file: self.name.clone(), meta, state_machine, bytes };
+        self.snapshot_store.lock().received = Some(received);
+        self.is_finished = true;
+        Ok(message)
+    }
+
+    /// Checks that the snapshot is the announced one, and from this cluster.
+    fn check(&self, head: &Head) -> Result<(), Fault> {
+        let own = self.snapshot_store.cluster_id;
+        if head.cluster_id != own {
+            let found = head.cluster_id;
+            return Err(Fault::Snapshot(format!("it is from cluster {found:x}, not {own:x}")));
+        }
+        let announced = &self.meta;
+        if head.meta != *announced {
+            let (announced, found) = (announced.id, head.meta.id);
+            return Err(Fault::Snapshot(format!(
+                "{announced} was announced, but it is at {found}"
+            )));
+        }
+        Ok(())
+    }
+}
+
+impl Drop for SnapshotReceiver {
+    fn drop(&mut self) {
+        if !self.is_finished {
+            // If it cannot be removed now, the next start removes it.
+            let _left_behind =
+                self.snapshot_store.disk.remove(&self.snapshot_store.dir.join(&self.name));
+        }
+    }
+}
+
+fn refused(damage: Damage) -> Fault {
+    let Damage { offset, expected, found } = damage;
+    Fault::Snapshot(format!("at offset {offset}, expected {expected}, found {found}"))
+}

@@ -1,0 +1,48 @@
+//! How the members of a run store their keys. Budgets and segments are so small that every run with
+//! segments evicts and cleans.
+
+use replica::{Storage, StorageFormat};
+
+use crate::rng::Random;
+
+/// The settings: see [`Storage`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct StorageSettings {
+    formats: Formats,
+    memory_bytes: usize,
+    segment_bytes: u64,
+    verify_ticks: u64,
+}
+
+/// The formats of the members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Formats {
+    Snapshots,
+    Segments,
+    /// Members begin with any format, and some restarts ask for segments.
+    Switching,
+}
+
+impl StorageSettings {
+    pub(super) fn draw(random: &mut Random) -> StorageSettings {
+        let formats = [(1, Formats::Snapshots), (5, Formats::Segments), (2, Formats::Switching)];
+        StorageSettings {
+            formats: random.weighted(&formats),
+            memory_bytes: random.weighted(&[(4, 0), (2, 20_000), (1, usize::MAX)]),
+            segment_bytes: random.weighted(&[(1, 400), (2, 2000), (1, 10_000)]),
+            verify_ticks: random.weighted(&[(1, 20), (1, 500), (1, u64::MAX)]),
+        }
+    }
+
+    /// Returns the options for one start of a member.
+    pub(super) fn options(self, seed: u64, is_new: bool) -> Storage {
+        let StorageSettings { formats, memory_bytes, segment_bytes, verify_ticks } = self;
+        let format = match (formats, seed % 5) {
+            (Formats::Snapshots, _) => Some(StorageFormat::Snapshots),
+            (Formats::Switching, 0..3) if is_new => Some(StorageFormat::Snapshots),
+            (Formats::Switching, 3) => Some(StorageFormat::Segments),
+            (Formats::Segments | Formats::Switching, _) => None,
+        };
+        Storage { format, memory_bytes, index_bytes_max: usize::MAX, segment_bytes, verify_ticks }
+    }
+}
