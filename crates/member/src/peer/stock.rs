@@ -38,7 +38,7 @@ pub(super) fn stock(mut from: Reader) -> Result<Option<Stock>, WireError> {
     };
     let mut stock = None;
     if from.u8()? != 0 {
-        let files = from.list(Reader::u64)?;
+        let files = from.list::<u64>(Reader::u64)?.into_iter().collect();
         stock =
             Some(Stock { files, base: (from.u8()? != 0).then(|| base(&mut from)).transpose()? });
     }
