@@ -55,6 +55,9 @@ impl Default for Bulk {
 }
 
 impl Bulk {
+    /// Total memory for all large responses, in bytes.
+    pub const BYTES_MAX: usize = BYTES_MAX;
+
     /// Waits until a command of this size may be proposed. The result is held until it is executed.
     pub async fn admit(&self, bytes: usize) -> Option<SemaphorePermit<'_>> {
         if bytes < LARGE_COMMAND_BYTES {

@@ -1,5 +1,6 @@
 //! Metrics of the member: elections, disk, keys and peers.
 
+mod cold;
 mod network;
 mod requests;
 mod storage;
@@ -9,6 +10,7 @@ use std::time::Duration;
 use metrics::{Counter, Page};
 use settings::Config;
 
+pub use cold::ColdMetrics;
 pub(crate) use network::PeerMetrics;
 pub use requests::RequestMetrics;
 

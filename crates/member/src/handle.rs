@@ -24,6 +24,7 @@ use crate::features::{Feature, Features};
 use crate::inbox::Inbox;
 use crate::peer_faults::PeerFaults;
 use crate::reached::Reached;
+use crate::readers::Readers;
 use crate::record::Record;
 use crate::remembered::Remembered;
 use crate::tick_clock;
@@ -64,6 +65,7 @@ pub struct Shared {
     /// Elections and faults that this member has seen.
     pub(crate) record: Arc<Mutex<Record>>,
     bulk: Bulk,
+    readers: Readers,
     pub(crate) features: Features,
     pub(crate) address: Address,
     pub(crate) clocks: Arc<Clocks>,
@@ -100,6 +102,7 @@ impl Shared {
             reached: Reached::default(),
             record: Arc::new(Mutex::new(Record::new(tick_clock::now()))),
             bulk: Bulk::default(),
+            readers: Readers::default(),
             features: Features::default(),
             address,
             clocks: Arc::default(),
@@ -209,6 +212,12 @@ impl Handle {
     /// Returns the limits for large responses.
     pub fn bulk(&self) -> &Bulk {
         &self.shared.bulk
+    }
+
+    /// Returns the threads that read cold values.
+    #[must_use]
+    pub fn readers(&self) -> &Readers {
+        &self.shared.readers
     }
 
     /// Returns whether every member supports a feature.

@@ -1,5 +1,7 @@
 //! Maps the errors of the replica and the store to the errors that clients receive.
 
+use std::sync::Arc;
+
 use etcd_api::Refusal;
 use mvcc::{ReadError, Unreadable};
 use replica::{MembershipRefusal, Resource, TransferRefusal, Unavailable};
@@ -93,7 +95,10 @@ impl IntoRefusal for Unreadable {
     }
 
     fn into_status(self) -> Status {
-        Status::unavailable(format!("holdfast: {self} of this member: ask another member"))
+        let text = format!("holdfast: {self} of this member: ask another member");
+        let mut status = Status::unavailable(text);
+        status.set_source(Arc::new(self));
+        status
     }
 }
 

@@ -14,7 +14,7 @@ const REVISIONS_MAX: usize = 64;
 /// A revision is kept for one to two periods.
 const PERIOD: Duration = Duration::from_secs(60);
 
-/// The remembered revisions. They keep the versions alive that are overwritten meanwhile.
+/// The remembered revisions. They keep the keys alive that are deleted meanwhile.
 #[derive(Debug, Default)]
 pub struct Remembered(Mutex<State>);
 

@@ -6,23 +6,33 @@
 //!              few versions            many versions
 //! read         on this thread          on another thread, one response at a time
 //! encode       at once, if short       piece by piece, while the client reads
-//! memory       one buffer              a view of the store, and half a megabyte of buffers
+//! cold values  all at once, if short   a window at a time, ahead of the client
+//! memory       one buffer              a view of the store, buffers, and two windows
 //! ```
 //!
-//! A view shares its versions with the store. While the client reads, it keeps those alive that are
-//! overwritten, deleted or compacted. etcd keeps a copy of the whole response as long as the
-//! connection exists. Here, the response is aborted if the client reads nothing for some minutes.
+//! etcd keeps a copy of the whole response as long as the connection exists. Here, the response is
+//! aborted if the client reads nothing for some minutes, or so slowly that its view is [`outgrown`].
+
+mod ahead;
+mod outgrown;
+
+use std::pin::Pin;
+use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use etcd_api::{Encode, Encoded};
-use member::{Handle, refused};
+use etcd_api::Encoded;
+use member::{Bulk, Handle, Reuse, refused};
 use mvcc::{RecentViews, Revision, Version, View};
 use store::{Operation, Order, Range, Target, Txn};
+use tokio_stream::Stream;
 use tonic::{Response, Status};
 use transport::Piecewise;
 
 use crate::ANSWER_BYTES_MAX;
-use crate::convert::Parts;
+use crate::convert::{Loaded, Parts, Pieces};
+
+pub(crate) use ahead::{Ahead, Source};
+pub(crate) use outgrown::outgrown;
 
 /// Maximum number of versions that are read on the thread that serves the client. This takes some
 /// hundred microseconds.
@@ -31,8 +41,8 @@ pub(crate) const VERSIONS_AT_ONCE: usize = 2_000;
 /// Maximum length of a response that is encoded into one buffer, in bytes.
 pub(crate) const WHOLE_BYTES_MAX: usize = 256 * 1024;
 
-/// Memory that a response in pieces holds for each version that it lists, in bytes.
-const HELD_VERSION_BYTES: usize = size_of::<Version>();
+/// Memory of the reference to a cold value besides its key, in bytes.
+const COLD_VERSION_BYTES: usize = 160;
 
 /// A response with one message.
 pub(crate) enum Answer {
@@ -54,42 +64,140 @@ impl Answer {
 /// Creates a response, for which about `versions_len` versions are read.
 pub(crate) async fn make(
     handle: &Handle,
-    versions_len: usize,
+    (versions_len, reuse): (usize, Reuse),
     parts: impl FnOnce() -> Result<Parts, Status> + Send + 'static,
 ) -> Result<Answer, Status> {
-    let parts = if versions_len <= VERSIONS_AT_ONCE {
+    let mut parts = if versions_len <= VERSIONS_AT_ONCE {
         parts()?
     } else {
         Box::pin(handle.bulk().run(parts)).await.map_err(refused)??
     };
-    let len = parts.encoded_len();
-    if len <= WHOLE_BYTES_MAX {
-        return Ok(Answer::Whole(Encoded::new(parts)));
+    if parts.encoded_len() <= WHOLE_BYTES_MAX {
+        parts = match Loaded::check(parts) {
+            Ok(loaded) => return Ok(Answer::Whole(Encoded::new(loaded))),
+            Err(cold) => cold,
+        };
     }
-    let held_bytes = parts.versions_len() * HELD_VERSION_BYTES;
-    Box::pin(in_pieces(handle, len, parts.into_pieces(), held_bytes)).await
+    Box::pin(of_parts(handle, parts, reuse)).await
 }
 
-/// Creates a response from pieces with a total of `len` bytes. The pieces hold `held_bytes` of
-/// memory until they are sent.
-pub(crate) async fn in_pieces(
+/// Creates a response that may be long or have cold values.
+pub(crate) async fn of_parts(
     handle: &Handle,
-    len: usize,
-    mut pieces: impl Iterator<Item = Bytes> + Send + 'static,
-    held_bytes: usize,
+    parts: Parts,
+    reuse: Reuse,
 ) -> Result<Answer, Status> {
-    if len > ANSWER_BYTES_MAX {
+    if parts.encoded_len() <= WHOLE_BYTES_MAX {
+        let loaded = Loaded::load(parts, handle.readers(), reuse).await?;
+        return Ok(Answer::Whole(Encoded::new(loaded)));
+    }
+    Long::of(parts, reuse).answer(handle).await
+}
+
+/// A response whose length is known but which is not encoded yet.
+pub(crate) struct Long {
+    pub(crate) len: usize,
+    pub(crate) pieces: Pieces,
+    pub(crate) source: Source,
+}
+
+impl Long {
+    /// Prepares a response that holds all its versions.
+    pub(crate) fn of(parts: Parts, reuse: Reuse) -> Long {
+        let (len, held_bytes) = (parts.encoded_len(), held_bytes(parts.versions()));
+        let may_be_cold = parts.versions().any(Version::is_cold);
+        let (pieces, versions) = parts.into_pieces();
+        let versions = Box::new(versions);
+        Long { len, pieces, source: Source { versions, held_bytes, may_be_cold, reuse } }
+    }
+
+    /// Waits for memory and for the first values.
+    pub(crate) async fn answer(self, handle: &Handle) -> Result<Answer, Status> {
+        let Long { len, pieces, source } = self;
+        if len > ANSWER_BYTES_MAX {
+            return Err(Status::resource_exhausted(format!(
+                "grpc: trying to send message larger than max ({len} vs. {ANSWER_BYTES_MAX})"
+            )));
+        }
+        let end = outgrown(handle);
+        let versions = Ahead::open(handle.bulk(), handle.readers(), source).await?;
+        Ok(Answer::InPieces(Piecewise::new(len, Encoding { pieces, versions }, end)))
+    }
+}
+
+/// The pieces of a long response.
+pub(crate) struct Encoding {
+    pub(crate) pieces: Pieces,
+    pub(crate) versions: Ahead,
+}
+
+impl Stream for Encoding {
+    type Item = Result<Bytes, Status>;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let Encoding { pieces, versions } = self.get_mut();
+        pieces.poll_next(|| versions.poll_version(context))
+    }
+}
+
+/// Returns the memory of a list of versions besides what it shares with the store, in bytes.
+pub(crate) fn held_bytes<'v>(versions: impl Iterator<Item = &'v Version>) -> usize {
+    let cold_bytes = |version: &Version| match version.is_cold() {
+        true => COLD_VERSION_BYTES + version.key().len(),
+        false => 0,
+    };
+    versions.map(|version| size_of::<Version>() + cold_bytes(version)).sum()
+}
+
+// === Sorting by value ===
+
+/// Returns whether reading a range may wait for the disk, because it is sorted by value.
+pub(crate) fn sorts_cold(view: &View, range: &Range) -> bool {
+    range.target == Target::Value && !range.count_only && view.may_be_cold()
+}
+
+/// Refuses a range that would have to read more values from the disk, in order to sort them, than
+/// the memory for responses holds.
+pub(crate) fn check_sorting(view: &View, range: &Range) -> Result<(), Status> {
+    if !sorts_cold(view, range) {
+        return Ok(());
+    }
+    let limit = if range.order == Order::None { range.limit } else { 0 };
+    let unsorted = Range { target: Target::Key, order: Order::None, limit, ..range.clone() };
+    // A range that is refused is not sorted either.
+    let versions = store::range(view, None, &unsorted).unwrap_or_default().versions;
+    let cold = versions.iter().filter(|version| version.is_cold());
+    let bytes: usize = cold.map(Version::encoded_len).sum();
+    if Bulk::BYTES_MAX < bytes {
         return Err(Status::resource_exhausted(format!(
-            "grpc: trying to send message larger than max ({len} vs. {ANSWER_BYTES_MAX})"
+            "holdfast: sorting by value would read {bytes} bytes from the disk into memory, and \
+             the limit is {}: ask for fewer keys, or sort them in the client",
+            Bulk::BYTES_MAX
         )));
     }
-    let reservation = handle.bulk().reserve(held_bytes).await.map_err(refused)?;
-    let pieces = std::iter::from_fn(move || {
-        // The reservation is dropped together with the pieces.
-        let _reservation = &reservation;
-        pieces.next()
-    });
-    Ok(Answer::InPieces(Piecewise::new(len, pieces)))
+    Ok(())
+}
+
+/// Returns whether a range in either branch of a transaction satisfies a condition.
+pub(crate) fn any_range(txn: &Txn, holds: &mut impl FnMut(&Range) -> bool) -> bool {
+    txn.success.iter().chain(&txn.failure).any(|operation| match operation {
+        Operation::Range(range) => holds(range),
+        Operation::Txn(txn) => any_range(txn, holds),
+        Operation::Put(_) | Operation::DeleteRange(_) => false,
+    })
+}
+
+// === Reuse ===
+
+/// Returns whether the values of a range are likely to be read again: that of a single key is.
+pub(crate) fn range_reuse(range: &Range) -> Reuse {
+    if range.range_end.is_empty() { Reuse::Likely } else { Reuse::Unlikely }
+}
+
+/// Like [`range_reuse`], for all ranges of a transaction.
+pub(crate) fn txn_reuse(txn: &Txn) -> Reuse {
+    let lists = any_range(txn, &mut |range| range_reuse(range) == Reuse::Unlikely);
+    if lists { Reuse::Unlikely } else { Reuse::Likely }
 }
 
 // === Effort ===

@@ -75,6 +75,7 @@ impl AuthService {
     async fn hash(&self, sender: &Sender, password: String, given: &str) -> Result<String, Status> {
         let published = self.admission.handle().read_index().await.map_err(refused)?;
         self.admission.check_admin(&published, sender)?;
+        drop(published);
         if password.is_empty() && !given.is_empty() {
             let hash =
                 BASE64_STANDARD.decode(given).ok().and_then(|hash| String::from_utf8(hash).ok());
@@ -235,8 +236,11 @@ impl Auth for AuthService {
             let api::AuthenticateRequest { name, password } = request.into_inner();
             audit::note_user(&name);
             let authenticator = self.admission.authenticator();
-            let token = authenticator.log_in(&published.auth, &name, password).await?;
             let header = Some(self.admission.header(&published).message());
+            let auth = published.auth.clone();
+            // Logins may queue for long, and an old state keeps all later writes in memory.
+            drop(published);
+            let token = authenticator.log_in(&auth, &name, password).await?;
             Ok(api::AuthenticateResponse { header, token })
         };
         self.method("Authenticate").answer(work).await

@@ -12,8 +12,8 @@ mod tests;
 pub mod wire;
 
 pub use answer::{
-    KeyForm, Part, Parts, Pieces, RangeAnswer, delete_range_answer, fields_len, put_answer,
-    txn_answer,
+    KeyForm, Listed, Listing, Loaded, Part, Parts, Pieces, RangeAnswer, delete_range_answer,
+    fields_len, put_answer, txn_answer,
 };
 pub use header::Header;
 pub use request::{TxnRequest, alarm_kind, delete_range, put, range, txn};

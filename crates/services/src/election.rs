@@ -112,7 +112,9 @@ impl ElectionService {
         let published = admission.handle().read_index().await.map_err(refused)?;
         let leader = queues.first(&published, &queue::oldest(&request.name))?;
         let leader = leader.ok_or_else(|| Status::unknown("election: no leader"))?;
-        Ok(answer(admission.header(&published), &leader))
+        let header = admission.header(&published);
+        drop(published);
+        answer(&queues, header, leader).await
     }
 
     async fn follow(
@@ -148,10 +150,14 @@ fn without_leader() -> Status {
     Status::unknown("\"leader\" field must be provided")
 }
 
-fn answer(header: Header, leader: &Version) -> api::LeaderResponse {
-    let kv = KeyValue::decode(leader.encoded().expect("nothing is evicted yet"))
-        .expect("the store encodes versions so");
-    api::LeaderResponse { header: Some(header.message()), kv: Some(kv) }
+async fn answer(
+    queues: &Queues,
+    header: Header,
+    leader: Version,
+) -> Result<api::LeaderResponse, Status> {
+    let leader = queues.admission.handle().readers().load_one(leader).await?;
+    let kv = KeyValue::decode(leader.encoded()).expect("the store encodes versions so");
+    Ok(api::LeaderResponse { header: Some(header.message()), kv: Some(kv) })
 }
 
 /// Follows the leaders of an election.
@@ -165,7 +171,7 @@ struct Observer {
 /// What an observer finds in a state.
 enum Observation {
     /// A value or a leader that was not returned yet.
-    Leader(api::LeaderResponse),
+    Leader(Header, Version),
     /// Nothing new. The next change will be one of these.
     Nothing(WatchCreateRequest),
 }
@@ -188,7 +194,9 @@ impl Observer {
     async fn wait(&mut self) -> Result<api::LeaderResponse, Status> {
         loop {
             let changes = match self.look()? {
-                Observation::Leader(response) => return Ok(response),
+                Observation::Leader(header, leader) => {
+                    return answer(&self.queues, header, leader).await;
+                }
                 Observation::Nothing(changes) => changes,
             };
             self.queues.until_changed(&changes).await?;
@@ -196,7 +204,7 @@ impl Observer {
     }
 
     /// Looks for the next value or leader in the current state. Does not keep the state, because
-    /// that would keep all its keys in memory.
+    /// that would keep all later writes in memory.
     fn look(&mut self) -> Result<Observation, Status> {
         let published = self.queues.admission.handle().published();
         let range = queue::oldest(&self.name);
@@ -211,7 +219,7 @@ impl Observer {
             *from = found.next;
             match found.events.first().map(|event| &event.version) {
                 Some(version) if version.is_tombstone() => break,
-                Some(version) => return Ok(Observation::Leader(answer(header, version))),
+                Some(version) => return Ok(Observation::Leader(header, version.clone())),
                 None if found.next < next_revision => {}
                 None => {
                     return Ok(Observation::Nothing(queue::watch(
@@ -226,7 +234,7 @@ impl Observer {
         self.leader =
             leader.as_ref().map(|leader| (Bytes::copy_from_slice(leader.key()), next_revision));
         Ok(match leader {
-            Some(leader) => Observation::Leader(answer(header, &leader)),
+            Some(leader) => Observation::Leader(header, leader),
             None => Observation::Nothing(queue::watch(range.key, range.range_end, next_revision)),
         })
     }

@@ -157,7 +157,9 @@ impl InspectionService {
             &request.get_ref().key,
             &[],
         )?;
-        Ok(keys::history(&published.view, request.get_ref()))
+        let view = published.view.clone();
+        drop(published);
+        keys::history(view, self.admission.handle().readers(), request.get_ref()).await
     }
 }
 

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use etcd_api::etcdserverpb::kv_server::Kv;
 use etcd_api::{Encoded, Undecoded, etcdserverpb as api};
-use member::{Feature, refused};
+use member::{Feature, Reuse, refused};
 use prost::Message;
 use read::PageStream;
 use replica::Published;
@@ -78,7 +78,8 @@ impl KvService {
         let done = self.admission.propose(&sender, Command::Put(put)).await?;
         let header = self.admission.header_of(&done);
         let Executed::Put(previous) = done.applied.result.map_err(refused)? else { unexpected() };
-        answer::make(self.admission.handle(), 1, move || Ok(put_answer(header, previous))).await
+        let parts = move || Ok(put_answer(header, previous));
+        answer::make(self.admission.handle(), (1, Reuse::Unlikely), parts).await
     }
 
     async fn delete_keys(
@@ -106,7 +107,7 @@ impl KvService {
         let DeletedRange { deleted, previous } = answer;
         let previous_len = previous.len();
         let parts = move || Ok(delete_range_answer(header, deleted.cast_unsigned(), previous));
-        answer::make(self.admission.handle(), previous_len, parts).await
+        answer::make(self.admission.handle(), (previous_len, Reuse::Unlikely), parts).await
     }
 
     async fn transact(&self, request: Request<Undecoded>) -> Result<Answer, Status> {
@@ -160,11 +161,44 @@ impl KvService {
         published.auth.check_read_txn(caller, &txn).map_err(refused)?;
         let header = self.admission.header(&published);
         let effort = answer::txn_effort(&published.view, &txn);
+        let reuse = answer::txn_reuse(&txn);
+        if published.view.may_be_cold() && txn.needs_cold_values(&published.view) {
+            return Box::pin(self.read_cold_txn(published, txn, effort)).await;
+        }
         let parts = move || {
             let response = store::read_txn(&published.view, &txn).map_err(refused)?;
             Ok(txn_answer(header, response))
         };
-        answer::make(self.admission.handle(), effort, parts).await
+        answer::make(self.admission.handle(), (effort, reuse), parts).await
+    }
+
+    /// Executes a read-only transaction that compares or sorts values that may be cold.
+    async fn read_cold_txn(
+        &self,
+        published: Arc<Published>,
+        txn: Txn,
+        effort: usize,
+    ) -> Result<Answer, Status> {
+        let (handle, header) = (self.admission.handle(), self.admission.header(&published));
+        let reuse = answer::txn_reuse(&txn);
+        let sorts =
+            answer::any_range(&txn, &mut |range| answer::sorts_cold(&published.view, range));
+        let work = move || {
+            let mut checked = Ok(());
+            answer::any_range(&txn, &mut |range| {
+                checked = answer::check_sorting(&published.view, range);
+                checked.is_err()
+            });
+            checked?;
+            let response = store::read_txn(&published.view, &txn).map_err(refused)?;
+            Ok::<_, Status>(txn_answer(header, response))
+        };
+        let parts = if sorts || answer::VERSIONS_AT_ONCE < effort {
+            handle.bulk().run(work).await
+        } else {
+            handle.readers().run(work).await
+        };
+        answer::of_parts(handle, parts.map_err(refused)??, reuse).await
     }
 
     async fn write_txn(
@@ -182,11 +216,12 @@ impl KvService {
                  which requires all members to be connected and to support it, as 0.2.0 does"
             )));
         }
+        let reuse = answer::txn_reuse(&txn);
         let done = self.admission.propose(sender, Command::Txn(txn)).await?;
         let header = self.admission.header_of(&done);
         let Executed::Txn(response) = done.applied.result.map_err(refused)? else { unexpected() };
         let versions_len = response.versions_len();
-        answer::make(self.admission.handle(), versions_len, move || {
+        answer::make(self.admission.handle(), (versions_len, reuse), move || {
             Ok(txn_answer(header, response))
         })
         .await

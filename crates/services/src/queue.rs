@@ -9,13 +9,14 @@
 //!
 //! The keys are those of etcd's client libraries, so both can wait in the same queue.
 
+use std::error::Error;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use etcd_api::etcdserverpb::WatchCreateRequest;
 use etcd_api::etcdserverpb::watch_create_request::FilterType;
 use member::{Executed, refused};
-use mvcc::{Revision, Version};
+use mvcc::{Revision, Unreadable, Version};
 use prost::Message;
 use replica::Published;
 use store::{
@@ -81,7 +82,7 @@ impl Queues {
 
     /// Waits until keys change, or the client may no longer read them.
     pub(crate) async fn until_changed(&self, keys: &WatchCreateRequest) -> Result<(), Status> {
-        Ok(self.watch.changes(keys, self.sender.clone())?.wait().await?)
+        self.watch.changes(keys, self.sender.clone())?.wait().await
     }
 
     /// Returns the first version of a range that the client may read.
@@ -131,7 +132,11 @@ impl Queues {
         if let Some(OperationResponse::Range(found)) = response.responses.into_iter().next() {
             let version = found.versions.first().unwrap_or_else(|| unexpected());
             place.created = version.create_revision();
-            place.is_outdated = version.value() != Some(&value);
+            let readers = self.admission.handle().readers();
+            // If this fails, the key is from an earlier call, and must stay.
+            let key = place.key.take();
+            place.is_outdated = readers.load_one(version.clone()).await?.value() != value;
+            place.key = key;
         }
         Ok(place)
     }
@@ -195,7 +200,7 @@ impl QueueEntry {
                 ..watch(Bytes::copy_from_slice(key), Bytes::new(), published.view.revision().next())
             };
             let (of_other, of_own) = (deletion(before.key()), deletion(self.key()));
-            // The client may wait for hours, and an old state keeps all its keys in memory.
+            // The client may wait for hours, and an old state keeps all later writes in memory.
             drop((published, before));
             tokio::select! {
                 changed = self.queues.until_changed(&of_other) => changed?,
@@ -229,7 +234,9 @@ impl Drop for QueueEntry {
 /// the store with the code `Unknown`.
 pub(crate) fn plain(status: Status) -> Status {
     let is_clients = matches!(status.code(), Code::Cancelled | Code::DeadlineExceeded);
-    if is_clients { status } else { Status::unknown(status.message()) }
+    // etcd has no such error. With its own code, clients try another member.
+    let is_unreadable = status.source().is_some_and(<dyn Error>::is::<Unreadable>);
+    if is_clients || is_unreadable { status } else { Status::unknown(status.message()) }
 }
 
 /// Returns the range whose first version is the oldest key of a queue.

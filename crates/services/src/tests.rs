@@ -3,6 +3,8 @@
 
 mod auth;
 mod cluster;
+mod cold;
+pub(crate) mod evicted;
 mod kv;
 mod large;
 mod lease;

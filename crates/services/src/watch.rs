@@ -19,7 +19,8 @@
 //! A change is looked up once per shard, however many watchers its key has. Its events are encoded
 //! once for all watchers that want the same. A watcher has a position in its group, but no queue. A
 //! stream has a queue with a limit in bytes. Watchers that exceed it continue later from their
-//! revision, by reading the log again.
+//! revision, by reading the log again. Watchers that need values from the disk wait for them
+//! alone. If a value cannot be read, their stream ends with `UNAVAILABLE`.
 //!
 //! # Differences from etcd
 //!

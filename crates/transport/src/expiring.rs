@@ -1,15 +1,17 @@
 //! Values that are dropped after a time without use.
 //!
 //! While a client reads an answer slowly, the answer holds a view of the store, and with it every
-//! version that was overwritten since. A client that stops reading must not hold it forever.
+//! version that is written after it. A client that stops reading must not hold it forever.
 
 use std::sync::{Arc, Weak};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
+use tonic::Status;
 
 /// Time without use after which a value is dropped. It may take up to twice as long.
 pub const UNUSED_MAX: Duration = Duration::from_secs(5 * 60);
@@ -27,21 +29,34 @@ struct Slot<T> {
     value: Option<T>,
     /// Whether the value was used since the timer last fired.
     is_used: bool,
+    /// The task that waits for the value, which cannot wake it once it is dropped.
+    waker: Option<Waker>,
 }
 
 impl<T: Send + 'static> Expiring<T> {
-    /// Starts the timer for a value on the current runtime.
-    pub fn new(value: T) -> Expiring<T> {
-        let slot = Arc::new(Mutex::new(Slot { value: Some(value), is_used: true }));
-        let timer = tokio::spawn(expire(Arc::downgrade(&slot))).abort_handle();
+    /// Starts the timer for a value on the current runtime. The value is also dropped when `end` is
+    /// ready.
+    pub fn new(value: T, end: impl Future<Output = ()> + Send + 'static) -> Expiring<T> {
+        let slot = Arc::new(Mutex::new(Slot { value: Some(value), is_used: true, waker: None }));
+        let timer = tokio::spawn(expire(Arc::downgrade(&slot), end)).abort_handle();
         Expiring { slot, timer }
     }
 
-    /// Calls `action` with the value. Returns `None` if the value has expired.
-    pub fn with<R>(&self, action: impl FnOnce(&mut T) -> R) -> Option<R> {
+    /// Polls the next item of a stream that the value stands for. Fails once the value has expired.
+    pub fn poll_next<R>(
+        &self,
+        cx: &mut Context<'_>,
+        poll: impl FnOnce(&mut T, &mut Context<'_>) -> Poll<Option<Result<R, Status>>>,
+    ) -> Poll<Option<Result<R, Status>>> {
         let mut slot = self.slot.lock();
         slot.is_used = true;
-        slot.value.as_mut().map(action)
+        let Some(value) = &mut slot.value else {
+            let text = "holdfast: the client reads the response too slowly: ask again";
+            return Poll::Ready(Some(Err(Status::aborted(text))));
+        };
+        let next = poll(value, cx);
+        slot.waker = next.is_pending().then(|| cx.waker().clone());
+        next
     }
 }
 
@@ -52,15 +67,23 @@ impl<T: Send + 'static> Drop for Expiring<T> {
     }
 }
 
-async fn expire<T: Send + 'static>(slot: Weak<Mutex<Slot<T>>>) {
-    loop {
-        sleep(UNUSED_MAX).await;
-        let Some(slot) = slot.upgrade() else { return };
-        let mut slot = slot.lock();
-        if !std::mem::take(&mut slot.is_used) {
-            return drop_in_background(slot.value.take());
+async fn expire<T: Send + 'static>(slot: Weak<Mutex<Slot<T>>>, end: impl Future<Output = ()>) {
+    let unused = async {
+        loop {
+            sleep(UNUSED_MAX).await;
+            if !slot.upgrade().is_some_and(|slot| std::mem::take(&mut slot.lock().is_used)) {
+                return;
+            }
         }
+    };
+    tokio::select! {
+        () = unused => {}
+        () = end => {}
     }
+    let Some(slot) = slot.upgrade() else { return };
+    let mut slot = slot.lock();
+    drop_in_background(slot.value.take());
+    slot.waker.take().into_iter().for_each(Waker::wake);
 }
 
 /// Drops a value on another thread, because freeing millions of versions takes long.
@@ -76,18 +99,32 @@ pub fn drop_in_background<T: Send + 'static>(value: Option<T>) {
 mod tests {
     use super::*;
 
+    fn is_there<T: Send>(expiring: &Expiring<T>) -> bool {
+        let mut cx = Context::from_waker(Waker::noop());
+        expiring.poll_next::<()>(&mut cx, |_, _| Poll::Pending).is_pending()
+    }
+
     #[tokio::test(start_paused = true)]
     async fn value_is_dropped_when_it_is_not_used_and_kept_while_it_is() {
         let value = Arc::new(());
-        let expiring = Expiring::new(Arc::clone(&value));
+        let expiring = Expiring::new(Arc::clone(&value), std::future::pending());
         for _ in 0..10 {
             sleep(UNUSED_MAX / 2).await;
-            assert!(expiring.with(|_| ()).is_some(), "a value that is used has expired");
+            assert!(is_there(&expiring), "a value that is used has expired");
         }
         sleep(2 * UNUSED_MAX).await;
-        assert!(expiring.with(|_| ()).is_none(), "a value that is not used is still there");
+        assert!(!is_there(&expiring), "a value that is not used is still there");
         while Arc::strong_count(&value) != 1 {
             tokio::task::yield_now().await;
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn stream_that_waits_fails_at_the_end_of_its_value() {
+        let expiring = Expiring::new((), sleep(UNUSED_MAX / 4));
+        let begun = tokio::time::Instant::now();
+        let next = std::future::poll_fn(|cx| expiring.poll_next::<()>(cx, |(), _| Poll::Pending));
+        assert_eq!(next.await.unwrap().unwrap_err().code(), tonic::Code::Aborted);
+        assert_eq!(begun.elapsed(), UNUSED_MAX / 4);
     }
 }

@@ -10,13 +10,16 @@
 //! …
 //! HEADERS   grpc-status: 0
 //! ```
+//!
+//! If a piece cannot be made, the trailers with the error follow at once.
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker, ready};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use etcd_api::{Encode, Encoded};
+use futures_util::Stream;
 use http::{HeaderMap, Response};
 use http_body::{Body, Frame};
 use tonic::Status;
@@ -24,7 +27,7 @@ use tonic::Status;
 use crate::expiring::Expiring;
 
 /// The pieces of a message.
-type Pieces = Box<dyn Iterator<Item = Bytes> + Send>;
+type Pieces = Pin<Box<dyn Stream<Item = Result<Bytes, Status>> + Send>>;
 
 /// A message of known length, whose pieces are encoded when they are needed. Clones share the
 /// pieces.
@@ -35,11 +38,16 @@ pub struct Piecewise {
 }
 
 impl Piecewise {
-    /// Creates a message from pieces with a total of `len` bytes.
+    /// Creates a message from pieces with a total of `len` bytes. They are dropped when `end` is
+    /// ready, and the response fails.
     #[must_use]
-    pub fn new(len: usize, pieces: impl Iterator<Item = Bytes> + Send + 'static) -> Piecewise {
+    pub fn new(
+        len: usize,
+        pieces: impl Stream<Item = Result<Bytes, Status>> + Send + 'static,
+        end: impl Future<Output = ()> + Send + 'static,
+    ) -> Piecewise {
         assert!(u32::try_from(len).is_ok(), "a message of {len} bytes is too long for gRPC");
-        Piecewise { len, pieces: Arc::new(Expiring::new(Box::new(pieces))) }
+        Piecewise { len, pieces: Arc::new(Expiring::new(Box::pin(pieces), end)) }
     }
 
     /// Returns a response with this message.
@@ -49,16 +57,23 @@ impl Piecewise {
         response.extensions_mut().insert(self);
         response
     }
+
+    fn poll_piece(&self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
+        self.pieces.poll_next(cx, |pieces, cx| pieces.as_mut().poll_next(cx))
+    }
 }
 
-/// For callers that use tonic's encoding, such as tests.
+/// For tests that use tonic's encoding. It cannot wait, so all pieces must be ready.
 impl Encode for Piecewise {
     fn encoded_len(&self) -> usize {
         self.len
     }
 
     fn encode(&self, buffer: &mut dyn BufMut) {
-        self.pieces.with(|pieces| pieces.for_each(|piece| buffer.put_slice(&piece)));
+        let mut cx = Context::from_waker(Waker::noop());
+        while let Poll::Ready(Some(Ok(piece))) = self.poll_piece(&mut cx) {
+            buffer.put_slice(&piece);
+        }
     }
 }
 
@@ -72,7 +87,7 @@ pub(crate) fn unwrap(mut response: Response<tonic::body::Body>) -> Response<toni
     }
 }
 
-/// Sends a message and the trailers of a successful call.
+/// Sends a message and the trailers.
 struct PiecewiseBody {
     message: Piecewise,
     /// Total length of the pieces that are not encoded yet, in bytes.
@@ -95,13 +110,16 @@ impl PiecewiseBody {
         Frame::data(head.freeze())
     }
 
-    fn piece(&mut self) -> Result<Frame<Bytes>, Status> {
-        let piece = self.message.pieces.with(|pieces| pieces.next());
-        let piece = piece.ok_or_else(|| Status::aborted("the client has stopped reading"))?;
-        let piece = piece.expect("the pieces have the announced length");
+    fn piece(&mut self, piece: Bytes) -> Frame<Bytes> {
         let left = self.left.checked_sub(piece.len());
         self.left = left.expect("the pieces have the announced length");
-        Ok(Frame::data(piece))
+        Frame::data(piece)
+    }
+
+    fn trailers(&mut self, status: &Status) -> Result<Frame<Bytes>, Status> {
+        self.state = State::Ended;
+        let mut trailers = HeaderMap::new();
+        status.add_header(&mut trailers).map(|()| Frame::trailers(trailers))
     }
 }
 
@@ -111,19 +129,21 @@ impl Body for PiecewiseBody {
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
-        _: &mut Context<'_>,
+        cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         Poll::Ready(match self.state {
             State::Head => {
                 self.state = State::Pieces;
                 Some(Ok(self.head()))
             }
-            State::Pieces if self.left > 0 => Some(self.piece()),
-            State::Pieces => {
-                self.state = State::Ended;
-                let mut trailers = HeaderMap::new();
-                Some(Status::ok("").add_header(&mut trailers).map(|()| Frame::trailers(trailers)))
+            State::Pieces if self.left > 0 => {
+                let piece = ready!(self.message.poll_piece(cx));
+                Some(match piece.expect("the pieces have the announced length") {
+                    Ok(piece) => Ok(self.piece(piece)),
+                    Err(status) => self.trailers(&status),
+                })
             }
+            State::Pieces => Some(self.trailers(&Status::ok(""))),
             State::Ended => None,
         })
     }

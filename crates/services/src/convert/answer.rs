@@ -14,13 +14,15 @@ mod txn;
 
 use bytes::BufMut;
 use etcd_api::Encode;
+use member::{Readers, Reuse};
 use mvcc::Version;
 use store::Target;
+use tonic::Status;
 
 use super::header::Header;
 use super::wire;
 
-pub use parts::{Parts, Pieces, fields_len};
+pub use parts::{Listed, Parts, Pieces, fields_len};
 pub use txn::txn_answer;
 
 /// Which fields of a version are sent.
@@ -48,19 +50,30 @@ impl KeyForm {
         }
     }
 
+    /// Returns whether a version must be read from the disk to be sent in this form.
+    #[must_use]
+    pub fn must_load(self, version: &Version) -> bool {
+        self == KeyForm::Whole && version.is_cold()
+    }
+
     /// Returns the bytes to send, if the store holds them in this form.
     fn stored(self, version: &Version) -> Option<&[u8]> {
         match self {
-            KeyForm::Whole => Some(version.encoded().expect("nothing is evicted yet")),
+            KeyForm::Whole => Some(version.encoded().expect("only `Loaded` versions are encoded")),
             KeyForm::KeyOnly => Some(version.encoded_key_only()),
             KeyForm::KeyAndLease => None,
         }
     }
 
-    fn encoded_len(self, version: &Version) -> usize {
-        match self.stored(version) {
-            Some(bytes) => bytes.len(),
-            None => version.encoded_key_only().len() + wire::number_len(lease_of(version)),
+    /// Returns the length of a version in this form, in bytes.
+    #[must_use]
+    pub fn encoded_len(self, version: &Version) -> usize {
+        match self {
+            KeyForm::Whole => version.encoded_len(),
+            KeyForm::KeyOnly => version.encoded_key_only().len(),
+            KeyForm::KeyAndLease => {
+                version.encoded_key_only().len() + wire::number_len(lease_of(version))
+            }
         }
     }
 
@@ -72,6 +85,49 @@ impl KeyForm {
                 wire::put_number(buffer, wire::number_tag(6), lease_of(version));
             }
         }
+    }
+}
+
+/// A response or a version with all the values that it sends in memory. Nothing else can be encoded.
+#[derive(Clone, Debug)]
+pub struct Loaded<T>(T);
+
+impl<T: Listing> Loaded<T> {
+    /// Checks that no value has to be read from the disk.
+    ///
+    /// # Errors
+    ///
+    /// Returns the argument if one has to.
+    pub fn check(mut listing: T) -> Result<Loaded<T>, T> {
+        if listing.cold().next().is_some() { Err(listing) } else { Ok(Loaded(listing)) }
+    }
+
+    /// Reads the cold values from the disk.
+    ///
+    /// # Errors
+    ///
+    /// A value cannot be read, or the member stops.
+    pub async fn load(
+        mut listing: T,
+        readers: &Readers,
+        reuse: Reuse,
+    ) -> Result<Loaded<T>, Status> {
+        let cold = listing.cold().collect();
+        readers.load_in_place(cold, reuse).await?;
+        Ok(Loaded(listing))
+    }
+}
+
+/// Something that sends versions.
+pub trait Listing {
+    /// Returns the versions that must be read from the disk to be sent.
+    fn cold(&mut self) -> impl Iterator<Item = &mut Version>;
+}
+
+impl Listing for RangeAnswer {
+    fn cold(&mut self) -> impl Iterator<Item = &mut Version> {
+        let form = self.form;
+        self.versions.iter_mut().filter(move |version| form.must_load(version))
     }
 }
 
@@ -154,29 +210,31 @@ impl RangeAnswer {
 }
 
 impl RangeAnswer {
-    /// Returns the length and the pieces of this response, with `versions` instead of its own. They
-    /// are read when they are needed. Their encoded fields have a total of `fields_len` bytes.
+    /// Returns the length of the encoded response, in bytes.
     #[must_use]
-    pub fn fetch(
-        self,
-        fields_len: usize,
-        versions: impl Iterator<Item = Version> + Send + 'static,
-    ) -> (usize, Pieces) {
+    pub fn encoded_len(&self) -> usize {
+        self.fields().encoded_len()
+    }
+
+    /// Returns the length and the pieces of this response with other versions than its own:
+    /// `versions_len` of them, whose encoded fields have a total of `fields_len` bytes.
+    #[must_use]
+    pub fn with_other_versions(self, versions_len: usize, fields_len: usize) -> (usize, Pieces) {
         let (mut before, mut behind) = (Vec::new(), Vec::new());
         self.fields().encode_before(&mut before);
         self.fields().encode_behind(&mut behind);
         let len = before.len() + fields_len + behind.len();
-        (len, Pieces::fetched(before, (KEYS, self.form, Box::new(versions)), &behind))
+        (len, Pieces::of_list(&before, (KEYS, versions_len), &behind))
     }
 }
 
-impl Encode for RangeAnswer {
+impl Encode for Loaded<RangeAnswer> {
     fn encoded_len(&self) -> usize {
-        self.fields().encoded_len()
+        self.0.encoded_len()
     }
 
     fn encode(&self, buffer: &mut dyn BufMut) {
-        self.fields().encode(buffer);
+        self.0.fields().encode(buffer);
     }
 }
 
@@ -223,16 +281,20 @@ impl RangeFields<'_> {
 /// A part of a range, as `RangeStream` sends it.
 #[derive(Clone, Debug)]
 pub struct Part {
-    answer: RangeAnswer,
+    answer: Loaded<RangeAnswer>,
     answer_len: usize,
 }
 
 impl Part {
-    /// Wraps a response.
+    /// Creates a part with the fields of `answer`, and with `versions` instead of its own. They must
+    /// have been loaded for its form.
     #[must_use]
-    pub fn of(answer: RangeAnswer) -> Part {
-        let answer_len = answer.encoded_len();
-        Part { answer, answer_len }
+    pub fn of(answer: RangeAnswer, versions: Vec<Loaded<Listed>>) -> Part {
+        let is_same = |listed: &Loaded<Listed>| listed.0.form == answer.form;
+        assert!(versions.iter().all(is_same), "a version was loaded for another form");
+        let versions = versions.into_iter().map(|listed| listed.0.version).collect();
+        let answer = Loaded(RangeAnswer { versions, ..answer });
+        Part { answer_len: answer.encoded_len(), answer }
     }
 
     /// Returns the length of the response without its wrapper, in bytes.

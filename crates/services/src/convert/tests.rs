@@ -1,5 +1,7 @@
 //! Compares the encoding by hand with prost's, and checks the conversion of requests.
 
+use std::task::Poll;
+
 use bytes::Bytes;
 use etcd_api::Encode;
 use etcd_api::etcdserverpb as api;
@@ -44,9 +46,40 @@ fn bytes_of(answer: &impl Encode) -> Vec<u8> {
     bytes
 }
 
+fn loaded<T: Listing + Clone + std::fmt::Debug>(answer: &T) -> Loaded<T> {
+    Loaded::check(answer.clone()).unwrap()
+}
+
+fn listed(form: KeyForm, versions: Vec<Version>) -> Vec<Loaded<Listed>> {
+    let listed: Vec<_> = versions.into_iter().map(|version| Listed { form, version }).collect();
+    loaded(&listed).into_each()
+}
+
+/// Returns all pieces. Each version is late once.
+fn all_of(mut pieces: Pieces, versions: Vec<Loaded<Listed>>) -> Vec<Bytes> {
+    let ready = |version| [Poll::Pending, Poll::Ready(Ok::<_, Status>(version))];
+    let mut versions = versions.into_iter().flat_map(ready);
+    let mut all = Vec::new();
+    loop {
+        match pieces.poll_next(|| versions.next().unwrap()) {
+            Poll::Pending => {}
+            Poll::Ready(Some(piece)) => all.push(piece.unwrap()),
+            Poll::Ready(None) => return all,
+        }
+    }
+}
+
+fn pieces_of(parts: Parts) -> Vec<Bytes> {
+    let (pieces, versions) = parts.into_pieces();
+    all_of(pieces, loaded(&versions.collect::<Vec<_>>()).into_each())
+}
+
 #[track_caller]
-fn assert_same(answer: &impl Encode, message: &impl Message) {
-    assert_eq!(bytes_of(answer), message.encode_to_vec());
+fn assert_same<T: Listing + Clone + std::fmt::Debug>(answer: &T, message: &impl Message)
+where
+    Loaded<T>: Encode,
+{
+    assert_eq!(bytes_of(&loaded(answer)), message.encode_to_vec());
 }
 
 // === Answers ===
@@ -91,13 +124,12 @@ fn pieces_of_an_answer_are_together_the_answer() {
     for form in [KeyForm::Whole, KeyForm::KeyOnly, KeyForm::KeyAndLease] {
         let (versions, more, count) = (large_versions(), true, 7);
         let answer = RangeAnswer { header: Some(HEADER), versions, form, more, count };
-        let whole = bytes_of(&answer);
+        let whole = bytes_of(&loaded(&answer));
         let (versions, fields) = (answer.versions.clone(), fields_len(form, &answer.versions));
         let without = RangeAnswer { versions: Vec::new(), ..answer.clone() };
-        let (len, fetched) = without.fetch(fields, versions.into_iter());
+        let (len, fetched) = without.with_other_versions(versions.len(), fields);
         assert_eq!(len, whole.len());
-        for pieces in [fetched, Parts::from(answer).into_pieces()] {
-            let pieces: Vec<Bytes> = pieces.collect();
+        for pieces in [all_of(fetched, listed(form, versions)), pieces_of(answer.into())] {
             assert!(pieces.iter().all(|piece| piece.len() < 50_000), "a piece is too long");
             assert!(pieces.concat() == whole, "the pieces differ from the whole response");
         }
@@ -111,11 +143,8 @@ fn pieces_of_an_answer_are_together_the_answer() {
     let inner = TxnResponse { succeeded: true, responses: vec![range, put] };
     let responses = vec![OperationResponse::Txn(inner), OperationResponse::DeleteRange(deleted)];
     let answer = txn_answer(HEADER, TxnResponse { succeeded: false, responses });
-    let whole = bytes_of(&answer);
-    assert!(
-        answer.into_pieces().collect::<Vec<_>>().concat() == whole,
-        "the pieces differ from the whole response"
-    );
+    let whole = bytes_of(&loaded(&answer));
+    assert!(pieces_of(answer).concat() == whole, "the pieces differ from the whole response");
     assert_eq!(api::TxnResponse::decode(&*whole).unwrap().responses.len(), 2);
 }
 
@@ -148,7 +177,7 @@ fn range_is_answered_in_the_form_that_is_wanted() {
             };
             assert_same(&answer, &message);
             let part = api::RangeStreamResponse { range_response: Some(message) };
-            assert_same(&Part::of(answer), &part);
+            assert_eq!(bytes_of(&Part::of(answer, listed(form, versions()))), part.encode_to_vec());
         }
     }
 }
@@ -199,7 +228,7 @@ fn revisions(response: &api::TxnResponse) -> Vec<i64> {
 /// bytes.
 fn written(responses: Vec<OperationResponse>) -> api::TxnResponse {
     let answer = txn_answer(HEADER, TxnResponse { succeeded: true, responses });
-    let bytes = bytes_of(&answer);
+    let bytes = bytes_of(&loaded(&answer));
     let message = api::TxnResponse::decode(bytes.as_slice()).unwrap();
     assert_eq!(message.encode_to_vec(), bytes);
     assert_eq!((message.succeeded, &message.header), (true, &Some(HEADER.message())));

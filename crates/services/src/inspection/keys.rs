@@ -5,7 +5,9 @@ use std::num::NonZeroUsize;
 
 use bytes::Bytes;
 use etcd_api::holdfast as api;
+use member::{Readers, Reuse};
 use mvcc::{KeyRange, RangeRequest, Revision, Version, View};
+use tonic::Status;
 
 use super::viewer::Span;
 
@@ -83,13 +85,22 @@ pub(super) fn list(
 }
 
 /// Returns the latest versions of a key up to a revision.
-pub(super) fn history(view: &View, request: &api::HistoryRequest) -> api::HistoryResponse {
+pub(super) async fn history(
+    view: View,
+    readers: &Readers,
+    request: &api::HistoryRequest,
+) -> Result<api::HistoryResponse, Status> {
     let upto = if request.revision == 0 { view.revision() } else { Revision(request.revision) };
     let (len, bytes_max) =
         if request.whole { (1, usize::MAX) } else { (VERSIONS_MAX, VALUE_BYTES_MAX) };
-    let mut older = view.versions(&request.key, upto.min(view.revision()));
-    let versions = older.by_ref().take(len).map(|version| {
-        let value = version.value().expect("nothing is evicted yet");
+    let mut found: Vec<Version> =
+        view.versions(&request.key, upto.min(view.revision())).take(len + 1).collect();
+    let more = len < found.len();
+    found.truncate(len);
+    let compacted_revision = view.compacted().map_or(0, |revision| revision.0);
+    drop(view);
+    let versions = readers.load(found, Reuse::Unlikely).await?.into_iter().map(|version| {
+        let value = version.value();
         api::KeyVersion {
             revision: version.mod_revision().0,
             version: version.version(),
@@ -98,9 +109,5 @@ pub(super) fn history(view: &View, request: &api::HistoryRequest) -> api::Histor
             value_bytes: value.len() as u64,
         }
     });
-    api::HistoryResponse {
-        versions: versions.collect(),
-        more: older.next().is_some(),
-        compacted_revision: view.compacted().map_or(0, |revision| revision.0),
-    }
+    Ok(api::HistoryResponse { versions: versions.collect(), more, compacted_revision })
 }

@@ -133,21 +133,23 @@ fn pages_have_each_row_once_whatever_bytes_keys_have() {
     assert_eq!(rows[509..], [r"\xff\xff 0", r"\xff\xff/ 1"]);
 }
 
-#[test]
-fn history_has_deletions_and_cuts_values_unless_one_is_asked_for() {
+#[tokio::test]
+async fn history_has_deletions_and_cuts_values_unless_one_is_asked_for() {
     let mut state = StateMachine::new();
     (0..20).for_each(|_| put(&mut state, b"k", "old"));
     let delete = DeleteRange { key: bytes("k"), ..DeleteRange::default() };
     state.apply(&Command::DeleteRange(delete)).result.unwrap();
     put(&mut state, b"k", &"x".repeat(5_000));
-    let history = |revision, whole| {
+    crate::tests::evicted::Segments::default().evict(state.store_mut());
+    let history = async |revision, whole| {
         let request = api::HistoryRequest { key: bytes("k"), revision, whole };
-        let api::HistoryResponse { versions, more, .. } = keys::history(state.view_now(), &request);
+        let api::HistoryResponse { versions, more, .. } =
+            keys::history(state.view(), &member::Readers::default(), &request).await.unwrap();
         let facts = |at: api::KeyVersion| (at.revision, at.version, at.value.len());
         (versions.into_iter().map(facts).collect::<Vec<_>>(), more)
     };
-    let (latest, more) = history(0, false);
+    let (latest, more) = history(0, false).await;
     assert_eq!((&latest[..3], more), (&[(23, 1, 2_048), (22, 0, 0), (21, 20, 3)][..], true));
-    assert_eq!(history(latest[19].0 - 1, false), (vec![(3, 2, 3), (2, 1, 3)], false));
-    assert_eq!(history(u64::MAX, true), (vec![(23, 1, 5_000)], true));
+    assert_eq!(history(latest[19].0 - 1, false).await, (vec![(3, 2, 3), (2, 1, 3)], false));
+    assert_eq!(history(u64::MAX, true).await, (vec![(23, 1, 5_000)], true));
 }

@@ -2,15 +2,19 @@
 
 use std::vec;
 
+use member::Reuse;
 use mvcc::{Version, View};
 use store::{Order, Range};
+
+use crate::answer::Source;
+use crate::convert::{KeyForm, Listed};
 
 /// Number of versions in a batch.
 const BATCH_LEN: usize = 256;
 
 /// Reads a range in the order of keys, at the revision of the view. Each read begins where the
 /// previous one ended, so only the view is held in memory.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Fetch {
     view: View,
     /// The remaining range.
@@ -27,8 +31,15 @@ impl Fetch {
         Fetch { view, rest, left: len, fetched: Vec::new().into_iter() }
     }
 
+    /// Returns the versions as the source of a response.
+    pub(super) fn into_source(self, form: KeyForm) -> Source {
+        let may_be_cold = form == KeyForm::Whole && self.view.may_be_cold();
+        let versions = Box::new(self.map(move |version| Listed { form, version }));
+        Source { versions, held_bytes: 0, may_be_cold, reuse: Reuse::Unlikely }
+    }
+
     /// Returns the next `len` versions. There must be at least that many.
-    pub(super) fn read(&mut self, len: usize) -> Vec<Version> {
+    fn read(&mut self, len: usize) -> Vec<Version> {
         if len == 0 {
             return Vec::new();
         }

@@ -5,10 +5,10 @@
 //! whichever is smaller.
 
 use std::pin::Pin;
-use std::task::{Context, Poll};
-use std::vec;
+use std::task::{Context, Poll, ready};
 
 use etcd_api::Encoded;
+use member::Reuse;
 use mvcc::{Revision, Version};
 use replica::Published;
 use store::{Order, Range, RangeAnswer as Found, Target};
@@ -17,7 +17,8 @@ use tonic::Status;
 use transport::expiring::Expiring;
 
 use super::fetch::Fetch;
-use crate::convert::{Header, KeyForm, Part, RangeAnswer};
+use crate::answer::{Ahead, Source, held_bytes};
+use crate::convert::{Header, KeyForm, Listed, Loaded, Part, RangeAnswer};
 
 /// Number of keys in the first part.
 const FIRST_KEYS: u64 = 10;
@@ -29,7 +30,8 @@ const PART_BYTES_MAX: usize = 64 * 1024;
 /// The parts of one range. Each is read when it is needed.
 #[derive(Debug)]
 pub(super) struct Pages {
-    keys: Keys,
+    /// The versions of the next part, so far.
+    taken: Vec<Loaded<Listed>>,
     /// The header of the last part.
     header: Header,
     form: KeyForm,
@@ -52,17 +54,6 @@ enum State {
     Sending,
     /// The last part was returned.
     Finished,
-}
-
-/// The source of the keys.
-#[derive(Debug)]
-enum Keys {
-    /// Reads each part from a view, which is fast at the view's own revision.
-    Read(Box<Fetch>),
-    /// All versions, read in advance. This is used for revisions older than the view and for other
-    /// sort targets than the key, where reading each part would take as long as reading the whole
-    /// range.
-    Held(vec::IntoIter<Version>),
 }
 
 /// Refuses ranges that cannot be sent in parts.
@@ -107,24 +98,13 @@ fn is_read_on(range: &Range, published: &Published) -> bool {
 impl Pages {
     /// Creates the parts. `first` is the answer to the range that the function of this name
     /// returned.
-    pub(super) fn new(
-        range: Range,
-        published: &Published,
-        first: Found,
-        header: Header,
-        part_bytes: usize,
-    ) -> Pages {
+    pub(super) fn new(range: &Range, first: &Found, header: Header, part_bytes: usize) -> Pages {
         let count = first.count.cast_unsigned();
         let limit = u64::try_from(range.limit).ok().filter(|limit| *limit != 0);
         let wanted = if range.count_only { 0 } else { limit.map_or(count, |max| count.min(max)) };
         let form = if range.keys_only { KeyForm::KeyOnly } else { KeyForm::Whole };
-        let keys = if is_read_on(&range, published) {
-            Keys::Read(Box::new(Fetch::new(published.view.clone(), range, 0)))
-        } else {
-            Keys::Held(first.versions.into_iter())
-        };
         Pages {
-            keys,
+            taken: Vec::new(),
             header,
             form,
             count,
@@ -136,20 +116,54 @@ impl Pages {
         }
     }
 
+    /// Returns the versions to send. They are read from the view part by part if that is fast. At an
+    /// older revision, or with another sort target than the key, each part would take as long as the
+    /// whole range, so `first` has them all.
+    pub(super) fn source(&self, range: Range, published: &Published, first: Found) -> Source {
+        let form = self.form;
+        if is_read_on(&range, published) {
+            let len = usize::try_from(self.wanted).unwrap_or(usize::MAX);
+            return Fetch::new(published.view.clone(), range, len).into_source(form);
+        }
+        Source {
+            held_bytes: held_bytes(first.versions.iter()),
+            may_be_cold: first.versions.iter().any(Version::is_cold),
+            versions: Box::new(
+                first.versions.into_iter().map(move |version| Listed { form, version }),
+            ),
+            reuse: Reuse::Unlikely,
+        }
+    }
+
+    fn poll_part(
+        &mut self,
+        versions: &mut Ahead,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Encoded, Status>>> {
+        if self.state == State::Finished {
+            return Poll::Ready(None);
+        }
+        while (self.taken.len() as u64) < self.next_keys.min(self.wanted - self.sent) {
+            self.taken.push(ready!(versions.poll_version(context))?);
+        }
+        Poll::Ready(Some(Ok(Encoded::new(self.part()))))
+    }
+
     fn part(&mut self) -> Part {
-        let versions = self.keys.take(self.next_keys.min(self.wanted - self.sent));
+        let versions = std::mem::take(&mut self.taken);
         self.sent += versions.len() as u64;
         let is_last = self.sent == self.wanted;
         if is_last {
             self.state = State::Finished;
         }
-        let part = Part::of(RangeAnswer {
+        let fields = RangeAnswer {
             header: is_last.then_some(self.header),
-            versions,
+            versions: Vec::new(),
             form: self.form,
             more: is_last && self.wanted > 0 && self.wanted < self.count,
             count: if is_last { self.count } else { 0 },
-        });
+        };
+        let part = Part::of(fields, versions);
         if part.answer_len() < self.part_bytes / 2 {
             self.next_keys = self.next_keys.saturating_mul(2);
         } else if self.part_bytes.saturating_mul(2) < part.answer_len() {
@@ -159,45 +173,24 @@ impl Pages {
     }
 }
 
-impl Keys {
-    /// Returns the next `len` keys. There must be at least that many.
-    fn take(&mut self, len: u64) -> Vec<Version> {
-        let len = usize::try_from(len).unwrap_or(usize::MAX);
-        let versions: Vec<Version> = match self {
-            Keys::Held(versions) => versions.by_ref().take(len).collect(),
-            Keys::Read(fetch) => fetch.read(len),
-        };
-        assert_eq!(versions.len(), len, "the view has fewer keys than counted");
-        versions
-    }
-}
-
-impl Iterator for Pages {
-    type Item = Result<Encoded, Status>;
-
-    fn next(&mut self) -> Option<Result<Encoded, Status>> {
-        match self.state {
-            State::Sending => Some(Ok(Encoded::new(self.part()))),
-            State::Finished => None,
-        }
-    }
-}
-
-/// The parts as a stream. It holds a view of the store, so it ends if the client stops reading.
+/// The parts as a stream. It holds a view of the store, so it ends if the client reads too slowly.
 #[derive(Debug)]
-pub(crate) struct Parts(Expiring<Pages>);
+pub(crate) struct Parts(Expiring<(Pages, Ahead)>);
 
 impl Parts {
-    pub(super) fn new(pages: Pages) -> Parts {
-        Parts(Expiring::new(pages))
+    pub(super) fn new(
+        pages: Pages,
+        versions: Ahead,
+        end: impl Future<Output = ()> + Send + 'static,
+    ) -> Parts {
+        Parts(Expiring::new((pages, versions), end))
     }
 }
 
 impl Stream for Parts {
     type Item = Result<Encoded, Status>;
 
-    fn poll_next(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let stalled = || Some(Err(Status::aborted("the client has stopped reading")));
-        Poll::Ready(self.0.with(Iterator::next).unwrap_or_else(stalled))
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        self.0.poll_next(context, |(pages, versions), context| pages.poll_part(versions, context))
     }
 }

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use etcd_api::{Encode, Encoded, etcdserverpb as api};
-use member::refused;
+use etcd_api::{Encoded, etcdserverpb as api};
+use member::{Reuse, refused};
 use mvcc::{RecentViews, View};
 use replica::Published;
-use store::{Range, Rejection};
+use store::Range;
 use tonic::{Request, Status};
 
 use super::fetch::Fetch;
@@ -14,21 +14,14 @@ use super::pages::{self, Pages, Parts};
 use super::{Consistency, KvService};
 use crate::admission::{Learner, UntilLeaderLost};
 use crate::answer::{
-    self, Answer, VERSIONS_AT_ONCE, WHOLE_BYTES_MAX, is_in_key_order, past_revision, range_effort,
+    self, Ahead, Answer, Long, VERSIONS_AT_ONCE, WHOLE_BYTES_MAX, check_sorting, is_in_key_order,
+    outgrown, past_revision, range_effort, range_reuse, sorts_cold,
 };
 use crate::authentication::Sender;
-use crate::convert::{self, Header, KeyForm, RangeAnswer, fields_len};
+use crate::convert::{self, Header, KeyForm, Loaded, RangeAnswer, fields_len};
 
 /// The stream of responses of `RangeStream`.
 pub(super) type PageStream = UntilLeaderLost<Parts>;
-
-/// A response with many versions, whose length is known but which is not encoded yet.
-struct Prepared {
-    len: usize,
-    pieces: convert::Pieces,
-    held_bytes: usize,
-    more: bool,
-}
 
 impl KvService {
     /// Returns the state for a read with the given consistency.
@@ -58,17 +51,20 @@ impl KvService {
         self.admission.check_read(&published, &sender, &range.key, &range.range_end)?;
         let view = &published.view;
         let recent = self.recent(view, &range);
-        let header = self.admission.header(&published);
-        let answer = if range_effort(view, recent.as_ref(), &range) > VERSIONS_AT_ONCE {
-            Box::pin(self.read_much(view.clone(), recent, range, header)).await?
+        let answer = if is_slow(view, recent.as_ref(), &range) {
+            Box::pin(self.read_much(published, recent, range)).await?
         } else {
             let found = store::range(view, recent.as_ref(), &range).map_err(refused)?;
             self.remember(view, recent.is_some(), found.more);
-            let answer = answer_of(header, &range, found);
-            if answer.encoded_len() <= WHOLE_BYTES_MAX {
-                Answer::Whole(Encoded::new(answer))
-            } else {
-                answer::make(self.admission.handle(), 0, || Ok(answer.into())).await?
+            let answer = answer_of(self.admission.header(&published), &range, found);
+            drop(published);
+            let is_short = answer.encoded_len() <= WHOLE_BYTES_MAX;
+            match if is_short { Loaded::check(answer) } else { Err(answer) } {
+                Ok(loaded) => Answer::Whole(Encoded::new(loaded)),
+                Err(answer) => {
+                    let handle = self.admission.handle();
+                    Box::pin(answer::of_parts(handle, answer.into(), range_reuse(&range))).await?
+                }
             }
         };
         self.metrics.member.mvcc.ranges.increment();
@@ -98,22 +94,20 @@ impl KvService {
         }
     }
 
-    /// Answers a range with many versions.
+    /// Answers a range that takes long to read.
     async fn read_much(
         &self,
-        view: View,
+        published: Arc<Published>,
         recent: Option<RecentViews>,
         range: Range,
-        header: Header,
     ) -> Result<Answer, Status> {
-        let is_past = recent.is_some();
-        let from = view.clone();
-        let work = move || prepare(from, recent.as_ref(), range, header);
-        let prepared = self.admission.handle().bulk().run(work).await.map_err(refused)?;
-        let Prepared { len, pieces, held_bytes, more } = prepared.map_err(refused)?;
-        self.remember(&view, is_past, more);
-        drop(view);
-        answer::in_pieces(self.admission.handle(), len, pieces, held_bytes).await
+        let (is_past, header) = (recent.is_some(), self.admission.header(&published));
+        let view = published.view.clone();
+        let work = move || prepare(view, recent.as_ref(), range, header);
+        let (long, more) = self.admission.handle().bulk().run(work).await.map_err(refused)??;
+        self.remember(&published.view, is_past, more);
+        drop(published);
+        long.answer(self.admission.handle()).await
     }
 
     pub(super) async fn read_pages(
@@ -133,20 +127,26 @@ impl KvService {
         let first = pages::first(&range, &published);
         let view = published.view.clone();
         let recent = self.recent(&view, &first);
-        let effort = range_effort(&view, recent.as_ref(), &first);
-        let read = move || store::range(&view, recent.as_ref(), &first);
-        let handle = self.admission.handle();
-        let first = if effort <= VERSIONS_AT_ONCE {
-            read()
-        } else {
-            handle.bulk().run(read).await.map_err(refused)?
+        let is_slow = is_slow(&view, recent.as_ref(), &first);
+        let read = move || {
+            check_sorting(&view, &first)?;
+            store::range(&view, recent.as_ref(), &first).map_err(refused)
         };
-        let first = first.map_err(refused)?;
+        let handle = self.admission.handle();
+        let first = if is_slow { handle.bulk().run(read).await.map_err(refused)? } else { read() }?;
         self.metrics.member.mvcc.ranges.increment();
         let header = self.admission.header(&published);
-        let pages = Pages::new(range, &published, first, header, self.limits.request_bytes_max);
-        Ok(self.admission.until_leader_lost(&metadata, Parts::new(pages)))
+        let pages = Pages::new(&range, &first, header, self.limits.request_bytes_max);
+        let (source, end) = (pages.source(range, &published, first), outgrown(handle));
+        drop(published);
+        let versions = Ahead::open(handle.bulk(), handle.readers(), source).await?;
+        Ok(self.admission.until_leader_lost(&metadata, Parts::new(pages, versions, end)))
     }
+}
+
+/// Returns whether a range must be read on another thread than that of its client.
+fn is_slow(view: &View, recent: Option<&RecentViews>, range: &Range) -> bool {
+    sorts_cold(view, range) || VERSIONS_AT_ONCE < range_effort(view, recent, range)
 }
 
 fn answer_of(header: Header, range: &Range, found: store::RangeAnswer) -> RangeAnswer {
@@ -159,37 +159,33 @@ fn answer_of(header: Header, range: &Range, found: store::RangeAnswer) -> RangeA
     }
 }
 
-/// Computes the length of a response. If its versions can be read again in key order, they are not
-/// held in memory until they are sent.
+/// Computes the length of a response, and whether its limit omits keys. If its versions can be read
+/// again in key order, they are not held in memory until they are sent.
 fn prepare(
     view: View,
     recent: Option<&RecentViews>,
     range: Range,
     header: Header,
-) -> Result<Prepared, Rejection> {
+) -> Result<(Long, bool), Status> {
     if recent.is_some() || range.target != store::Target::Key || !is_in_key_order(&range) {
-        let found = store::range(&view, recent, &range)?;
+        check_sorting(&view, &range)?;
+        let found = store::range(&view, recent, &range).map_err(refused)?;
         let more = found.more;
-        let held_bytes = found.versions.len() * size_of::<mvcc::Version>();
-        let parts = convert::Parts::from(answer_of(header, &range, found));
-        return Ok(Prepared {
-            len: parts.encoded_len(),
-            pieces: parts.into_pieces(),
-            held_bytes,
-            more,
-        });
+        let mut long = Long::of(answer_of(header, &range, found).into(), Reuse::Unlikely);
+        if sorts_cold(&view, &range) {
+            // The values were loaded for the response, and the store does not share them.
+            long.source.held_bytes += long.len;
+        }
+        return Ok((long, more));
     }
-    let found = store::range(&view, None, &range)?;
-    let form = KeyForm::of(range.keys_only, range.target);
-    let fields_len = fields_len(form, &found.versions);
-    let (more, versions_len) = (found.more, found.versions.len());
-    let answer = RangeAnswer {
-        header: Some(header),
-        versions: Vec::new(),
-        form,
-        more,
-        count: found.count.cast_unsigned(),
-    };
-    let (len, pieces) = answer.fetch(fields_len, Fetch::new(view, range, versions_len));
-    Ok(Prepared { len, pieces, held_bytes: 0, more })
+    let counted = store::range(&view, None, &Range { count_only: true, ..range.clone() });
+    let counted = counted.map_err(refused)?;
+    let count = usize::try_from(counted.count).unwrap_or(usize::MAX);
+    let limit = usize::try_from(range.limit).ok().filter(|limit| *limit > 0);
+    let versions_len = if range.count_only { 0 } else { limit.map_or(count, |max| count.min(max)) };
+    let more = !range.count_only && versions_len < count;
+    let answer = RangeAnswer { more, ..answer_of(header, &range, counted) };
+    let (form, fetch) = (answer.form, Fetch::new(view, range, versions_len));
+    let (len, pieces) = answer.with_other_versions(versions_len, fields_len(form, fetch.clone()));
+    Ok((Long { len, pieces, source: fetch.into_source(form) }, more))
 }

@@ -8,6 +8,7 @@ use std::time::Instant;
 use bytes::BytesMut;
 use etcd_api::{Refusal, etcdserverpb as api};
 use member::refused;
+use mvcc::Unreadable;
 use raft::EntryId;
 use sha2::{Digest, Sha256};
 use store::{EtcdFile, Snapshot};
@@ -21,6 +22,7 @@ use transport::expiring::{UNUSED_MAX, drop_in_background};
 use super::MaintenanceService;
 use super::downgrade::storage_version;
 use crate::admission::{Learner, UntilLeaderLost};
+use crate::answer::outgrown;
 use crate::authentication::Sender;
 
 /// Size of a part in bytes, as in etcd. The last parts may be smaller.
@@ -46,13 +48,17 @@ impl MaintenanceService {
         let (sender, parts) = mpsc::channel(PARTS_AT_ONCE + 1);
         // Without room for an error, a snapshot that is cut short would end like a whole one.
         let end = sender.clone().try_reserve_owned().expect("the channel is empty");
-        let metrics = Arc::clone(&self.metrics);
+        let (metrics, outgrown) = (Arc::clone(&self.metrics), outgrown(admission.handle()));
         tokio::spawn(async move {
             let begun = Instant::now();
             let plan = move || SnapshotParts::new(&snapshot, index.0, term.0, version);
             let mut snapshot = spawn_blocking(plan).await.ok();
             let check = || admission.check_admin(&admission.handle().published(), &client);
-            match send(&mut snapshot, &sender, check).await {
+            let sent = tokio::select! {
+                sent = send(&mut snapshot, &sender, check) => sent,
+                () = outgrown => Err(too_slow()),
+            };
+            match sent {
                 Ok(()) => metrics.member.disk.snapshot_send.observe(begun.elapsed()),
                 Err(status) => drop(end.send(Err(status))),
             }
@@ -61,6 +67,10 @@ impl MaintenanceService {
         let parts = ReceiverStream::new(parts);
         Ok(self.admission.until_leader_lost(request.metadata(), parts))
     }
+}
+
+fn too_slow() -> Status {
+    Status::aborted("holdfast: the snapshot was read too slowly: save it again")
 }
 
 /// Sends a snapshot. A blocking thread creates the parts when there is room for them, so a slow
@@ -73,18 +83,17 @@ async fn send(
     let stopped = || Status::from(Refusal::Stopped);
     loop {
         let Ok(Ok(room)) = timeout(UNUSED_MAX, sender.reserve_many(PARTS_AT_ONCE)).await else {
-            return Err(Status::aborted(
-                "holdfast: the snapshot was not read for too long: save it again",
-            ));
+            return Err(too_slow());
         };
         check()?;
         let mut rest = snapshot.take().ok_or_else(stopped)?;
         let made = spawn_blocking(move || {
-            let parts: Vec<_> = rest.by_ref().take(PARTS_AT_ONCE).collect();
+            let parts: Result<Vec<_>, _> = rest.by_ref().take(PARTS_AT_ONCE).collect();
             (rest, parts)
         });
         let (rest, parts) = made.await.map_err(|_| stopped())?;
         *snapshot = Some(rest);
+        let parts = parts.map_err(refused)?;
         let is_last = parts.len() < PARTS_AT_ONCE;
         for (place, part) in room.zip(parts) {
             place.send(Ok(part));
@@ -133,22 +142,25 @@ impl SnapshotParts {
 }
 
 impl Iterator for SnapshotParts {
-    type Item = api::SnapshotResponse;
+    type Item = Result<api::SnapshotResponse, Unreadable>;
 
-    fn next(&mut self) -> Option<api::SnapshotResponse> {
+    fn next(&mut self) -> Option<Self::Item> {
         match self.stage {
             Stage::Snapshot => {}
             Stage::Digest => {
                 self.stage = Stage::Ended;
                 let digest = BytesMut::from(&self.hash.finalize_reset()[..]);
-                return Some(self.part(digest));
+                return Some(Ok(self.part(digest)));
             }
             Stage::Ended => return None,
         }
         while self.buffer.len() < PART_BYTES
             && let Some(page) = self.pages.next()
         {
-            self.buffer.extend_from_slice(&page.expect("nothing is evicted yet"));
+            match page {
+                Ok(page) => self.buffer.extend_from_slice(&page),
+                Err(lost) => return Some(Err(lost)),
+            }
         }
         if self.buffer.is_empty() {
             self.stage = Stage::Digest;
@@ -157,7 +169,7 @@ impl Iterator for SnapshotParts {
         let part = self.buffer.split_to(PART_BYTES.min(self.buffer.len()));
         self.hash.update(&part);
         self.left -= part.len() as u64;
-        Some(self.part(part))
+        Some(Ok(self.part(part)))
     }
 }
 

@@ -92,9 +92,9 @@ impl tokio_stream::Stream for Answers {
                 me.taken = VecDeque::new();
             }
             let taken = ready!(me.shard.poll_take(me.stream, &mut me.taken, context));
-            if let Err(refusal) = taken {
+            if let Err(status) = taken {
                 me.is_ended = true;
-                return Poll::Ready(Some(Err(refusal.into())));
+                return Poll::Ready(Some(Err(status)));
             }
         }
         let outgoing = me.taken.pop_front().expect("the hub returned at least one message");

@@ -8,6 +8,7 @@ use std::task::ready;
 use etcd_api::Refusal;
 use etcd_api::etcdserverpb::WatchCreateRequest;
 use etcd_api::etcdserverpb::watch_request::RequestUnion;
+use tonic::Status;
 
 use super::arena::Key;
 use super::hub::Stream;
@@ -34,7 +35,7 @@ impl Changes {
 
     /// Waits until the keys have changed, or the watch has ended because its revision is compacted
     /// or its client has lost the permission.
-    pub(crate) async fn wait(self) -> Result<(), Refusal> {
+    pub(crate) async fn wait(self) -> Result<(), Status> {
         // The first message says that the watch was created.
         let mut is_created = false;
         let mut taken = VecDeque::new();

@@ -9,6 +9,7 @@
 //!                     watchers that wait for the next group         one for a future revision
 //!
 //!   blocked        watchers whose stream is full: each keeps its next revision
+//!   loading        watchers that wait for values from the disk, outside any group
 //! ```
 //!
 //! All watchers with the same next revision form a **group**. A group reads the log in slices. Each
@@ -34,6 +35,7 @@
 
 mod group;
 mod lag;
+mod load;
 mod progress;
 mod slice;
 mod stream;
@@ -45,7 +47,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use etcd_api::etcdserverpb::WatchCreateRequest;
-use mvcc::{EventLimits, Revision, View};
+use mvcc::{EventLimits, Revision, Version, View};
 
 use super::arena::{Arena, Key};
 use super::index::{Slot, Subscription};
@@ -53,6 +55,7 @@ use super::interest::{EmptyRange, Interest};
 use super::outgoing::{Notice, Outgoing};
 use crate::convert::Header;
 use group::{Group, GroupId};
+pub(super) use load::Load;
 use progress::Progress;
 
 use stream::Last;
@@ -84,6 +87,11 @@ pub(super) struct Hub {
     waiting: BTreeSet<(Revision, Key<Watcher>)>,
     /// Number of blocked watchers.
     blocked_len: usize,
+    loads: Arena<Load>,
+    /// Number of watchers in these loads.
+    loading_len: usize,
+    /// The versions of the loads that are not started yet.
+    requested: Vec<(Key<Load>, Vec<Version>)>,
     /// The group that moved last, so that groups take turns.
     moved: GroupId,
     /// Streams that have something new to send.
@@ -112,6 +120,8 @@ pub(super) struct Limits {
     pub(super) answer_bytes_max: usize,
     /// Limits for a slice of the log.
     pub(super) slice: EventLimits,
+    /// Limits for the events that are loaded together. They reach at least as far as a slice.
+    pub(super) load: EventLimits,
     /// Number of changes and messages after which a turn ends.
     pub(super) turn_steps: usize,
     /// Maximum number of groups. Each may read the whole log once.
@@ -145,6 +155,8 @@ enum WatcherState {
     Waiting(Revision),
     /// Blocked by a full stream. Its next revision is this one.
     Blocked(Revision),
+    /// Waiting for the values of its next events.
+    Loading(Key<Load>),
 }
 
 /// The state of the store at the time of a call.
@@ -190,6 +202,7 @@ impl Limits {
             queue_bytes_max: 256 << 10,
             answer_bytes_max: 128 << 10,
             slice: EventLimits { events_max: 256, bytes_max: 128 << 10, changes_max: 256 },
+            load: EventLimits { events_max: 512, bytes_max: 512 << 10, changes_max: 2048 },
             turn_steps: 2048,
             groups_max: 8,
             near_revisions: 1000,
@@ -232,6 +245,9 @@ impl Hub {
             groups: vec![head],
             waiting: BTreeSet::new(),
             blocked_len: 0,
+            loads: Arena::new(),
+            loading_len: 0,
+            requested: Vec::new(),
             moved: GroupId::FIRST,
             ready: Vec::new(),
             asking: Vec::new(),
@@ -403,7 +419,7 @@ impl Hub {
         Counts {
             streams: self.streams.len(),
             watchers: self.watchers.len(),
-            slow_watchers: in_groups + waiting + self.blocked_len,
+            slow_watchers: in_groups + waiting + self.blocked_len + self.loading_len,
             events_sent: self.events_sent,
             events_pending: self.events_pending,
             compacted_away: self.compacted_away,
@@ -425,7 +441,7 @@ impl Hub {
         stream.push(outgoing);
     }
 
-    /// Removes a watcher from its group, from the waiting ones, or from the blocked ones.
+    /// Removes a watcher from its group or its load, or from the waiting or the blocked ones.
     fn leave(&mut self, key: Key<Watcher>) {
         match self.watchers[key].place {
             WatcherState::InGroup(group, slot) => {
@@ -443,6 +459,7 @@ impl Hub {
                 self.streams[self.watchers[key].stream].unblock(key);
                 self.blocked_len -= 1;
             }
+            WatcherState::Loading(load) => self.leave_load(load, key),
         }
     }
 }

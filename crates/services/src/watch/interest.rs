@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use etcd_api::etcdserverpb::WatchCreateRequest;
 use etcd_api::etcdserverpb::watch_create_request::FilterType;
-use mvcc::{Kind, Previous};
+use mvcc::{EventFilter, KeyRange, Kind, Previous};
 
 /// The keys and kinds of changes that a watcher wants, and the form of the events. Shared by
 /// watchers that want the same.
@@ -78,6 +78,21 @@ impl Interest {
         (&self.start, range_end)
     }
 
+    /// Returns the filter for the events. At least one kind of them must be wanted.
+    pub(super) fn filter(&self) -> EventFilter<'_> {
+        let (key, range_end) = self.keys();
+        let kind = match self.wish.kinds {
+            Kinds { puts: true, deletes: true } => None,
+            Kinds { puts: true, deletes: false } => Some(Kind::Put),
+            Kinds { puts: false, .. } => Some(Kind::Delete),
+        };
+        EventFilter {
+            keys: KeyRange::of_request(key, range_end),
+            kind,
+            previous: self.wish.previous,
+        }
+    }
+
     /// Reads the interest from a request.
     pub(super) fn of(request: &WatchCreateRequest) -> Result<Interest, EmptyRange> {
         // Keys are never empty, so this is the first possible key.
@@ -94,6 +109,16 @@ impl Interest {
         let previous = if request.prev_kv { Previous::Wanted } else { Previous::Unwanted };
         let parts = if request.fragment { Parts::Divided } else { Parts::Whole };
         Ok(Interest { start: start.into(), extent, wish: Wish { kinds, previous, parts } })
+    }
+}
+
+impl Parts {
+    /// Returns the size at which events are fragmented, given that of the server.
+    pub(super) fn divide_at(self, bytes: usize) -> Option<usize> {
+        match self {
+            Parts::Whole => None,
+            Parts::Divided => Some(bytes),
+        }
     }
 }
 

@@ -18,7 +18,7 @@
 
 use bytes::{Buf, BufMut, Bytes};
 use etcd_api::Encode;
-use mvcc::{Kind, Revision, Version};
+use mvcc::{Kind, Resident, Revision, Version};
 
 use crate::convert::{Header, wire};
 
@@ -77,10 +77,11 @@ pub(super) enum Notice {
 /// An event: the change, and the previous version if that is wanted.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Shown<'v> {
-    /// The new version, or a tombstone.
-    pub(super) version: &'v Version,
-    /// The previous version.
-    pub(super) previous: Option<&'v Version>,
+    kind: Kind,
+    /// The encoded new version, or tombstone.
+    version: &'v [u8],
+    /// The encoded previous version.
+    previous: Option<&'v [u8]>,
 }
 
 /// Encoded events.
@@ -217,26 +218,37 @@ impl Message {
     }
 }
 
-impl Shown<'_> {
+impl<'v> Shown<'v> {
+    /// Returns the event with these versions; `None` if one of them is cold.
+    pub(super) fn of(version: &'v Version, previous: Option<&'v Version>) -> Option<Shown<'v>> {
+        let previous = match previous {
+            Some(previous) => Some(previous.encoded()?),
+            None => None,
+        };
+        Some(Shown { kind: version.kind(), version: version.encoded()?, previous })
+    }
+
+    /// Returns the event with these versions.
+    pub(super) fn of_resident(version: &'v Resident, previous: Option<&'v Resident>) -> Shown<'v> {
+        let previous = previous.map(Resident::encoded);
+        Shown { kind: version.kind(), version: version.encoded(), previous }
+    }
+
     fn encoded_len(&self) -> usize {
-        let len = |version: &Version| wire::field_len(version.encoded_len());
+        let len = |version: &[u8]| wire::field_len(version.len());
         wire::number_len(self.event_type()) + len(self.version) + self.previous.map_or(0, len)
     }
 
     fn encode(&self, buffer: &mut dyn BufMut) {
         wire::put_number(buffer, EVENT_TYPE, self.event_type());
-        wire::put_bytes(buffer, EVENT_KV, self.version.encoded().expect("nothing is evicted yet"));
+        wire::put_bytes(buffer, EVENT_KV, self.version);
         if let Some(previous) = self.previous {
-            wire::put_bytes(
-                buffer,
-                EVENT_PREV_KV,
-                previous.encoded().expect("nothing is evicted yet"),
-            );
+            wire::put_bytes(buffer, EVENT_PREV_KV, previous);
         }
     }
 
     fn event_type(&self) -> u64 {
-        match self.version.kind() {
+        match self.kind {
             Kind::Put => 0,
             Kind::Delete => 1,
         }
@@ -288,7 +300,7 @@ mod tests {
             transaction.commit();
             let version = &store.get(b"k").unwrap();
             let header = HEADER.at(version.mod_revision());
-            let message = messages(header, &[Shown { version, previous: None }], None).remove(0);
+            let message = messages(header, &[Shown::of(version, None).unwrap()], None).remove(0);
             let Some(waiting) = &mut outgoing else {
                 outgoing = Some(Outgoing::events(5, &message));
                 continue;
@@ -327,7 +339,7 @@ mod tests {
         let events = store.now().events(Revision::FIRST, &all, &limits).unwrap().events;
         let events: Vec<_> = events.into_iter().map(|event| event.version).collect();
         let shown: Vec<_> =
-            events.iter().map(|version| Shown { version, previous: events.first() }).collect();
+            events.iter().map(|version| Shown::of(version, events.first()).unwrap()).collect();
         for (divide_at, parts) in [(None, 1), (Some(100_000), 1), (Some(800), 4), (Some(1), 11)] {
             let messages = messages(HEADER, &shown, divide_at);
             assert_eq!(messages.len(), parts, "divided at {divide_at:?}");

@@ -8,14 +8,16 @@ use std::time::Duration;
 use etcd_api::Refusal;
 use etcd_api::etcdserverpb::watch_request::RequestUnion;
 use etcd_api::holdfast::LaggingWatcher;
-use member::{IntoRefusal, random};
+use member::{IntoRefusal, Reuse, random};
+use mvcc::Version;
 use parking_lot::Mutex;
 use store::{Access, Auth, Caller};
 use tokio::sync::Notify;
 use tokio::time::Instant;
+use tonic::Status;
 
 use super::arena::Key;
-use super::hub::{Counts, Hub, Limits, Moment, Stream, Work};
+use super::hub::{Counts, Hub, Limits, Load, Moment, Stream, Work};
 use super::outgoing::Outgoing;
 use crate::authentication::Sender;
 use crate::convert::Header;
@@ -65,6 +67,8 @@ struct State {
     auth: Auth,
     /// The tasks of streams that wait for messages.
     wakers: BTreeMap<Key<Stream>, Waker>,
+    /// Streams that must end, because a value for them cannot be read.
+    failed: BTreeMap<Key<Stream>, Status>,
     /// Whether the driver runs. It does while there are streams.
     is_driven: bool,
     /// Whether the member is stopping.
@@ -130,6 +134,7 @@ impl Shard {
             senders: BTreeMap::new(),
             auth: Auth::default(),
             wakers: BTreeMap::new(),
+            failed: BTreeMap::new(),
             is_driven: false,
             is_closed: false,
             reported: Counts::default(),
@@ -176,6 +181,7 @@ impl Shard {
         state.hub.close(stream);
         state.senders.remove(&stream);
         state.wakers.remove(&stream);
+        state.failed.remove(&stream);
         self.work.notify_one();
     }
 
@@ -233,8 +239,11 @@ impl Shard {
         checked.err().map(reason)
     }
 
-    /// Ends the watches whose clients have lost their permission.
-    fn check_again(&self, state: &mut State, auth: &Auth, now: &Moment<'_>) {
+    /// Ends the watches whose clients have lost their permission, if permissions have changed.
+    fn check_if_changed(&self, state: &mut State, auth: &Auth, now: &Moment<'_>) {
+        if state.auth.is_same_as(auth) {
+            return;
+        }
         let State { hub, senders, .. } = state;
         for (stream, sender) in senders {
             let refusal = |key: &[u8], range_end: &[u8]| self.refusal(auth, sender, key, range_end);
@@ -250,10 +259,13 @@ impl Shard {
         stream: Key<Stream>,
         into: &mut VecDeque<Outgoing>,
         context: &Context<'_>,
-    ) -> Poll<Result<(), Refusal>> {
+    ) -> Poll<Result<(), Status>> {
         self.with_state(|state, now| {
             if state.is_closed {
-                return Poll::Ready(Err(Refusal::Stopped));
+                return Poll::Ready(Err(Refusal::Stopped.into()));
+            }
+            if let Some(status) = state.failed.get(&stream) {
+                return Poll::Ready(Err(status.clone()));
             }
             state.hub.take(stream, into, now);
             if into.is_empty() {
@@ -317,16 +329,17 @@ impl Shard {
     }
 
     /// Does a limited amount of work. Returns `None` if there are no streams left.
-    fn turn(&self) -> Option<Turn> {
+    fn turn(self: &Arc<Shard>) -> Option<Turn> {
         let published = self.admission.handle().published();
         let now = Moment { view: &published.view, term: published.term.0 };
         let mut state = self.state.lock();
-        if !state.auth.is_same_as(&published.auth) {
-            self.check_again(&mut state, &published.auth, &now);
-        }
+        self.check_if_changed(&mut state, &published.auth, &now);
         let before = state.hub.answers_queued();
         let work = state.hub.turn(&now);
         let answers = state.hub.answers_queued() - before;
+        for (load, versions) in state.hub.drain_loads() {
+            tokio::spawn(Arc::clone(self).load(load, versions));
+        }
         state.hub.on_time(self.begun.elapsed(), &now);
         state.wake_ready();
         state.update_metrics(&self.metrics, &now);
@@ -335,6 +348,26 @@ impl Shard {
             return None;
         }
         Some(Turn { work, answers, next_tick: state.hub.next_tick() })
+    }
+
+    /// Reads the values that some watchers wait for.
+    async fn load(self: Arc<Shard>, load: Key<Load>, versions: Vec<Version>) {
+        let loaded = self.admission.handle().readers().load(versions, Reuse::Unlikely).await;
+        self.with_state(|state, now| match loaded {
+            Ok(versions) => {
+                // Permissions may have changed while the disk was read.
+                self.check_if_changed(state, &self.admission.handle().published().auth, now);
+                state.hub.on_loaded(load, &versions, now);
+            }
+            Err(status) => {
+                for stream in state.hub.on_unreadable(load) {
+                    state.failed.insert(stream, status.clone());
+                    state.wakers.remove(&stream).into_iter().for_each(Waker::wake);
+                }
+            }
+        });
+        // Progress requests and metrics may wait for this, even if no watcher is behind any more.
+        self.work.notify_one();
     }
 
     /// Ends all streams.

@@ -81,7 +81,9 @@ impl Stub {
             made.fetch_add(1, Ordering::Relaxed);
             (piece * PIECE_BYTES..).take(PIECE_BYTES).map(byte_at).collect()
         });
-        Piecewise::new(head.len() + value_len, [head.into()].into_iter().chain(pieces))
+        let len = head.len() + value_len;
+        let pieces = [head.into()].into_iter().chain(pieces).map(Ok);
+        Piecewise::new(len, futures_util::stream::iter(pieces), std::future::pending())
     }
 
     /// Waits until another call of `wait` has started.

@@ -9,14 +9,15 @@
 //! Small versions are copied into a piece. Large ones are sent from the store's memory. So a
 //! response needs the memory of one piece, however long it is.
 
+use std::borrow::Borrow;
 use std::collections::VecDeque;
-use std::vec;
+use std::task::{Poll, ready};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use etcd_api::Encode;
 use mvcc::Version;
 
-use super::{KeyForm, wire};
+use super::{KeyForm, Listing, Loaded, wire};
 
 /// Length of a piece, in bytes. It is exceeded if the last version in it is longer.
 const PIECE_BYTES: usize = 32 * 1024;
@@ -31,17 +32,49 @@ const SHARED_BYTES_MIN: usize = 8 * 1024;
 #[derive(Clone, Debug)]
 pub struct Parts {
     pub(super) frame: Vec<u8>,
-    lists: Vec<List<Vec<Version>>>,
+    lists: Vec<List>,
     lists_len: usize,
 }
 
 /// Versions to be inserted at a position of the frame, each as one field.
 #[derive(Clone, Debug)]
-struct List<V> {
+struct List {
     at: usize,
     tag: u8,
     form: KeyForm,
-    versions: V,
+    versions: Vec<Version>,
+}
+
+/// A version, and the form in which it is sent.
+#[derive(Clone, Debug)]
+pub struct Listed {
+    /// Which fields are sent.
+    pub form: KeyForm,
+    /// The version.
+    pub version: Version,
+}
+
+impl Listing for Vec<Listed> {
+    fn cold(&mut self) -> impl Iterator<Item = &mut Version> {
+        let cold = self.iter_mut().filter(|listed| listed.form.must_load(&listed.version));
+        cold.map(|listed| &mut listed.version)
+    }
+}
+
+impl Loaded<Vec<Listed>> {
+    /// Returns the versions one by one.
+    #[must_use]
+    pub fn into_each(self) -> Vec<Loaded<Listed>> {
+        self.0.into_iter().map(Loaded).collect()
+    }
+}
+
+impl Listing for Parts {
+    fn cold(&mut self) -> impl Iterator<Item = &mut Version> {
+        self.lists.iter_mut().flat_map(|List { form, versions, .. }| {
+            versions.iter_mut().filter(|version| form.must_load(version))
+        })
+    }
 }
 
 impl Parts {
@@ -49,10 +82,15 @@ impl Parts {
         Parts { frame: Vec::with_capacity(FRAME_BYTES), lists: Vec::new(), lists_len: 0 }
     }
 
-    /// Returns the number of versions in the response.
+    /// Returns the length of the encoded response, in bytes.
     #[must_use]
-    pub fn versions_len(&self) -> usize {
-        self.lists.iter().map(|list| list.versions.len()).sum()
+    pub fn encoded_len(&self) -> usize {
+        self.frame.len() + self.lists_len
+    }
+
+    /// Returns the versions in the response.
+    pub fn versions(&self) -> impl Iterator<Item = &Version> {
+        self.lists.iter().flat_map(|list| &list.versions)
     }
 
     /// Appends a field for each version.
@@ -64,117 +102,113 @@ impl Parts {
         self.lists.push(List { at: self.frame.len(), tag, form, versions });
     }
 
-    /// Encodes the response piece by piece.
-    #[must_use]
-    pub fn into_pieces(self) -> Pieces {
-        let lists = self.lists.into_iter().map(|List { at, tag, form, versions }| List {
-            at,
-            tag,
-            form,
-            versions: Versions::Held(versions.into_iter()),
-        });
-        Pieces { frame: self.frame, written: 0, lists: lists.collect(), shared: None }
+    /// Returns the encoder of the pieces, and the versions that it needs.
+    pub fn into_pieces(self) -> (Pieces, impl Iterator<Item = Listed> + Send) {
+        let gap = |list: &List| Gap { at: list.at, tag: list.tag, left: list.versions.len() };
+        let pieces = Pieces::new(self.frame, self.lists.iter().map(gap).collect());
+        let listed = |List { form, versions, .. }| {
+            versions.into_iter().map(move |version| Listed { form, version })
+        };
+        (pieces, self.lists.into_iter().flat_map(listed))
     }
 }
 
 /// Returns the total length of the fields with these versions, in bytes.
-pub fn fields_len<'v>(form: KeyForm, versions: impl IntoIterator<Item = &'v Version>) -> usize {
-    versions.into_iter().map(|version| wire::field_len(form.encoded_len(version))).sum()
+pub fn fields_len(form: KeyForm, versions: impl IntoIterator<Item: Borrow<Version>>) -> usize {
+    versions.into_iter().map(|version| wire::field_len(form.encoded_len(version.borrow()))).sum()
 }
 
-impl Encode for Parts {
+impl Encode for Loaded<Parts> {
     fn encoded_len(&self) -> usize {
-        self.frame.len() + self.lists_len
+        self.0.encoded_len()
     }
 
     fn encode(&self, buffer: &mut dyn BufMut) {
+        let Parts { frame, lists, lists_len: _ } = &self.0;
         let mut written = 0;
-        for list in &self.lists {
-            buffer.put_slice(&self.frame[written..list.at]);
+        for list in lists {
+            buffer.put_slice(&frame[written..list.at]);
             written = list.at;
             for version in &list.versions {
                 wire::put_field(buffer, list.tag, list.form.encoded_len(version));
                 list.form.encode(version, buffer);
             }
         }
-        buffer.put_slice(&self.frame[written..]);
+        buffer.put_slice(&frame[written..]);
     }
 }
 
-/// The encoded response as an iterator over pieces.
+/// Encodes a response piece by piece. It is given the versions when it needs them.
+#[derive(Debug)]
 pub struct Pieces {
     frame: Vec<u8>,
-    /// Length of the part of `frame` that is in earlier pieces.
+    /// Length of the part of `frame` that is in earlier pieces or in `piece`.
     written: usize,
     /// The remaining lists.
-    lists: VecDeque<List<Versions>>,
-    /// The next piece, if it is sent from the store's memory.
+    gaps: VecDeque<Gap>,
+    /// The piece that is being filled.
+    piece: BytesMut,
+    /// The next piece, if it is sent from the memory of its version.
     shared: Option<Bytes>,
 }
 
-/// The source of a list's versions.
-enum Versions {
-    /// A list in memory.
-    Held(vec::IntoIter<Version>),
-    /// A reader that fetches them when they are needed.
-    Fetched(Box<dyn Iterator<Item = Version> + Send>),
-}
-
-impl Iterator for Versions {
-    type Item = Version;
-
-    fn next(&mut self) -> Option<Version> {
-        match self {
-            Versions::Held(versions) => versions.next(),
-            Versions::Fetched(versions) => versions.next(),
-        }
-    }
+/// A position in the frame where versions are yet to be inserted.
+#[derive(Debug)]
+struct Gap {
+    at: usize,
+    tag: u8,
+    /// Number of these versions.
+    left: usize,
 }
 
 impl Pieces {
-    /// Encodes a response with one list, whose versions are fetched when they are needed. `before`
-    /// and `behind` are the fields around the list.
-    pub(super) fn fetched(
-        before: Vec<u8>,
-        list: (u8, KeyForm, Box<dyn Iterator<Item = Version> + Send>),
-        behind: &[u8],
-    ) -> Pieces {
-        let (tag, form, versions) = list;
-        let list = List { at: before.len(), tag, form, versions: Versions::Fetched(versions) };
-        let frame = [&before, behind].concat();
-        Pieces { frame, written: 0, lists: [list].into(), shared: None }
+    fn new(frame: Vec<u8>, gaps: VecDeque<Gap>) -> Pieces {
+        Pieces { frame, written: 0, gaps, piece: BytesMut::new(), shared: None }
     }
-}
 
-impl Iterator for Pieces {
-    type Item = Bytes;
+    /// Encodes a response with one list, given its tag and length. `before` and `behind` are the
+    /// fields around the list.
+    pub(super) fn of_list(before: &[u8], (tag, left): (u8, usize), behind: &[u8]) -> Pieces {
+        Pieces::new([before, behind].concat(), [Gap { at: before.len(), tag, left }].into())
+    }
 
-    fn next(&mut self) -> Option<Bytes> {
+    /// Returns the next piece; `None` after the last one. `next_version` returns the versions of all
+    /// lists in order.
+    ///
+    /// # Errors
+    ///
+    /// Those of `next_version`.
+    pub fn poll_next<E>(
+        &mut self,
+        mut next_version: impl FnMut() -> Poll<Result<Loaded<Listed>, E>>,
+    ) -> Poll<Option<Result<Bytes, E>>> {
         if let Some(shared) = self.shared.take() {
-            return Some(shared);
+            return Poll::Ready(Some(Ok(shared)));
         }
-        let mut piece = BytesMut::new();
+        let piece = &mut self.piece;
         while piece.len() < PIECE_BYTES {
-            let end = self.lists.front().map_or(self.frame.len(), |list| list.at);
+            let end = self.gaps.front().map_or(self.frame.len(), |gap| gap.at);
             piece.extend_from_slice(&self.frame[self.written..end]);
             self.written = end;
-            let Some(list) = self.lists.front_mut() else { break };
-            let Some(version) = list.versions.next() else {
-                self.lists.pop_front();
+            let Some(gap) = self.gaps.front_mut() else { break };
+            if gap.left == 0 {
+                self.gaps.pop_front();
                 continue;
-            };
+            }
+            let Loaded(Listed { form, version }) = ready!(next_version())?;
+            gap.left -= 1;
             if piece.capacity() < PIECE_BYTES {
                 piece.reserve(PIECE_BYTES + SHARED_BYTES_MIN);
             }
-            let len = list.form.encoded_len(&version);
-            wire::put_field(&mut piece, list.tag, len);
-            if len >= SHARED_BYTES_MIN && list.form.stored(&version).is_some() {
-                self.shared = Some(Bytes::from_owner(Stored { form: list.form, version }));
+            let len = form.encoded_len(&version);
+            wire::put_field(piece, gap.tag, len);
+            if len >= SHARED_BYTES_MIN && form.stored(&version).is_some() {
+                self.shared = Some(Bytes::from_owner(Stored { form, version }));
                 break;
             }
-            list.form.encode(&version, &mut piece);
+            form.encode(&version, piece);
         }
-        (!piece.is_empty()).then(|| piece.freeze())
+        Poll::Ready((!piece.is_empty()).then(|| Ok(std::mem::take(piece).freeze())))
     }
 }
 

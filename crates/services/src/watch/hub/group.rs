@@ -4,7 +4,7 @@ use mvcc::{EventFilter, KeyRange, Previous, Revision};
 
 use super::super::arena::Key;
 use super::super::index::{Index, Subscription};
-use super::super::outgoing::{Notice, Outgoing};
+use super::super::outgoing::{Message, Notice, Outgoing};
 use super::slice::Slice;
 use super::{Hub, Moment, Watcher, WatcherState, Work};
 use crate::convert::Header;
@@ -95,7 +95,7 @@ impl Hub {
         let header = Header { raft_term: now.term, ..self.origin }.at(upto);
         let mut steps = 1 + slice.len();
         for subscription in touched.drain(..) {
-            steps += self.deliver(at, subscription, &mut slice, header);
+            steps += self.deliver(at, subscription, &mut slice, header, now);
         }
         self.touched = touched;
         self.groups[at].position = next;
@@ -120,30 +120,22 @@ impl Hub {
         key: Key<Subscription>,
         slice: &mut Slice<'_>,
         header: Header,
+        now: &Moment<'_>,
     ) -> usize {
         let Group { id: _, position, index } = &self.groups[at];
         let (position, subscription) = (*position, index.subscription(key));
         let wish = subscription.interest.wish;
         let messages = slice.messages(header, &subscription.wanted, wish, self.limits.divide_at);
+        let Some(messages) = messages else { return self.begin_load(at, key, now) };
         let members_len = subscription.members.len();
         let mut without_room = Vec::new();
-        for member in &subscription.members {
-            let watcher = &mut self.watchers[*member];
-            let stream = &mut self.streams[watcher.stream];
+        for place in 0..members_len {
+            let member = self.groups[at].index.subscription(key).members[place];
+            let stream = &self.streams[self.watchers[member].stream];
             if self.limits.queue_bytes_max <= stream.queue_bytes() {
-                without_room.push(*member);
-                continue;
-            }
-            watcher.progress.on_event();
-            for message in &messages {
-                let bytes_max = self.limits.answer_bytes_max;
-                let is_new = stream.push_events(watcher.id, message, bytes_max, &mut watcher.last);
-                self.answers_queued += u64::from(is_new);
-                self.events_pending += message.events_len();
-            }
-            if !stream.is_ready {
-                stream.is_ready = true;
-                self.ready.push(watcher.stream);
+                without_room.push(member);
+            } else {
+                self.send_events(member, &messages);
             }
         }
         self.groups[at].index.forget(key);
@@ -154,7 +146,24 @@ impl Hub {
         members_len * messages.len()
     }
 
-    fn block(&mut self, key: Key<Watcher>, cursor: Revision) {
+    /// Queues events for a watcher.
+    pub(super) fn send_events(&mut self, key: Key<Watcher>, messages: &[Message]) {
+        let watcher = &mut self.watchers[key];
+        let stream = &mut self.streams[watcher.stream];
+        watcher.progress.on_event();
+        for message in messages {
+            let bytes_max = self.limits.answer_bytes_max;
+            let is_new = stream.push_events(watcher.id, message, bytes_max, &mut watcher.last);
+            self.answers_queued += u64::from(is_new);
+            self.events_pending += message.events_len();
+        }
+        if !stream.is_ready {
+            stream.is_ready = true;
+            self.ready.push(watcher.stream);
+        }
+    }
+
+    pub(super) fn block(&mut self, key: Key<Watcher>, cursor: Revision) {
         let watcher = &mut self.watchers[key];
         watcher.place = WatcherState::Blocked(cursor);
         self.streams[watcher.stream].block(key);

@@ -34,9 +34,11 @@ impl Hub {
         let all = (self.blocked_len > 0).then(|| self.watchers.keys()).into_iter().flatten();
         let blocked = all.filter_map(|watcher| match self.watchers[watcher].place {
             WatcherState::Blocked(next) => Some((watcher, behind(next))),
-            WatcherState::InGroup(..) | WatcherState::Waiting(_) => None,
+            WatcherState::InGroup(..) | WatcherState::Waiting(_) | WatcherState::Loading(_) => None,
         });
-        let mut found: Vec<_> = grouped.chain(waiting).chain(blocked).collect();
+        let loading = self.loading().map(|(watcher, next)| (watcher, behind(next)));
+        let loading = loading.filter(|(_, revisions)| REVISIONS_MIN <= *revisions);
+        let mut found: Vec<_> = grouped.chain(waiting).chain(blocked).chain(loading).collect();
         found.sort_unstable_by_key(|(_, revisions)| Reverse(*revisions));
         let lag = |(watcher, revisions)| {
             let super::Watcher { stream, interest, place, .. } = &self.watchers[watcher];

@@ -89,7 +89,7 @@ impl Hub {
                 let group = self.groups.iter().find(|other| other.id == group);
                 group.expect("the group of a watcher exists").position == now.next()
             }
-            WatcherState::Waiting(_) | WatcherState::Blocked(_) => false,
+            WatcherState::Waiting(_) | WatcherState::Blocked(_) | WatcherState::Loading(_) => false,
         }
     }
 

@@ -53,34 +53,34 @@ impl<'v> Slice<'v> {
     }
 
     /// Encodes the changes with these numbers, once for all subscriptions that want the same.
+    /// Returns `None` if a value is cold.
     pub(super) fn messages(
         &mut self,
         header: Header,
         wanted: &[u32],
         wish: Wish,
         divide_at: usize,
-    ) -> Vec<Message> {
+    ) -> Option<Vec<Message>> {
         let Wish { kinds: _, previous, parts } = wish;
         let is_same = |known: &&Known| {
             known.wanted == wanted && known.previous == previous && known.parts == parts
         };
         if let Some(known) = self.known.iter().find(is_same) {
-            return known.messages.clone();
+            return Some(known.messages.clone());
         }
-        let shown: Vec<_> = wanted.iter().map(|number| self.shown(*number, previous)).collect();
-        let divide_at = match parts {
-            Parts::Whole => None,
-            Parts::Divided => Some(divide_at),
-        };
-        let messages = messages(header, &shown, divide_at);
+        let mut shown = Vec::with_capacity(wanted.len());
+        for number in wanted {
+            shown.push(self.shown(*number, previous)?);
+        }
+        let messages = messages(header, &shown, parts.divide_at(divide_at));
         if self.known.len() < KNOWN_MAX {
             let (wanted, messages) = (wanted.to_vec(), messages.clone());
             self.known.push(Known { wanted, previous, parts, messages });
         }
-        messages
+        Some(messages)
     }
 
-    fn shown(&self, number: u32, previous: Previous) -> Shown<'_> {
+    fn shown(&self, number: u32, previous: Previous) -> Option<Shown<'_>> {
         let change = &self.changes[number as usize];
         let previous = match previous {
             Previous::Unwanted => None,
@@ -88,6 +88,6 @@ impl<'v> Slice<'v> {
                 change.previous.get_or_init(|| self.view.before(change.event)).as_ref()
             }
         };
-        Shown { version: &change.event.version, previous }
+        Shown::of(&change.event.version, previous)
     }
 }

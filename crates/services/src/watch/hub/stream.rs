@@ -20,6 +20,8 @@ pub(in super::super) struct Stream {
     queue: VecDeque<Outgoing>,
     /// Memory of the queue, in bytes.
     queue_bytes: usize,
+    /// Length of the events that are being loaded for the queue, in bytes.
+    pub(super) loading_bytes: usize,
     /// Number of events in the queue.
     events_len: usize,
     /// A counter. It changes when events can no longer be added to earlier responses.
@@ -46,6 +48,7 @@ impl Stream {
         Stream {
             queue: VecDeque::new(),
             queue_bytes: 0,
+            loading_bytes: 0,
             events_len: 0,
             epoch: 1,
             watches: BTreeMap::new(),
@@ -106,6 +109,11 @@ impl Stream {
     /// Returns the memory of the queue, in bytes.
     pub(super) fn queue_bytes(&self) -> usize {
         self.queue_bytes
+    }
+
+    /// Returns the memory of the queue together with the events that are being loaded, in bytes.
+    pub(super) fn promised_bytes(&self) -> usize {
+        self.queue_bytes + self.loading_bytes
     }
 
     /// Queues a response without events. Later events are not added to responses before it.

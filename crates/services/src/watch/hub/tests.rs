@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use etcd_api::Encode;
 use etcd_api::etcdserverpb::WatchResponse;
 use etcd_api::mvccpb::{Event, KeyValue};
-use mvcc::{KeyRange, Kind, Progress as Compaction, Store, Version};
+use mvcc::{KeyRange, Kind, Progress as Compaction, Resident, Store, Version};
 use prost::Message;
 
 use super::*;
+use crate::tests::evicted::Segments;
 
 const ORIGIN: Header = Header { cluster_id: 1, member_id: 2, revision: 0, raft_term: 0 };
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -60,6 +61,10 @@ struct Client {
 struct World {
     rng: Rng,
     store: Store,
+    /// `None` if no value is ever evicted.
+    segments: Option<Segments>,
+    /// Loads that the disk has not answered yet.
+    loads: Vec<(Key<Load>, Vec<Version>)>,
     history: Vec<Written>,
     hub: Hub,
     time: Duration,
@@ -96,12 +101,19 @@ impl World {
                 bytes_max: rng.pick(&[1, 500, 1 << 17]),
                 changes_max: changes,
             },
+            load: EventLimits {
+                events_max: rng.pick(&[1, 512]),
+                bytes_max: rng.pick(&[1, 1 << 19]),
+                changes_max: changes * rng.pick(&[1, 8]),
+            },
             turn_steps: rng.pick(&[1, 10, 2_000]),
             groups_max: rng.pick(&[1, 2, 8]),
             near_revisions: rng.pick(&[0, 5, 1_000]),
         };
         World {
             hub: Hub::new(ORIGIN, limits, seed),
+            segments: rng.one_in(2).then(Segments::default),
+            loads: Vec::new(),
             rng,
             store: Store::new(),
             history: Vec::new(),
@@ -116,7 +128,7 @@ impl World {
     }
 
     fn step(&mut self) {
-        match self.rng.below(24) {
+        match self.rng.below(28) {
             0..6 => self.write(),
             6..10 => {
                 self.with_hub(Hub::turn);
@@ -140,6 +152,8 @@ impl World {
                 self.with_hub(|hub, now| hub.on_time(time, now));
             }
             22 => self.come_and_go(),
+            23 => self.evict(),
+            24..27 => self.answer_load(),
             _ => self.compact(),
         }
         let Hub { groups, waiting, blocked_len, .. } = &self.hub;
@@ -191,6 +205,23 @@ impl World {
                 let previous = before[version.key()].clone();
                 self.history.push(Written { version, previous });
             }
+        }
+    }
+
+    fn evict(&mut self) {
+        if let Some(segments) = &mut self.segments {
+            segments.evict(&mut self.store);
+        }
+    }
+
+    /// Answers any one of the loads.
+    fn answer_load(&mut self) {
+        self.loads.extend(self.hub.drain_loads());
+        if !self.loads.is_empty() {
+            let (load, versions) = self.loads.swap_remove(self.rng.0.usize(..self.loads.len()));
+            let versions = Resident::load_all(versions).unwrap();
+            self.with_hub(|hub, now| hub.on_loaded(load, &versions, now));
+            self.meet("loaded");
         }
     }
 
@@ -387,7 +418,8 @@ impl World {
     fn settle(&mut self) {
         for _ in 0..100_000 {
             let work = self.with_hub(Hub::turn);
-            let mut is_quiet = self.hub.drain_ready().next().is_none();
+            self.answer_load();
+            let mut is_quiet = self.hub.drain_ready().next().is_none() && self.loads.is_empty();
             for at in 0..self.clients.len() {
                 is_quiet &= self.clients[at].received.is_empty();
                 self.read_all(at);
@@ -486,7 +518,7 @@ fn every_watcher_is_told_what_a_filter_over_the_history_tells() {
         }
     }
     println!("{met:?}");
-    let situations = ["events", "fragment", "progress", "refused", "compacted"];
+    let situations = ["events", "fragment", "progress", "refused", "compacted", "loaded"];
     for what in situations.into_iter().chain(["groups", "waiting", "blocked"]) {
         assert!(met.contains_key(what), "the situation {what} never occurred");
     }
@@ -520,4 +552,48 @@ fn watcher_notices_a_compaction_only_when_what_it_wants_is_gone() {
     let now = Moment { view: &view, term: 1 };
     assert_eq!(hub.turn(&now), Work::Done);
     assert_eq!((hub.counts(&now).events_pending, hub.counts(&now).compacted_away), (3, 1));
+}
+
+#[test]
+fn watcher_that_waits_for_the_disk_delays_no_other_and_keeps_its_previous_version() {
+    let (mut store, mut segments) = (Store::new(), Segments::default());
+    let put = |store: &mut Store, value: &[u8]| {
+        let mut transaction = store.write();
+        transaction.put(b"a", value, None);
+        transaction.commit()
+    };
+    put(&mut store, b"old");
+    segments.evict(&mut store);
+    let mut hub = Hub::new(Header::default(), Limits::new(1 << 20), 1);
+    let [cold, other] = [true, false].map(|prev_kv| {
+        let request = WatchCreateRequest { key: "a".into(), prev_kv, ..Default::default() };
+        let (stream, now) =
+            (hub.open(Duration::ZERO, INTERVAL), Moment { view: store.now(), term: 1 });
+        hub.create(stream, &request, Duration::ZERO, &now);
+        hub.take(stream, &mut VecDeque::new(), &now);
+        stream
+    });
+    let take = |hub: &mut Hub, store: &Store, stream| {
+        let mut taken = VecDeque::new();
+        hub.take(stream, &mut taken, &Moment { view: store.now(), term: 1 });
+        let mut bytes = Vec::new();
+        taken.iter().for_each(|outgoing| outgoing.encode(&mut bytes));
+        (taken.len(), WatchResponse::decode(&*bytes).unwrap().events)
+    };
+    let revision = put(&mut store, b"new");
+    hub.turn(&Moment { view: store.now(), term: 1 });
+    hub.progress(cold, &Moment { view: store.now(), term: 1 });
+    assert_eq!(take(&mut hub, &store, other).1.len(), 1);
+    assert_eq!(take(&mut hub, &store, cold).0, 0);
+
+    store.compact(revision).unwrap();
+    store.compact_step(std::num::NonZeroUsize::MAX);
+    segments.evict(&mut store);
+    let (load, versions) = hub.drain_loads().next().unwrap();
+    hub.on_loaded(
+        load,
+        &Resident::load_all(versions).unwrap(),
+        &Moment { view: store.now(), term: 1 },
+    );
+    assert_eq!(take(&mut hub, &store, cold).1[0].prev_kv.as_ref().unwrap().value, "old");
 }

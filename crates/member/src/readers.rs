@@ -1,0 +1,150 @@
+//! The threads that read cold values from the disk, so that no event loop waits for it.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use mvcc::{Resident, Unreadable, Version};
+use replica::Unavailable;
+use tokio::sync::Semaphore;
+use tokio::task::{JoinHandle, spawn_blocking};
+use tonic::Status;
+
+use crate::counters::ColdMetrics;
+use crate::refusal::refused;
+
+/// Number of threads in each of the two pools. A network disk that answers in a millisecond needs
+/// about ten to deliver 10,000 reads a second.
+const THREADS_MAX: usize = 16;
+
+/// Number of threads among which one batch is divided.
+const SHARES_MAX: usize = 8;
+
+/// Number of values that are worth a thread of their own.
+const SHARE_LEN_MIN: usize = 4;
+
+/// Whether the values of a read are likely to be read again soon.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reuse {
+    /// Yes, as with a get of a single key. The store keeps them in memory.
+    Likely,
+    /// No, as with a list or a watch, which would only displace the values that are in use.
+    Unlikely,
+}
+
+/// Runs reads on a limited number of blocking threads. Clones share the threads.
+#[derive(Clone, Debug)]
+pub struct Readers {
+    /// Threads for single values, which never wait behind the batches of lists.
+    singles: Arc<Semaphore>,
+    batches: Arc<Semaphore>,
+    metrics: Arc<ColdMetrics>,
+}
+
+impl Default for Readers {
+    fn default() -> Readers {
+        let [singles, batches] = [(); 2].map(|()| Arc::new(Semaphore::new(THREADS_MAX)));
+        Readers { singles, batches, metrics: Arc::default() }
+    }
+}
+
+impl Readers {
+    /// Returns the metrics of the reads.
+    #[must_use]
+    pub fn metrics(&self) -> &ColdMetrics {
+        &self.metrics
+    }
+
+    /// Runs work that waits for the disk for a few values.
+    ///
+    /// # Errors
+    ///
+    /// Only if the member stops.
+    pub async fn run<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        start(&self.singles, work).await?.await.map_err(|_| Unavailable::Stopped)
+    }
+
+    /// Returns the versions with their values, in the same order.
+    ///
+    /// # Errors
+    ///
+    /// As [`Readers::load_in_place`].
+    pub async fn load(
+        &self,
+        mut versions: Vec<Version>,
+        reuse: Reuse,
+    ) -> Result<Vec<Resident>, Status> {
+        self.load_in_place(versions.iter_mut().collect(), reuse).await?;
+        // None is cold any more, so this does not wait.
+        Resident::load_all(versions).map_err(refused)
+    }
+
+    /// Returns one version with its value, which the store keeps.
+    ///
+    /// # Errors
+    ///
+    /// As [`Readers::load_in_place`].
+    pub async fn load_one(&self, mut version: Version) -> Result<Resident, Status> {
+        self.load_in_place(vec![&mut version], Reuse::Likely).await?;
+        // It is not cold any more, so this does not wait.
+        version.load().map_err(refused)
+    }
+
+    /// Replaces the cold versions by resident ones.
+    ///
+    /// # Errors
+    ///
+    /// `UNAVAILABLE`, if a value cannot be read or the member stops.
+    pub async fn load_in_place(
+        &self,
+        mut versions: Vec<&mut Version>,
+        reuse: Reuse,
+    ) -> Result<(), Status> {
+        versions.retain(|version| version.is_cold());
+        if versions.is_empty() {
+            return Ok(());
+        }
+        let begun = Instant::now();
+        // Neighbors in a file go to the same thread, which reads them together.
+        versions.sort_by_cached_key(|version| version.change());
+        let pool = if versions.len() == 1 { &self.singles } else { &self.batches };
+        let share_len = versions.len().div_ceil(SHARES_MAX).max(SHARE_LEN_MIN);
+        let mut started = Vec::new();
+        for share in versions.chunks_mut(share_len) {
+            let cold: Vec<Version> = share.iter().map(|version| Version::clone(version)).collect();
+            started.push((share, start(pool, move || read(cold, reuse)).await.map_err(refused)?));
+        }
+        for (share, thread) in started {
+            let loaded = thread.await.map_err(|_| refused(Unavailable::Stopped))?;
+            let loaded = loaded.inspect_err(|_| self.metrics.on_failure()).map_err(refused)?;
+            for (place, version) in share.iter_mut().zip(loaded) {
+                **place = version.into();
+            }
+        }
+        let bytes = versions.iter().map(|version| version.encoded_len()).sum();
+        self.metrics.on_read(versions.len(), bytes, begun.elapsed());
+        Ok(())
+    }
+}
+
+/// Starts work as soon as the pool has a free thread.
+async fn start<T: Send + 'static>(
+    pool: &Arc<Semaphore>,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<JoinHandle<T>, Unavailable> {
+    let permit = Arc::clone(pool).acquire_owned().await.map_err(|_| Unavailable::Stopped)?;
+    Ok(spawn_blocking(move || {
+        // The thread is in use even if the caller disconnects.
+        let _permit = permit;
+        work()
+    }))
+}
+
+fn read(versions: Vec<Version>, reuse: Reuse) -> Result<Vec<Resident>, Unreadable> {
+    match reuse {
+        Reuse::Likely => versions.iter().map(Version::load_and_keep).collect(),
+        Reuse::Unlikely => Resident::load_all(versions),
+    }
+}
