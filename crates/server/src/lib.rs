@@ -11,6 +11,7 @@
 //! | --- | --- |
 //! | `run` | Starts a member, runs it, and shuts it down. Read it first. |
 //! | `start` | Opens the data directory, or founds or joins a cluster. |
+//! | `budget` | Chooses how much memory the store may use. |
 //! | `bootstrap` | Computes the IDs of members and clusters, as etcd does. |
 //! | `admission` | The service through which the operator founds, extends and recovers a cluster. |
 //! | `recovery` | Makes a new cluster of a member whose cluster has lost its quorum. |
@@ -25,6 +26,7 @@
 
 mod admission;
 mod bootstrap;
+mod budget;
 mod cleanup;
 mod cli;
 mod health;

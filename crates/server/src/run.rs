@@ -35,6 +35,7 @@ use transport::spans::Spans;
 use transport::{self, Routes, Shards, descriptors};
 
 use crate::admission::{Admitted, Decisions};
+use crate::budget::Budget;
 use crate::health::MemberHealth;
 use crate::metrics_page::Metrics;
 use crate::parts::Parts;
@@ -75,6 +76,7 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     descriptors::raise_limit();
     // This must come before the first write to the directory.
     layout::refuse_foreign_data(&config)?;
+    Budget::of(&config).log();
     let metrics = Arc::new(Metrics::new(&config));
     let tls = TlsFactory::new(&config).context("cannot set up TLS")?;
     let spans = config.spans.as_ref().map(Spans::start).transpose()?.map(Arc::new);

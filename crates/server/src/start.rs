@@ -17,7 +17,7 @@ use etcd_api::holdfast::admission_server::AdmissionServer;
 use member::peer::{Host, Incarnations};
 use member::{Address, random};
 use raft::ReadConfirmation;
-use replica::{EXECUTED_KEYS_MAX, Options, Replica};
+use replica::{EXECUTED_KEYS_MAX, Options, Replica, Storage, StorageFormat};
 use settings::{ClusterStart, Config, Durability, Url};
 use tls::TlsFactory;
 use tokio::sync::watch;
@@ -26,6 +26,7 @@ use transport::addresses::{self, client_listeners};
 use transport::pages::Pages;
 use transport::{Routes, Shards};
 
+use crate::budget::Budget;
 use crate::metrics_page::Metrics;
 use crate::recovery::{self, force_new_cluster};
 use crate::{admission, layout};
@@ -163,13 +164,22 @@ fn options(config: &Config, dir: &Path, member_id: u64) -> Options {
         tick_millis,
         segment_bytes: segment_bytes(command_bytes_max),
         snapshot_log_bytes_min: config.storage.snapshot_log_bytes_min,
-        storage: replica::Storage::new(None, usize::MAX, tick_millis),
+        storage: storage(config, tick_millis),
         executed_keys_max: EXECUTED_KEYS_MAX,
         command_bytes_max,
         quota_bytes: Some(config.limits.quota_bytes).filter(|bytes| *bytes > 0),
         strict_reconfiguration: config.cluster.strict_reconfiguration,
         learners_max: config.cluster.learners_max,
     }
+}
+
+fn storage(config: &Config, tick_millis: u32) -> Storage {
+    let format = config.storage.format.map(|format| match format {
+        settings::StorageFormat::Segments => StorageFormat::Segments,
+        settings::StorageFormat::Snapshots => StorageFormat::Snapshots,
+    });
+    let memory_bytes = usize::try_from(Budget::of(config).bytes).unwrap_or(usize::MAX);
+    Storage::new(format, memory_bytes, tick_millis)
 }
 
 /// Largest size of a preallocated log segment, in bytes. A larger command gets a segment of its

@@ -10,30 +10,17 @@ use crate::notice::Notice;
 use crate::values::{Origin, Settings, default};
 use crate::{
     AllowList, AuthConfig, AutoCompaction, BackupConfig, CertificateFiles, ClientThreads,
-    ClusterConfig, ClusterStart, Config, Durability, FeatureGates, FollowConfig, HttpSecurity,
-    InitialCluster, Limits, LogConfig, LogFormat, LogLevel, LogOutput, MemberUrls, MetricsDetail,
-    SocketOptions, SpansConfig, StorageConfig, Timing, TlsConfig, TlsPolicy, TlsVersion, TokenKind,
-    WarningThresholds,
+    ClusterConfig, ClusterStart, Config, FeatureGates, FollowConfig, HttpSecurity, InitialCluster,
+    Limits, LogConfig, LogFormat, LogLevel, LogOutput, MemberUrls, MetricsDetail,
+    QUOTA_BYTES_DEFAULT, SocketOptions, SpansConfig, StorageConfig, Timing, TlsConfig, TlsPolicy,
+    TlsVersion, TokenKind, WarningThresholds,
 };
-
-/// Quota for `--quota-backend-bytes 0`.
-const QUOTA_BYTES_DEFAULT: u64 = 2 << 30;
 
 /// Shortest interval between pings of an idle client, as in gRPC for Go.
 const KEEPALIVE_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// Shortest interval between progress notifications, as in etcd.
 const PROGRESS_INTERVAL_MIN: Duration = Duration::from_millis(100);
-
-/// Default of `--snapshot-count`.
-const SNAPSHOT_COUNT_DEFAULT: u64 = 10_000;
-
-/// Minimum size of the log before a snapshot is taken, in bytes, unless `--snapshot-count` asks for
-/// less.
-const CHECKPOINT_LOG_BYTES_MIN: u64 = 64 << 20;
-
-/// Assumed size of a log entry in bytes, to convert `--snapshot-count` to a log size.
-const ENTRY_BYTES: u64 = 256;
 
 /// The costs that bcrypt supports, and etcd's default.
 const BCRYPT_COSTS: std::ops::RangeInclusive<u32> = 4..=31;
@@ -75,7 +62,7 @@ pub(crate) fn config(
         },
         limits: limits(settings),
         client_threads: ClientThreads::of(settings)?,
-        storage: storage(settings),
+        storage: StorageConfig::of(settings)?,
         client_tls: without_unverifiable_client_auth("", client_tls(settings)?, notices),
         peer_tls: without_unverifiable_client_auth("peer-", peer_tls(settings)?, notices),
         tls_policy: tls_policy(settings),
@@ -232,23 +219,6 @@ fn limits(settings: &Settings) -> Limits {
             .duration_unless_zero("grpc-keepalive-interval")
             .map(|interval| interval.max(KEEPALIVE_INTERVAL_MIN)),
         keepalive_timeout: settings.duration_unless_zero("grpc-keepalive-timeout"),
-    }
-}
-
-fn storage(settings: &Settings) -> StorageConfig {
-    let snapshot_count: u64 = settings.number("snapshot-count");
-    StorageConfig {
-        durability: if settings.switch("unsafe-no-fsync") {
-            Durability::Unsafe
-        } else {
-            Durability::Synced
-        },
-        // 10000 is the default, also if it is set explicitly, and means that we choose.
-        snapshot_log_bytes_min: match snapshot_count {
-            1..SNAPSHOT_COUNT_DEFAULT => snapshot_count * ENTRY_BYTES,
-            0 | SNAPSHOT_COUNT_DEFAULT.. => CHECKPOINT_LOG_BYTES_MIN,
-        },
-        catch_up_entries: settings.number("snapshot-catchup-entries"),
     }
 }
 

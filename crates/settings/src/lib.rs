@@ -33,6 +33,7 @@ mod location;
 mod nearest;
 mod notice;
 pub mod secret;
+mod storage;
 mod table;
 mod threads;
 mod url;
@@ -55,6 +56,7 @@ pub use follow::FollowConfig;
 pub use help::{ETCD_VERSION, print_help, print_version};
 pub use location::Location;
 pub use notice::{Notice, Weight};
+pub use storage::{Durability, QUOTA_BYTES_DEFAULT, StorageConfig, StorageFormat};
 pub use threads::ClientThreads;
 pub use url::{Scheme, Url, UrlError, joined};
 
@@ -252,27 +254,6 @@ pub struct Limits {
     pub keepalive_interval: Option<Duration>,
     /// Time that a client has to answer a ping; `None` for no limit.
     pub keepalive_timeout: Option<Duration>,
-}
-
-/// Settings of log and snapshot files.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StorageConfig {
-    /// Whether writes are synced to disk before they are acknowledged.
-    pub durability: Durability,
-    /// Minimum size of the log since the last snapshot, in bytes, before the next snapshot is
-    /// taken.
-    pub snapshot_log_bytes_min: u64,
-    /// Number of log entries to keep before the latest snapshot.
-    pub catch_up_entries: u64,
-}
-
-/// Whether writes are synced to disk before they are acknowledged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Durability {
-    /// Writes are synced.
-    Synced,
-    /// Writes are not synced: a crash of the machine loses acknowledged writes.
-    Unsafe,
 }
 
 /// TLS for clients, or for other members.

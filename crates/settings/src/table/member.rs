@@ -87,6 +87,23 @@ pub(super) const MEMBER: &[Flag] = &[
          means no limit.",
     ),
     flag(
+        "memory-budget-bytes",
+        Kind::Number(0, i64::MAX as u64),
+        "0",
+        "Memory for the index and for values, in bytes; further values are read from the disk. 0 \
+         means half of the container's memory limit, or without a limit 4 GiB, but at most half \
+         of the machine's memory. Needs the storage format segments. Holdfast only.",
+    ),
+    flag(
+        "storage-format",
+        Kind::Choice(&["segments", "snapshots", ""]),
+        "",
+        "Format of the data: segments, or snapshots, with which everything must fit into memory. \
+         If it is not set, new clusters use segments, existing members keep their format, and a \
+         member that joins takes the leader's. Releases without this flag cannot read segments. \
+         Holdfast only.",
+    ),
+    flag(
         "backend-bbolt-freelist-type",
         Kind::Choice(&["map", "array", ""]),
         "map",

@@ -170,7 +170,9 @@ const OTHERS: &[&str] = &[
     "follow-user",
     "join",
     "leader-lease-reads",
+    "memory-budget-bytes",
     "operator-token-file",
+    "storage-format",
     "ui",
 ];
 

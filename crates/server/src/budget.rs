@@ -1,0 +1,165 @@
+//! Chooses the budget of memory for the store, from the flag or from the limits of the process.
+
+use std::fs;
+use std::path::Path;
+use std::sync::LazyLock;
+
+use settings::{Config, QUOTA_BYTES_DEFAULT};
+use tracing::{info, warn};
+
+/// The budget without a limit: live data of the default quota stays resident, with its history.
+const BYTES_DEFAULT: u64 = 2 * QUOTA_BYTES_DEFAULT;
+
+static LIMITS: LazyLock<Limits> =
+    LazyLock::new(|| Limits::read(&|path| fs::read_to_string(path).ok()));
+
+/// Reads a file of the kernel; `None` if that fails.
+type Read<'r> = &'r dyn Fn(&Path) -> Option<String>;
+
+/// The memory for index and values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Budget {
+    pub(crate) bytes: u64,
+    /// Why it has this size.
+    source: &'static str,
+}
+
+/// The memory that the process can have, in bytes, as far as it is known.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Limits {
+    /// Only if it is below the machine's.
+    cgroup: Option<u64>,
+    machine: Option<u64>,
+}
+
+impl Budget {
+    /// Returns the budget of this process.
+    pub(crate) fn of(config: &Config) -> Budget {
+        Budget::choose(config.storage.memory_bytes.map(|bytes| bytes as u64), *LIMITS)
+    }
+
+    fn choose(given: Option<u64>, limits: Limits) -> Budget {
+        let (bytes, source) = match (given, limits.cgroup, limits.machine) {
+            (Some(given), _, _) => (given, "--memory-budget-bytes"),
+            (None, Some(limit), _) => (limit / 2, "half of the container's memory limit"),
+            (None, None, Some(machine)) if machine / 2 < BYTES_DEFAULT => {
+                (machine / 2, "half of the machine's memory")
+            }
+            (None, None, _) => (BYTES_DEFAULT, "the default without a memory limit"),
+        };
+        Budget { bytes, source }
+    }
+
+    /// Logs the budget, and warns if the process cannot have that much.
+    pub(crate) fn log(self) {
+        let Budget { bytes, source } = self;
+        info!(bytes, source, "chose the memory budget");
+        if let Some(limit_bytes) = LIMITS.cgroup.or(LIMITS.machine).filter(|limit| *limit <= bytes)
+        {
+            warn!(
+                bytes,
+                limit_bytes,
+                "the memory budget is not below the memory that the process can have: lower \
+                 --memory-budget-bytes to about half of it"
+            );
+        }
+    }
+}
+
+impl Limits {
+    fn read(read: Read<'_>) -> Limits {
+        let machine = read(Path::new("/proc/meminfo")).and_then(|text| {
+            let total = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
+            total.trim().strip_suffix(" kB")?.parse::<u64>().ok()?.checked_mul(1024)
+        });
+        // Version 1 writes "no limit" as a number just below 2^63.
+        let binds = |limit: &u64| *limit < machine.unwrap_or(1 << 62);
+        Limits { cgroup: cgroup_limit(read).filter(binds), machine }
+    }
+}
+
+/// Returns the lowest limit of the process's cgroup and of its visible ancestors, in either version
+/// of cgroups. See the kernel's `admin-guide/cgroup-v2.rst` and `admin-guide/cgroup-v1/memory.rst`.
+fn cgroup_limit(read: Read<'_>) -> Option<u64> {
+    let groups = read(Path::new("/proc/self/cgroup"))?;
+    let mounts = read(Path::new("/proc/self/mountinfo"))?;
+    let has_memory = |list: &str| list.split(',').any(|name| name == "memory");
+    // Each line is `ID:CONTROLLERS:PATH`. That of version 2 has no controllers.
+    let group = |is_wanted: &dyn Fn(&str) -> bool| {
+        let mut lines = groups.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
+        lines.find(|(controllers, _)| is_wanted(controllers)).map(|(_, path)| Path::new(path))
+    };
+    // Each line is `ID PARENT DEVICE ROOT MOUNT_POINT … - TYPE SOURCE OPTIONS`.
+    let limit_of_mount = |line: &str| {
+        let (mount, file_system) = line.split_once(" - ")?;
+        let [_, _, _, root, point, ..] = mount.split(' ').collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        let (group, file) = match file_system.split(' ').collect::<Vec<_>>()[..] {
+            ["cgroup2", ..] => (group(&str::is_empty)?, "memory.max"),
+            ["cgroup", _, options] if has_memory(options) => {
+                (group(&has_memory)?, "memory.limit_in_bytes")
+            }
+            _ => return None,
+        };
+        // A container often has only its own part of the hierarchy mounted.
+        let directories = group.strip_prefix(root).ok()?.ancestors();
+        let texts = directories.filter_map(|below| read(&Path::new(point).join(below).join(file)));
+        // Version 2 writes "no limit" as `max`.
+        texts.filter_map(|text| text.trim().parse::<u64>().ok()).min()
+    };
+    mounts.lines().filter_map(limit_of_mount).min()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const GIB: u64 = 1 << 30;
+    const V2: &str = "30 25 0:26 / /c rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate";
+
+    fn limit(groups: &str, mounts: &str, files: &[(&str, &str)]) -> Option<u64> {
+        let meminfo = ("/proc/meminfo", "MemTotal:       16777216 kB\nMemFree: 1 kB\n");
+        let known = [("/proc/self/cgroup", groups), ("/proc/self/mountinfo", mounts), meminfo];
+        let limits = Limits::read(&|path| {
+            let file = known.iter().chain(files).find(|(name, _)| Path::new(name) == path);
+            file.map(|(_, text)| format!("{text}\n"))
+        });
+        assert_eq!(limits.machine, Some(16 * GIB));
+        limits.cgroup
+    }
+
+    #[test]
+    fn limit_is_the_lowest_of_the_cgroup_and_its_ancestors() {
+        assert_eq!(limit("0::/", V2, &[("/c/memory.max", "3000")]), Some(3000));
+        assert_eq!(limit("0::/", V2, &[("/c/memory.max", "max")]), None);
+        let files = [
+            ("/c/a/memory.max", "5000"),
+            ("/c/a/b:1/memory.max", "4000"),
+            ("/c/a/b:1/c/memory.max", "max"),
+            ("/c/a/other/memory.max", "1"),
+        ];
+        assert_eq!(limit("0::/a/b:1/c", V2, &files), Some(4000));
+        assert_eq!(limit("", "nonsense - cgroup2", &files), None);
+    }
+
+    #[test]
+    fn limit_of_version_1_is_found_in_the_part_that_is_mounted() {
+        let groups = "5:cpu,cpuacct:/other\n4:memory:/pods/p\n0::/";
+        let mounts = format!("{V2}\n40 36 0:36 /pods/p /m ro - cgroup cgroup rw,memory");
+        assert_eq!(limit(groups, &mounts, &[("/m/memory.limit_in_bytes", "4096")]), Some(4096));
+        let unlimited = [("/m/memory.limit_in_bytes", "9223372036854771712")];
+        assert_eq!(limit(groups, &mounts, &unlimited), None);
+    }
+
+    #[test]
+    fn budget_follows_the_flag_then_the_container_then_the_machine() {
+        let bytes =
+            |given, cgroup, machine| Budget::choose(given, Limits { cgroup, machine }).bytes;
+        assert_eq!(bytes(Some(7), Some(GIB), Some(2 * GIB)), 7);
+        assert_eq!(bytes(None, Some(20 * GIB), Some(64 * GIB)), 10 * GIB);
+        assert_eq!(bytes(None, None, Some(64 * GIB)), 4 * GIB);
+        assert_eq!(bytes(None, None, Some(2 * GIB)), GIB);
+        assert_eq!(bytes(None, None, None), 4 * GIB);
+    }
+}
