@@ -169,6 +169,11 @@ impl SimDisk {
         self.state().files.take_away(path);
     }
 
+    /// Flips a bit in a file, also for those who have it open. Does not count as a call.
+    pub fn flip(&self, path: &Path, bit: u64) {
+        self.state().files.flip(path, bit);
+    }
+
     /// Flips one random bit in one random file, and returns the path and the number of the bit.
     /// Returns `None` if there is no data.
     pub fn rot(&self) -> Option<(PathBuf, u64)> {

@@ -159,6 +159,38 @@ fn writes(store: &mut Store, keys: u64) {
     }
 }
 
+/// Updates keys as Kubernetes does: a comparison, a put, one watcher with previous versions, a view
+/// for every 16 writes, and compaction. Of 13 updates, 10 renew the lease of one of a tenth of the
+/// keys in turn, and the others go to any key.
+fn updates(keys: u64) {
+    const UPDATES: u64 = 400_000;
+    let value = [b'v'; 3000];
+    let filter = EventFilter { keys: KeyRange::all(), kind: None, previous: Previous::Wanted };
+    let limits = EventLimits { events_max: 100, bytes_max: usize::MAX, changes_max: usize::MAX };
+    let (mut store, order) = (Store::new(), shuffled(keys / 10));
+    let mut leases = order.iter().cycle();
+    (0..keys).for_each(|number| put(&mut store, number));
+    store.drop_history();
+    let mut view = store.view();
+    measure("store: update as Kubernetes does", UPDATES, |rng| {
+        for at in 1..=UPDATES {
+            let (key, len) = match leases.next().filter(|_| at % 13 < 10) {
+                Some(lease) => (key(*lease), 500),
+                None => (key(rng.u64(..keys)), rng.usize(500..value.len())),
+            };
+            black_box(store.meta(&key).map(|meta| meta.mod_revision()));
+            store.write().put(&key, &value[..len], None);
+            if at % 16 == 0 {
+                let next = std::mem::replace(&mut view, store.view()).revision().next();
+                black_box(view.events(next, &filter, &limits).expect("it is not compacted"));
+            }
+        }
+        // Without the hash of the compaction, which a member computes on another thread.
+        store.drop_history();
+        view = store.view();
+    });
+}
+
 /// Deletes all keys and compacts the history.
 fn deletion(keys: u64) {
     let mut store = Store::new();
@@ -289,5 +321,6 @@ fn main() {
     history(&mut store, keys);
     snapshot(&store, keys);
     drop(store);
+    updates(keys);
     deletion(keys);
 }

@@ -1,34 +1,36 @@
-//! A multi-version key-value store in memory, with etcd's semantics: revisions, reads at any
-//! revision that is not compacted, watches, compaction, snapshots.
+//! A multi-version key-value store with etcd's semantics: revisions, reads at any revision that is
+//! not compacted, watches, compaction, snapshots. Its index is in memory. Its values are in memory,
+//! in segments on a disk, or both.
 //!
-//! A [`Store`] has one owner, which writes transactions one after the other. A [`View`] is an
-//! immutable copy of the store at one moment. It costs a few pointers and can be read on any
-//! thread.
+//! A [`Store`] has one owner, which writes transactions one after the other. A [`View`] shows the
+//! store at one moment. It costs a few pointers and can be read on any thread.
 //!
 //! ```text
-//!   write ─► Transaction ─► Commit (revision, events)         compact, compact_step
-//!                │                                                     │
-//!   ┌────────────▼───────────────────── Store ─────────────────────────▼───────────────┐
-//!   │ revision · compacted revision · digest · sizes                                   │
-//!   │                                                                                  │
-//!   │  live  by key             the latest version of each existing key                │
-//!   │  past  by key and change  superseded versions and tombstones                     │
-//!   │  log   by change          all changes since the compacted revision               │
-//!   │                                                                                  │
-//!   │  Each is a counted B+tree that shares its nodes with all its views. Its entries  │
-//!   │  are Versions: one allocation each, holding the encoded message for clients.     │
-//!   └───────────────────────────────────┬──────────────────────────────────────────────┘
-//!                                       │ view (copies the three roots)
-//!                                       ▼
-//!     View ─► range · get_at · events · hash_kv · Snapshot ─► bytes ─► Loader ─► Store
+//!   write ─► Transaction                       compact, compact_step       evict
+//!                │                                      │                    │
+//!   ┌────────────▼───────────────────── Store ──────────▼────────────────────▼─────────┐
+//!   │  live, deleted  counted B+trees of slots; only creations and deletions change them│
+//!   │  slot           a key and its latest version, behind a lock                      │
+//!   │  log            a row for each change: its version, and the one before           │
+//!   │  segments       the versions up to the last save, by change                      │
+//!   └──────┬────────────────────────────────────────────────────────┬──────────────────┘
+//!          │ view                                                   │ begin_save, end_save
+//!          ▼                                                        ▼
+//!   View ─► range · get · events · hash_kv ─► Version ─► load     Save ─► SegmentSink ─► Saved
+//!     └───► Snapshot ─► chunks with all versions ─► Loader ◄─ chunks that name segments ◄┘
 //! ```
+//!
+//! A read finds a slot in its view's tree. While the version there is too new, it goes back through
+//! the rows of that key. So a view ignores later writes, also half a transaction.
 //!
 //! # Contract
 //!
 //! 1. The store is deterministic: the same operations in the same order give the same results, the
 //!    same [`View::digest`], the same [`View::hash_kv`] and the same snapshot on every member. The
 //!    exceptions are [`Sizes::past_versions`], [`Sizes::past_bytes`] and all durations. They depend
-//!    on [`Store::compact_step`], which each member calls at its own pace. Also, a loaded store no
+//!    on [`Store::compact_step`], which each member calls at its own pace. So do the segments, and
+//!    which values are cold: that changes the time of a read, never its result. Also, a loaded
+//!   store no
 //!    longer has the hashes of earlier compactions ([`CompactionHash`]).
 //! 2. A transaction cannot fail. The caller must check beforehand everything that could be refused:
 //!    quotas, leases, comparisons, empty keys, duplicate keys.
@@ -39,16 +41,20 @@
 //!    silently.
 //! 5. To list keys in pages at one revision, use [`RecentViews`]. The newest view gives the same
 //!    results, but counting then takes time proportional to the range.
-//! 6. This crate opens no files, does not block, and uses no clock or random numbers. The caller
-//!    decides where bytes are stored and when they are durable.
+//! 6. This crate opens no files, and uses no clock or random numbers. The caller decides where
+//!    bytes are stored and when they are durable. Functions that read a [`SegmentFile`] say that
+//!    they **wait for the disk**. No write does.
+//! 7. A view keeps all later rows alive, and all files that it may need. Do not hold it for long.
 //!
 //! # Invariants
 //!
-//! - Versions are immutable. Later operations do not affect existing views.
+//! - Later operations do not change what a view shows.
+//! - A value is evicted only if every view that can read it finds it in a segment.
+//! - A record is marked dead only after all earlier versions of its key.
 //! - Changes of one revision are numbered in order. Revisions have no gaps, except those made by
 //!   [`Store::skip_revisions`].
-//! - `live` contains a key if and only if the key exists. Its older versions are in `past`, each
-//!   with a smaller change than the version that superseded it.
+//! - `live` contains a key if and only if the key exists. Its older versions are in the rows that
+//!   superseded them.
 //! - The log is complete from the compacted revision on, so a watcher can miss no event, however
 //!   slow it is.
 //! - The revision and the compacted revision are stored, and never derived from the remaining keys.
@@ -58,25 +64,26 @@
 //!
 //! # Decisions
 //!
-//! - **Separate trees for existing keys and for the past.** The number of keys in a range is then
-//!   the difference of two ranks, independent of deletions and overwrites, and only reads of old
-//!   revisions touch the past. With a chain of versions per key, deleted keys would make this count
-//!   wrong, and keys with a million versions would be slow.
-//! - **Compaction goes through the past by key.** Its cost depends on the size of the history, not
-//!   on the number of keys. Following the log would touch only garbage, but it would search and
-//!   copy a path of the tree for each version.
-//! - **The log has no limit of its own.** It holds pointers (two words each) to versions that the
-//!   history keeps anyway, and compaction removes both. So all watchers read events from the same
-//!   place, however slow they are.
-//! - **Reading ahead before incrementing reference counts.** Changing a node that a view shares
-//!   means copying it, which increments the reference count of each of its versions. These are
-//!   scattered in memory. Reading all of them first lets the processor fetch them in parallel.
+//! - **Separate trees for existing and deleted keys.** The number of keys in a range is then the
+//!   difference of two ranks.
+//! - **An update changes a slot, not a tree.** Views share the nodes of trees, so a change copies a
+//!   path, and with it the reference counts of hundreds of scattered entries. The price is that a
+//!   store cannot be cloned, and that creations and deletions still copy a path.
+//! - **The log has no limit of its own.** Compaction removes its rows. So all watchers read events
+//!   from the same place, however slow they are, and find the previous version in the same row.
+//! - **The index stays in memory.** On the disk, it would make start and memory constant, but every
+//!   comparison could wait for a read, on all members. Memory thus depends on the number of
+//!   versions, and no longer on their size: see [`Footprint`].
+//! - **Segments are never changed**, and a version's address is its change. So a crash leaves
+//!   nothing to repair, and cleaning does not touch the index.
+//! - **No storage library.** Those that were measured open their own files or run their own
+//!   threads, so they cannot be simulated, or took five to ten times as long for a write. None
+//!   counts a range, so this index would be needed anyway.
+//! - **Reading ahead before changing reference counts.** They are scattered in memory. Reading all
+//!   of them first lets the processor fetch them in parallel.
 //!
 //! # Not implemented
 //!
-//! - *Values outside of memory.* [`ValueRef`] is prepared for it: it would get a second variant,
-//!   and a version would hold a file position instead of the value. This needs a cache, and reads
-//!   that wait.
 //! - *etcd's order of equal values in sorted results.* Go's sort is unstable for more than twelve
 //!   elements. Here, equal values are in the order of their keys.
 //! - *Counting in O(log n) at any revision.* It needs a two-dimensional tree, and clients ask

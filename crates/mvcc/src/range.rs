@@ -181,8 +181,8 @@ impl Filter {
 }
 
 impl View {
-    /// Reads a range of keys. The versions may be cold. **Sorting by value waits for the disk**, and
-    /// loads all values of the range.
+    /// Reads a range of keys. The versions may be cold. **Sorting by value waits for the disk**,
+    /// and loads all values of the range.
     ///
     /// At the view's current revision, counting keys and finding the first one take O(log n). At an
     /// earlier revision, both take time proportional to the range, even with a small limit.

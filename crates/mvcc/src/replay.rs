@@ -29,7 +29,8 @@ pub enum ReplayError {
         /// The next change of this store.
         next: Change,
     },
-    /// The put has another create revision or version than here, or its lease or the deleted key does not exist.
+    /// The put has another create revision or version than here, or its lease or the deleted key
+    /// does not exist.
     Contradiction(Change),
 }
 
@@ -197,7 +198,8 @@ impl fmt::Display for Difference {
 
 impl View {
     /// Checks that this is a later state of the same store as `earlier`, as far as the histories
-    /// that both still have can tell. Leases are not compared. Takes time for each key, and **waits for the disk**.
+    /// that both still have can tell. Leases are not compared. Takes time for each key, and **waits
+    /// for the disk**.
     ///
     /// # Errors
     ///

@@ -61,8 +61,8 @@ enum ChunkKind {
     Segment = 4,
 }
 
-/// Writes a view as a stream in format 1. Each call of `next` returns one chunk, and **waits for the
-/// disk** if its versions are cold. The stream ends after an error.
+/// Writes a view as a stream in format 1. Each call of `next` returns one chunk, and **waits for
+/// the disk** if its versions are cold. The stream ends after an error.
 pub struct Snapshot {
     view: View,
     chunk_bytes: usize,

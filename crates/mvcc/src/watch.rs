@@ -172,8 +172,8 @@ impl View {
         })
     }
 
-    /// Returns the version of the key before the transaction of an event of this view. `None` if the
-    /// key did not exist, was created again by the transaction, or that revision is compacted.
+    /// Returns the version of the key before the transaction of an event of this view. `None` if
+    /// the key did not exist, was created again by the transaction, or that revision is compacted.
     pub fn before(&self, event: &Event) -> Option<Version> {
         let (slot, own) = {
             let row = self.log.row(event.row);

@@ -72,6 +72,8 @@
 //!   not renewed.
 //! - The log names a snapshot only once it is durable. A snapshot is deleted only once the durable
 //!   log names a newer one.
+//! - A snapshot names only durable segments. A segment is deleted only when no snapshot that is
+//!   kept names it, and nothing can read it any more.
 //! - The log reaches back to the oldest snapshot that is kept, unless the disk is full.
 //! - The revision never decreases, whatever snapshot arrives.
 //! - The same events lead to the same outputs.
@@ -85,8 +87,13 @@
 //!   both costs up to twice the log on the disk, and such a start takes longer. Nothing is lost,
 //!   because the entries that a snapshot includes were committed and can be executed again. If the
 //!   log does not reach back, as after a snapshot from the leader, the member does not start.
-//! - **Peers get snapshots from memory.** So the transfer begins at once, and does not depend on
-//!   the leader's disk, which may be busy, full or damaged.
+//! - **Snapshots share their segments.** A checkpoint writes only the new versions. So the one
+//!   before helps only against damage in the newest files. All segments are verified once a day,
+//!   and a damaged record is fetched from another member: see the modules `upkeep` and `repair`.
+//! - **Peers get the present state, not a snapshot file.** So the transfer begins at once, also
+//!   while the leader's disk is full. A peer that takes segments gets only those that it lacks, and
+//!   keeps them if the transfer breaks off. The log waits for a transfer only up to a limit; then a
+//!   smaller transfer follows.
 //! - **A full disk is not a fault.** If the next segment cannot be created, the log stays as it is,
 //!   and the member continues without writing: it serves reads, stops leading, and tries again at
 //!   each tick. The same applies if file descriptors or memory are missing.
@@ -103,8 +110,9 @@
 //!   follow etcd's documentation and expect to find the alarm raised.
 //! - **When a leader dies, the others campaign in the order of their IDs**, two ticks apart. If
 //!   they all campaigned when they hear of it, the votes would split.
-//! - **A command that reads or writes many keys runs as a job.** Heartbeats, votes and syncs
-//!   continue meanwhile, and later entries wait: see the module `apply`.
+//! - **A command that reads or writes many keys, or needs a cold value, runs as a job.**
+//!   Heartbeats, votes and syncs continue meanwhile, and later entries wait: see the module
+//!   `apply`.
 //! - **Addresses are published before they are committed.** To commit the addition of a second
 //!   voter, the first must be able to reach it.
 //! - **A new voter is promoted when it is ready.** If it were a voter at once, the cluster would

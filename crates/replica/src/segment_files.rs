@@ -70,6 +70,11 @@ impl SegmentFile for OpenSegment {
     }
 }
 
+/// Returns whether only the table holds a file.
+fn is_unused(open: &Arc<OpenSegment>) -> bool {
+    Arc::strong_count(open) == 1
+}
+
 fn name_of(number: u64, checksum: u64) -> String {
     format!("{PREFIX}{number:016x}-{checksum:016x}")
 }
@@ -103,17 +108,26 @@ impl SegmentDir {
     /// Holds all files. Of two with the same checksum it takes the later, which has replaced a
     /// damaged one.
     pub(crate) fn all(&self) -> SegmentFiles {
-        let mut all = SegmentFiles::new();
-        for (checksum, open) in self.lock().files.values() {
-            all.insert(*checksum, open.clone());
+        self.hold(|_| true)
+    }
+
+    /// Holds the files that nothing holds yet.
+    pub(crate) fn unused(&self) -> SegmentFiles {
+        self.hold(is_unused)
+    }
+
+    fn hold(&self, is_wanted: fn(&Arc<OpenSegment>) -> bool) -> SegmentFiles {
+        let mut held = SegmentFiles::new();
+        for (checksum, open) in self.lock().files.values().filter(|(_, open)| is_wanted(open)) {
+            held.insert(*checksum, open.clone());
         }
-        all
+        held
     }
 
     /// Returns the names of the files that nothing holds, and forgets them.
     pub(crate) fn take_unused(&self) -> Vec<String> {
         let files = &mut self.lock().files;
-        let unused = files.extract_if(.., |_, (_, open)| Arc::strong_count(open) == 1);
+        let unused = files.extract_if(.., |_, (_, open)| is_unused(open));
         unused.map(|(number, (checksum, _))| name_of(number, checksum)).collect()
     }
 

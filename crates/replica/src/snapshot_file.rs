@@ -6,8 +6,8 @@
 //!   received-000000000000002a-0.tmp     being received from a peer
 //! ```
 //!
-//! A snapshot is valid once the log names it. Before that, the file may disappear. It either has all
-//! versions of the keys, or names the segments that have them (module `segment_files`).
+//! A snapshot is valid once the log names it. Before that, the file may disappear. It either has
+//! all versions of the keys, or names the segments that have them (module `segment_files`).
 
 mod feed;
 mod format;

@@ -92,7 +92,8 @@ impl SnapshotStore {
         cluster_id: u64,
         member_id: u64,
     ) -> SnapshotStore {
-        let inbox = Arc::new(Mutex::new(Inbox { spare: segments.all(), ..Inbox::default() }));
+        // Files that nothing holds may be those of an interrupted transfer.
+        let inbox = Arc::new(Mutex::new(Inbox { spare: segments.unused(), ..Inbox::default() }));
         let next_file = Arc::default();
         SnapshotStore { disk, dir, segments, cluster_id, member_id, inbox, next_file }
     }

@@ -8,4 +8,5 @@ mod draw;
 mod promise;
 mod script;
 mod scripts;
+mod segments;
 mod test_cluster;

@@ -45,6 +45,7 @@ pub(crate) struct TestCluster {
 pub(crate) struct Settings {
     pub(crate) election_ticks: u32,
     pub(crate) catch_up_entries: u64,
+    pub(crate) catch_up_bytes: usize,
     pub(crate) snapshot_log_bytes_min: u64,
     pub(crate) storage: Storage,
     pub(crate) request_ticks_max: u32,
@@ -82,6 +83,7 @@ impl Default for Settings {
         Settings {
             election_ticks: 10,
             catch_up_entries: 0,
+            catch_up_bytes: 32 << 20,
             snapshot_log_bytes_min: 1 << 20,
             storage: Storage::new(Some(StorageFormat::Snapshots), usize::MAX, 100),
             request_ticks_max: 50,
@@ -100,6 +102,7 @@ impl Settings {
         let mut core = Config::new(MemberId(member), member * 1000 + start);
         core.election_ticks = self.election_ticks;
         core.catch_up_entries = self.catch_up_entries;
+        core.catch_up_bytes = self.catch_up_bytes;
         core.uncommitted_bytes_max = self.uncommitted_bytes_max;
         Options {
             dir: PathBuf::from(DIR),

@@ -33,7 +33,8 @@ pub struct LargeCommand {
 
 impl StateMachine {
     /// Executes a command in its encoded form, as in the log, unless it reads or writes more than
-    /// `keys_left` keys or would wait for the disk. Subtracts the number of its keys from `keys_left`.
+    /// `keys_left` keys or would wait for the disk. Subtracts the number of its keys from
+    /// `keys_left`.
     ///
     /// # Errors
     ///

@@ -62,8 +62,8 @@
 //! - **Alarms refuse commands, quotas do not.** If a member compared its own size with its own
 //!   quota while applying a command, members could come to different results.
 //! - **Large commands take the state to another thread** ([`StateMachine::apply_within`]), and so
-//!   do those that need a value from the disk. So the thread that handles heartbeats never waits for them, and no reader sees a partial
-//!   result.
+//!   do those that need a value from the disk. So the thread that handles heartbeats never waits
+//!   for them, and no reader sees a partial result.
 //! - **Live bytes count towards the quota.** They are equal on all members, and the alarm is
 //!   cleared automatically. The next compaction removes the history, so no defragmentation is
 //!   needed.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use super::format::HEAD;
 use super::{Index, READ_BYTES_MAX, Segment, Unreadable};
 
-/// The verified bytes of a segment's file, in pieces that are not empty. Each call of `next` **waits
-/// for the disk**.
+/// The verified bytes of a segment's file, in pieces that are not empty. Each call of `next`
+/// **waits for the disk**.
 #[derive(Debug)]
 pub struct SegmentBytes {
     segment: Arc<Segment>,

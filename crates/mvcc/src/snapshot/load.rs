@@ -49,7 +49,8 @@ impl fmt::Display for LoadError {
             LoadError::Format(found) => {
                 write!(
                     f,
-                    "the keys have format {found}, but only formats up to {FORMAT_WITH_SEGMENTS} are supported"
+                    "the keys have format {found}, but only formats up to \
+                     {FORMAT_WITH_SEGMENTS} are supported"
                 )
             }
             LoadError::Wrong(chunk, what) => {
@@ -61,7 +62,8 @@ impl fmt::Display for LoadError {
             LoadError::SegmentMissing(checksum) => write!(f, "segment {checksum:016x} is missing"),
             LoadError::SegmentDamaged(checksum, Finding { offset, expected, found }) => write!(
                 f,
-                "segment {checksum:016x} is damaged at offset {offset}: expected {expected}, found {found}"
+                "segment {checksum:016x} is damaged at offset {offset}: expected {expected}, \
+                 found {found}"
             ),
         }
     }

@@ -11,8 +11,8 @@
 //! - A row before the compacted revision is then *removed*: a put that it superseded in its own
 //!   transaction dies, and so does its own version if that is a tombstone.
 //!
-//! This is the rule of the module `retained`. The versions of a key die from the oldest on, so a put
-//! never outlives its tombstone.
+//! This is the rule of the module `retained`. The versions of a key die from the oldest on, so a
+//! put never outlives its tombstone.
 
 use std::fmt;
 use std::num::NonZeroUsize;

@@ -3,8 +3,8 @@
 //! First the bodies of the oldest rows go, down to a reserve for watchers. Then a sweep goes round
 //! the keys, and drops the latest values that were not read since it last came by.
 //!
-//! A value has up to three holders: its own row, and its slot or the row that superseded it. Its own
-//! row always lets go first. So each value is counted once, until its last holder drops it.
+//! A value has up to three holders: its own row, and its slot or the row that superseded it. Its
+//! own row always lets go first. So each value is counted once, until its last holder drops it.
 
 use std::num::NonZeroUsize;
 

@@ -82,8 +82,8 @@ impl Store {
         save
     }
 
-    /// Returns a save for another member, which cleans nothing and does not come back to this store.
-    /// `None` before the first save has ended, and while the store is lent.
+    /// Returns a save for another member, which cleans nothing and does not come back to this
+    /// store. `None` before the first save has ended, and while the store is lent.
     pub fn save_for_peer(&self, segment_bytes: u64) -> Option<Save> {
         self.saved_upto().map(|_| self.plan_save(segment_bytes))
     }
@@ -137,7 +137,8 @@ impl Store {
         Some(Base { revision: self.saved_upto()?, segments })
     }
 
-    /// Returns whether a save would free space or replace a damaged file, even without new versions.
+    /// Returns whether a save would free space or replace a damaged file, even without new
+    /// versions.
     pub fn is_cleaning_due(&self, segment_bytes: u64) -> bool {
         self.saving.as_ref().is_some_and(|Saving { held, .. }| {
             held.iter().any(|held| held.live_bytes() == 0)

@@ -2,8 +2,9 @@
 //!
 //! The thread that runs the replica also receives heartbeats, so a flush executes only commands
 //! that together read and write at most [`Options::executed_keys_max`] keys. The next command is
-//! executed by a [`Job`], which takes the state machine with it. So is one that needs a cold value. Until the job has ended, later entries
-//! wait in the backlog, and reads, snapshots and published state show the state before the command.
+//! executed by a [`Job`], which takes the state machine with it. So is one that needs a cold value.
+//! Until the job has ended, later entries wait in the backlog, and reads, snapshots and published
+//! state show the state before the command.
 //!
 //! [`Options::executed_keys_max`]: crate::Options::executed_keys_max
 
@@ -232,7 +233,8 @@ impl Replica {
     }
 
     /// Replaces the state by a snapshot from the leader. The received file becomes one of this
-    /// member's snapshot files, and is durable before the log names it.
+    /// member's snapshot files. It and the names of its segments are durable before the log names
+    /// it.
     pub(super) fn install(&mut self, snapshot: &Snapshot) -> Result<(), Fault> {
         let received = self.transfers.take_incoming(&snapshot.data);
         let received = received.expect("the core only installs snapshots that have arrived");

@@ -1,7 +1,8 @@
 //! Gets the records that this member cannot read from other members, and gives them theirs.
 //!
-//! The table of a segment has the CRC of each record, so any member may be asked, and a wrong answer
-//! does no harm. Once all its records can be read, the next checkpoint replaces the damaged file.
+//! The table of a segment has the CRC of each record, so any member may be asked, and a wrong
+//! answer does no harm. Once all its records can be read, the next checkpoint replaces the damaged
+//! file.
 
 use std::sync::Arc;
 

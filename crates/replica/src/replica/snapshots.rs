@@ -297,7 +297,8 @@ impl Replica {
         bytes - spread(self.options.core.seed ^ self.snapshots.newest().0) % (bytes / 4)
     }
 
-    /// Returns whether so many new versions wait for the running checkpoint that no more should come.
+    /// Returns whether so many new versions wait for the running checkpoint that no more should
+    /// come.
     pub(super) fn is_checkpoint_late(&self) -> bool {
         let bytes_max = UNSAVED_SEGMENTS_MAX.saturating_mul(self.options.storage.segment_bytes);
         let store = self.state_machine.store();

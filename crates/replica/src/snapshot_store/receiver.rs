@@ -59,8 +59,8 @@ impl SnapshotReceiver {
         })
     }
 
-    /// Returns what this member has already, for [`crate::SnapshotReader::send_segments`]. `None` if
-    /// it does not take segments.
+    /// Returns what this member has already, for [`crate::SnapshotReader::send_segments`]. `None`
+    /// if it does not take segments.
     pub fn stock(&mut self) -> Option<Stock> {
         let mut inbox = self.snapshot_store.lock();
         if !inbox.takes_segments {
@@ -143,9 +143,6 @@ impl SnapshotReceiver {
         self.scan.finish().map_err(refused)?;
         let loader = std::mem::take(&mut self.loader);
         let state_machine = loader.finish().map_err(|error| self.refuse(&error))?;
-        if !state_machine.view_now().segments().is_empty() {
-            self.segments.sync_names()?;
-        }
         let bytes = self.file.write_rest()?;
         self.file.sync_all()?;
         let mut message = self.announced.clone();

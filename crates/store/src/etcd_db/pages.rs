@@ -279,7 +279,8 @@ impl<'f> Tree<'f> {
         self.placed_records(bucket, reached, |key, value, _| visit(key, value))
     }
 
-    /// Like [`Tree::records`], with the offset of each value in the file, unless the bucket is tiny.
+    /// Like [`Tree::records`], with the offset of each value in the file, unless the bucket is
+    /// tiny.
     pub(super) fn placed_records(
         &self,
         bucket: &[u8],

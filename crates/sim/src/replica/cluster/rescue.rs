@@ -354,8 +354,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Returns whether the healed members have replaced their damaged segments, as far as one of them
-    /// has sound files.
+    /// Returns whether the healed members have replaced their damaged segments, as far as one of
+    /// them has sound files.
     fn is_repaired(&self) -> bool {
         let healed: Vec<_> =
             self.healed().into_iter().map(|id| &self.members[index_of(id)]).collect();
