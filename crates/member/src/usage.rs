@@ -65,6 +65,7 @@ pub(crate) async fn report_alarm(handle: Handle) {
                 live_bytes = sizes.live_bytes,
                 history_bytes = sizes.past_bytes,
                 quota_bytes,
+                index_bytes = handle.status().footprint.index_bytes,
                 largest = largest(&rows),
                 "alarm NOSPACE refuses writes: delete keys or compact; see `holdfast usage`"
             );

@@ -3,12 +3,22 @@
 use std::fs;
 use std::path::Path;
 use std::sync::LazyLock;
+use std::time::Duration;
 
+use member::Handle;
+use replica::StorageFormat;
 use settings::{Config, QUOTA_BYTES_DEFAULT};
+use tokio::time::sleep;
 use tracing::{info, warn};
 
 /// The budget without a limit: live data of the default quota stays resident, with its history.
 const BYTES_DEFAULT: u64 = 2 * QUOTA_BYTES_DEFAULT;
+
+/// A budget below this was probably meant in another unit, in bytes.
+const BYTES_SMALL: u64 = 16 << 20;
+
+/// How often a member that joins looks whether it knows its format.
+const FORMAT_INTERVAL: Duration = Duration::from_secs(1);
 
 static LIMITS: LazyLock<Limits> =
     LazyLock::new(|| Limits::read(&|path| fs::read_to_string(path).ok()));
@@ -50,10 +60,16 @@ impl Budget {
         Budget { bytes, source }
     }
 
-    /// Logs the budget, and warns if the process cannot have that much.
+    /// Logs the budget, and warns if it is tiny or the process cannot have that much.
     pub(crate) fn log(self) {
         let Budget { bytes, source } = self;
         info!(bytes, source, "chose the memory budget");
+        if bytes < BYTES_SMALL {
+            warn!(
+                bytes,
+                "the memory budget is tiny, so most reads wait for the disk; it is in bytes"
+            );
+        }
         if let Some(limit_bytes) = LIMITS.cgroup.or(LIMITS.machine).filter(|limit| *limit <= bytes)
         {
             warn!(
@@ -63,6 +79,27 @@ impl Budget {
                  --memory-budget-bytes to about half of it"
             );
         }
+    }
+}
+
+/// Logs the format of the member's data as soon as it is known, and what it means for memory.
+pub(crate) async fn log_format(handle: Handle, is_budget_given: bool) {
+    let format = loop {
+        match handle.status().storage_format {
+            Some(format) => break format,
+            None => sleep(FORMAT_INTERVAL).await,
+        }
+    };
+    match format {
+        StorageFormat::Segments => info!("the storage format is segments"),
+        StorageFormat::Snapshots if is_budget_given => warn!(
+            "--memory-budget-bytes has no effect, because the storage format is snapshots: switch \
+             with --storage-format=segments, which ends the way back to older releases"
+        ),
+        StorageFormat::Snapshots => info!(
+            "the storage format is snapshots, so all values stay in memory, whatever the budget; \
+             see --storage-format"
+        ),
     }
 }
 

@@ -20,11 +20,12 @@ mod reading;
 
 use std::sync::Arc;
 
-use member::RequestMetrics;
+use member::{ColdMetrics, RequestMetrics};
 use metrics::{Page, Process, Type, Volume};
 use settings::{Config, ETCD_VERSION, FeatureGates};
 use transport::ClientMetrics;
 
+use crate::budget::Budget;
 use crate::parts::Parts;
 use health::HealthMetrics;
 use reading::Reading;
@@ -41,6 +42,7 @@ pub(crate) struct Metrics {
     /// Health checks.
     pub(crate) health: HealthMetrics,
     volume: Volume,
+    budget: Budget,
     features: FeatureGates,
 }
 
@@ -54,6 +56,7 @@ impl Metrics {
             clients: Arc::default(),
             health: HealthMetrics::default(),
             volume: Volume::new(&config.data_dir),
+            budget: Budget::of(config),
             features: config.features.clone(),
         }
     }
@@ -72,6 +75,10 @@ impl Metrics {
         self.member.describe(&mut page, reading.member_id);
         let no_requests = RequestMetrics::default();
         parts.map_or(&no_requests, |parts| parts.handle.request_metrics()).describe(&mut page);
+        let no_reads = ColdMetrics::default();
+        parts.map_or(&no_reads, |parts| parts.handle.readers().metrics()).describe(&mut page);
+        let help = "Memory for index and values, in bytes. It has an effect only with segments.";
+        page.value("holdfast_memory_budget_bytes", help, self.budget.bytes);
         self.services.describe(&mut page);
         self.clients.describe(&mut page);
         if let Some(mirror) = parts.and_then(|parts| parts.mirror.as_ref()) {

@@ -35,7 +35,7 @@ use transport::spans::Spans;
 use transport::{self, Routes, Shards, descriptors};
 
 use crate::admission::{Admitted, Decisions};
-use crate::budget::Budget;
+use crate::budget::{Budget, log_format};
 use crate::health::MemberHealth;
 use crate::metrics_page::Metrics;
 use crate::parts::Parts;
@@ -98,6 +98,7 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     let (handle, local, mut driver) =
         start(&config, replica, incarnations, &tls, metrics.member.clone())?;
     host.set(local.clone());
+    tokio::spawn(log_format(handle.clone(), config.storage.memory_bytes.is_some()));
     let known = known_peers(&config, tls.peer_client().as_ref())?;
     tokio::spawn(peer::discover_members(local.clone(), known));
 

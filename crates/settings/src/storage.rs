@@ -1,6 +1,5 @@
 //! How a member stores its data on the disk and in memory.
 
-use crate::error::ConfigError;
 use crate::values::Settings;
 
 /// Quota for `--quota-backend-bytes 0`, in bytes.
@@ -15,9 +14,6 @@ const ENTRY_BYTES: u64 = 256;
 /// Minimum size of the log before a snapshot is taken, in bytes, unless `--snapshot-count` asks for
 /// less.
 const CHECKPOINT_LOG_BYTES_MIN: u64 = 64 << 20;
-
-/// Smallest budget of memory, in bytes. A smaller number was probably meant in another unit.
-const MEMORY_BYTES_MIN: usize = 64 << 10;
 
 /// Settings of log and snapshot files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,17 +50,10 @@ pub enum StorageFormat {
 }
 
 impl StorageConfig {
-    pub(crate) fn of(settings: &Settings) -> Result<StorageConfig, ConfigError> {
+    pub(crate) fn of(settings: &Settings) -> StorageConfig {
         let snapshot_count: u64 = settings.number("snapshot-count");
         let memory_bytes: usize = settings.number("memory-budget-bytes");
-        if (1..MEMORY_BYTES_MIN).contains(&memory_bytes) {
-            return Err(ConfigError::Value {
-                origin: settings.origin_text("memory-budget-bytes"),
-                expected: format!("0, or a number of bytes from {MEMORY_BYTES_MIN} on"),
-                given: memory_bytes.to_string(),
-            });
-        }
-        Ok(StorageConfig {
+        StorageConfig {
             format: match &*settings.text("storage-format") {
                 "segments" => Some(StorageFormat::Segments),
                 "snapshots" => Some(StorageFormat::Snapshots),
@@ -82,7 +71,7 @@ impl StorageConfig {
                 0 | SNAPSHOT_COUNT_DEFAULT.. => CHECKPOINT_LOG_BYTES_MIN,
             },
             catch_up_entries: settings.number("snapshot-catchup-entries"),
-        })
+        }
     }
 }
 
@@ -109,9 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn budget_in_another_unit_and_unknown_format_are_refused() {
-        let error = storage(&["--memory-budget-bytes=512"]).unwrap_err();
-        assert!(error.ends_with("expected 0, or a number of bytes from 65536 on"), "{error}");
+    fn unknown_format_is_refused_with_the_known_ones() {
         let error = storage(&["--storage-format=bolt"]).unwrap_err();
         assert!(error.contains("segments") && error.contains("snapshots"), "{error}");
     }

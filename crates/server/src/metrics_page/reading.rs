@@ -2,7 +2,9 @@
 
 use member::Handle;
 use metrics::{Page, Type};
+use mvcc::Footprint;
 use raft::RoleKind;
+use replica::StorageFormat;
 
 /// State of a member at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,6 +39,10 @@ pub(super) struct Reading {
     /// Version as `X.Y.Z`; empty until the members have agreed on one.
     cluster_version: String,
     tally: store::Tally,
+    format: Option<StorageFormat>,
+    footprint: Footprint,
+    is_damaged: bool,
+    lost_values: u64,
 }
 
 impl Reading {
@@ -77,6 +83,10 @@ impl Reading {
             retries: status.retries,
             cluster_version: published.etcd_version().to_owned(),
             tally: published.tally,
+            format: status.storage_format,
+            footprint: status.footprint,
+            is_damaged: status.segment_damage.is_some(),
+            lost_values: wide(status.lost_len),
         }
     }
 
@@ -84,6 +94,7 @@ impl Reading {
         self.describe_cluster(page);
         self.describe_log(page);
         self.describe_store(page);
+        self.describe_storage(page);
         self.describe_commands(page);
     }
 
@@ -146,7 +157,7 @@ impl Reading {
             ),
             (
                 "holdfast_checkpoint_size_bytes",
-                "Size of the newest durable snapshot in bytes.",
+                "Size of the newest durable snapshot in bytes, without the segments that it names.",
                 self.snapshot_bytes,
             ),
             (
@@ -200,7 +211,8 @@ impl Reading {
             page.value(name, help, value);
         }
         let name = "holdfast_memory_bytes";
-        page.family(name, Type::Gauge, "Memory used by parts of the member, in bytes.");
+        page.family(name, Type::Gauge, "Size of the current values, the history and the waiting commands, in bytes. With segments, \
+             only holdfast_resident_value_bytes of the first two are in memory.");
         let parts = [
             ("live", self.live_bytes),
             ("past", self.past_bytes),
@@ -208,6 +220,62 @@ impl Reading {
         ];
         for (part, bytes) in parts {
             page.series(name, &[("part", part)], bytes);
+        }
+    }
+
+    fn describe_storage(&self, page: &mut Page) {
+        let name = "holdfast_storage_format";
+        page.family(name, Type::Gauge, "Whether the member's data has this format.");
+        for (label, format) in
+            [("segments", StorageFormat::Segments), ("snapshots", StorageFormat::Snapshots)]
+        {
+            page.series(name, &[("format", label)], u64::from(self.format == Some(format)));
+        }
+        let Footprint {
+            index_bytes,
+            value_bytes,
+            unsaved_bytes,
+            segments,
+            segment_bytes,
+            dead_bytes,
+            ..
+        } = self.footprint;
+        let gauges = [
+            (
+                "holdfast_index_bytes",
+                "Memory of keys and history that cannot be evicted, in bytes.",
+                index_bytes as u64,
+            ),
+            (
+                "holdfast_resident_value_bytes",
+                "Memory of the values that are not evicted, in bytes.",
+                value_bytes as u64,
+            ),
+            (
+                "holdfast_unsaved_bytes",
+                "Size of the versions that are in the log but in no segment yet, in bytes.",
+                unsaved_bytes,
+            ),
+            ("holdfast_segments", "Number of segments.", segments as u64),
+            ("holdfast_segment_bytes", "Approximate size of the segments in bytes.", segment_bytes),
+            (
+                "holdfast_segment_dead_bytes",
+                "Part of the segments that is compacted but not cleaned yet, in bytes.",
+                dead_bytes,
+            ),
+            (
+                "holdfast_segment_damaged",
+                "Whether a segment that is in use is damaged.",
+                u64::from(self.is_damaged),
+            ),
+            (
+                "holdfast_lost_values",
+                "Values that cannot be read until another member has sent them.",
+                self.lost_values,
+            ),
+        ];
+        for (name, help, value) in gauges {
+            page.value(name, help, value);
         }
     }
 
