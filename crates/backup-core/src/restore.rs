@@ -13,8 +13,9 @@ use crate::history::{History, Plan, Point, Shortfall, Wanted};
 use crate::listing::Listing;
 use crate::store::{Cause, ObjectStore, StoreError, get};
 
-/// Number of files with changes that are read ahead.
-const FILES_AHEAD: usize = 8;
+/// Number of files with changes that are read ahead, and their size together in bytes.
+const FILES_AHEAD: u64 = 8;
+const BYTES_AHEAD: u64 = 32 << 20;
 
 /// What to restore.
 #[derive(Clone, Debug)]
@@ -215,7 +216,10 @@ async fn replay(
     let mut state_machine = loaded.map_err(|error| of(snapshot, error))?;
     let changes: Vec<&File> = changes.iter().copied().filter(|file| !file.is_heartbeat()).collect();
     let reads: Vec<_> = changes.iter().map(|file| read_changes(store, file)).collect();
-    let mut contents = stream::iter(reads).buffered(FILES_AHEAD);
+    let largest = changes.iter().map(|file| file.bytes).fold(1, u64::max);
+    let ahead =
+        usize::try_from((BYTES_AHEAD / largest).clamp(2, FILES_AHEAD)).expect("it is small");
+    let mut contents = stream::iter(reads).buffered(ahead);
     let mut moment = None;
     for file in changes {
         if past == Past::Forgotten {

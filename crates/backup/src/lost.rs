@@ -1,6 +1,5 @@
 //! Reads the backups of a cluster that has lost its majority.
 
-use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
@@ -11,14 +10,13 @@ use backup_core::listing::Depth;
 use backup_core::restore::{Request, Restored};
 use backup_core::store::StoreError;
 use etcd_api::holdfast::LatestBackupResponse;
-use mvcc::{ReadError, Revision, View};
+use mvcc::{ReadError, Revision, Spill, View};
 use settings::{Config, RepositoryConfig};
 use store::{History, HistoryId};
 use tokio::sync::Mutex;
 use tonic::Status;
 
 use crate::reader::{Audience, Reader};
-use crate::scratch::TemporaryFiles;
 
 /// How long an answer is repeated. The operator asks every few seconds, and listings cost money.
 const ANSWER_LIFETIME: Duration = Duration::from_secs(10);
@@ -27,7 +25,6 @@ const ANSWER_LIFETIME: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct LostBackups {
     repository: Option<RepositoryConfig>,
-    data_dir: PathBuf,
     /// The last answer, with its time and its question.
     answer: Mutex<Option<(Instant, LostCluster, LatestBackupResponse)>>,
     /// Why a recovery from the backups failed when this process started.
@@ -53,12 +50,7 @@ impl LostBackups {
     /// Creates a reader for the repository that the settings name, if any.
     pub fn new(config: &Config) -> LostBackups {
         let repository = config.backup.as_ref().map(|backup| backup.repository.clone());
-        LostBackups {
-            repository,
-            data_dir: config.data_dir.clone(),
-            answer: Mutex::default(),
-            failure: OnceLock::new(),
-        }
+        LostBackups { repository, answer: Mutex::default(), failure: OnceLock::new() }
     }
 
     /// Answers `Admission.LatestBackup`.
@@ -105,10 +97,14 @@ impl LostBackups {
     }
 
     /// Restores the latest state that can be restored, which must reach at least `revision`.
-    pub async fn restore(&self, lost: LostCluster, revision: Revision) -> Result<Restored> {
+    pub async fn restore(
+        &self,
+        lost: LostCluster,
+        revision: Revision,
+        spill: Option<Spill>,
+    ) -> Result<Restored> {
         let (selector, wanted) = (lost.selector(), Wanted::Latest);
-        let (past, spill) =
-            (History::Forgotten, Some(TemporaryFiles::of_member(&self.data_dir).spill()));
+        let past = History::Forgotten;
         let request = Request { selector, wanted, accepts_loss: true, past, spill };
         let restored = self.open(selector.depth()).await?.restore(&request).await?;
         let (reached, cause) = (restored.point.revision, restored.warnings.first());

@@ -30,6 +30,14 @@ pub struct TemporaryFiles {
     memory_bytes: Arc<AtomicUsize>,
 }
 
+/// Returns where the values go that a member restores when it starts. One that writes no segments
+/// must have them in memory: it would read from the temporary files for ever.
+#[must_use]
+pub fn spill_of_member(data_dir: &Path, has_segments: bool) -> Option<Spill> {
+    let remedy = "a restore needs twice the size of the keys on this volume";
+    has_segments.then(|| TemporaryFiles::beside(data_dir, remedy).spill())
+}
+
 /// An open file that does not change.
 #[derive(Debug)]
 pub struct OpenFile {
@@ -53,15 +61,6 @@ impl TemporaryFiles {
     pub fn beside(data_dir: &Path, remedy: &'static str) -> TemporaryFiles {
         let existing = data_dir.ancestors().find(|dir| dir.is_dir());
         TemporaryFiles::new(existing.unwrap_or(Path::new(".")), remedy)
-    }
-
-    /// Uses the volume of a member that restores a backup when it starts.
-    #[must_use]
-    pub fn of_member(data_dir: &Path) -> TemporaryFiles {
-        TemporaryFiles::beside(
-            data_dir,
-            "a restore needs twice the size of the keys on this volume",
-        )
     }
 
     /// Goes on in memory, with one warning, if no file can be created.

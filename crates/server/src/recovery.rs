@@ -23,13 +23,13 @@ mod log_directory;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
-use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
 use backup::lost::{LostBackups, LostCluster};
+use backup::scratch::spill_of_member;
 use disk::RealDisk;
-use mvcc::Revision;
-use replica::{Options, Replica};
+use mvcc::{Revision, Spill};
+use replica::{Options, Replica, StorageFormat};
 use settings::{Config, Url};
 use store::{HistoryId, MemberAttributes, StateMachine};
 
@@ -115,8 +115,9 @@ pub(crate) async fn carry_out(
             let peer_urls = config.urls.advertise_peer.iter().map(Url::to_string).collect();
             let attributes =
                 MemberAttributes { name: config.name.clone(), peer_urls, ..Default::default() };
-            let options = options(&dir, decision.member_id);
-            let own = Replica::open(Arc::new(disk), options.clone())?.into_sole_member()?;
+            let (own, options) = force_new_cluster::read(options(&dir, decision.member_id))?;
+            let has_segments = options.storage.format != Some(StorageFormat::Snapshots);
+            let spill = spill_of_member(&config.data_dir, has_segments);
             let lost = LostCluster { cluster_id: decision.cluster_id, history: own.history };
             let mut own = own.snapshot.into_state_machine();
             // Backups of the first format have the ID of their cluster.
@@ -124,7 +125,7 @@ pub(crate) async fn carry_out(
                 own.descend_from(HistoryId(decision.cluster_id), 0);
             }
             let ids = (recovered_cluster_id(decision.cluster_id, approval), decision.member_id);
-            match newest_state(own, backups, lost, *backup).await {
+            match newest_state(own, backups, lost, *backup, spill).await {
                 Ok(state) => {
                     force_new_cluster::recover_alone(
                         options,
@@ -163,6 +164,7 @@ async fn newest_state(
     backups: &LostBackups,
     lost: LostCluster,
     backup: Option<Revision>,
+    spill: Option<Spill>,
 ) -> Result<StateMachine> {
     let Some(revision) = backup else { return Ok(own) };
     if backups.are_within(lost, revision, &own.view()).await? {
@@ -170,7 +172,7 @@ async fn newest_state(
     }
     drop(own);
     tracing::info!(revision = revision.0, "restoring a backup");
-    Ok(backups.restore(lost, revision).await?.into_state_machine())
+    Ok(backups.restore(lost, revision, spill).await?.into_state_machine())
 }
 
 fn text(decision: &Decision) -> String {

@@ -42,7 +42,7 @@ pub(super) enum Backup {
     Revert(Box<revert::Revert>),
     /// Show which moments and kept snapshots the backups in a repository can restore.
     Status(Repository),
-    /// Restore the latest moment in memory, and compare every digest on the way.
+    /// Replay the latest moment, and compare every digest on the way.
     Verify(verify::Verify),
 }
 

@@ -7,6 +7,7 @@ use backup::scratch::TemporaryFiles;
 use clap::{ArgAction, Args};
 use ctl::Printer;
 use ctl::arguments::{number, switch};
+use replica::StorageFormat;
 use serde_json::{Value, json};
 use settings::{InitialCluster, Url, escaped_path};
 use store::History;
@@ -71,6 +72,19 @@ pub(super) struct NewCluster {
     /// URLs at which other members reach this one.
     #[arg(long, value_name = "URLS", value_parser = urls, default_value = "http://localhost:2380")]
     initial_advertise_peer_urls: Box<[Url]>,
+    /// Format of the data directory: `segments`, or `snapshots` for members that are started with
+    /// that --storage-format or run an earlier release.
+    #[arg(long, value_name = "FORMAT", value_parser = format, default_value = "segments")]
+    #[arg(hide_short_help = true)]
+    storage_format: StorageFormat,
+}
+
+fn format(text: &str) -> Result<StorageFormat, &'static str> {
+    match text {
+        "segments" => Ok(StorageFormat::Segments),
+        "snapshots" => Ok(StorageFormat::Snapshots),
+        _ => Err("expected `segments` or `snapshots`"),
+    }
 }
 
 fn urls(text: &str) -> Result<Box<[Url]>, String> {
@@ -93,6 +107,7 @@ impl NewCluster {
             founders: Founders { name, initial, advertised, token },
             passed_over,
             history,
+            format: self.storage_format,
         })
     }
 }

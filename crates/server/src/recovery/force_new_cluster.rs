@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result};
-use disk::{Disk, RealDisk};
+use disk::RealDisk;
 use raft::{MemberId, Membership};
 use replica::{Bootstrap, Options, Replica, SoleMember};
 use sha2::{Digest, Sha256};
@@ -41,9 +41,7 @@ pub(crate) fn force(
     name: &str,
     peer_urls: Vec<String>,
 ) -> Result<()> {
-    let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
-    let replica = Replica::open(disk, options.clone())?;
-    let sole_member = replica.into_sole_member()?;
+    let (sole_member, options) = read(options)?;
     let member_id = sole_member.identity.member_id;
     if sole_member.membership == Membership::of_voters([MemberId(member_id)]) {
         tracing::info!("--force-new-cluster has no effect: this is already the only member");
@@ -63,6 +61,18 @@ pub(crate) fn force(
         "--force-new-cluster: created a new cluster with only this member"
     );
     Ok(())
+}
+
+/// Reads all data of a member. Returns it with the options for its successor, which keeps the
+/// storage format unless another one is asked for.
+///
+/// # Errors
+///
+/// If the data cannot be read.
+pub(crate) fn read(mut options: Options) -> Result<(SoleMember, Options)> {
+    let replica = Replica::open(Arc::new(RealDisk::new()), options.clone())?;
+    options.storage.format = options.storage.format.or(replica.status().storage_format);
+    Ok((replica.into_sole_member()?, options))
 }
 
 /// Turns a member into the only one of a new cluster with this state. `ids` are those of
@@ -214,7 +224,7 @@ pub(super) fn sync(dir: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use raft::membership::Change;
-    use replica::{Event, Ticket};
+    use replica::{Event, Storage, StorageFormat, Ticket};
     use store::{Command, MembershipContext, Put};
     use tempfile::TempDir;
 
@@ -229,7 +239,7 @@ mod tests {
             tick_millis: 100,
             segment_bytes: wal::Options::SEGMENT_BYTES,
             snapshot_log_bytes_min: 1 << 30,
-            storage: replica::Storage::new(None, usize::MAX, 100),
+            storage: Storage::new(None, usize::MAX, 100),
             request_ticks_max: 100,
             executed_keys_max: replica::EXECUTED_KEYS_MAX,
             command_bytes_max: 1 << 20,
@@ -252,11 +262,14 @@ mod tests {
 
     /// Creates a leader with one key and a learner.
     fn make(dir: &Path) {
+        make_with(options(dir));
+    }
+
+    fn make_with(options: Options) {
         let members = BTreeMap::from([(MEMBER, MemberAttributes::default())]);
         let membership = Membership::of_voters([MemberId(MEMBER)]);
         let bootstrap = Bootstrap::NewCluster { cluster_id: 7, membership, members };
-        let mut replica =
-            Replica::create(Arc::new(RealDisk::new()), options(dir), bootstrap).unwrap();
+        let mut replica = Replica::create(Arc::new(RealDisk::new()), options, bootstrap).unwrap();
         turn(&mut replica, Event::LeaderGone);
         let command = Command::Put(Put { key: "k".into(), value: "v".into(), ..Put::default() });
         turn(&mut replica, Event::Propose { ticket: Ticket(1), command });
@@ -318,6 +331,18 @@ mod tests {
         assert_eq!(open(&temporary.path().join(old)).identity().cluster_id, 7);
         force_again(&dir);
         assert_eq!(check(&dir), cluster_id, "the only member stays as it is");
+    }
+
+    #[test]
+    fn the_new_cluster_keeps_the_storage_format() {
+        for format in [Some(StorageFormat::Snapshots), Some(StorageFormat::Segments)] {
+            let temporary = TempDir::new().unwrap();
+            let dir = crate::layout::prepare(temporary.path(), None).unwrap();
+            make_with(Options { storage: Storage::new(format, usize::MAX, 100), ..options(&dir) });
+            force_again(&dir);
+            check(&dir);
+            assert_eq!(open(&dir).status().storage_format, format);
+        }
     }
 
     #[test]

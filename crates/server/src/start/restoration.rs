@@ -14,7 +14,7 @@ use anyhow::{Context, Result, bail, ensure};
 use disk::RealDisk;
 use member::random;
 use raft::{MemberId, Membership};
-use replica::{Bootstrap, Replica};
+use replica::{Bootstrap, Replica, StorageFormat};
 use store::{History, StateMachine};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -42,6 +42,8 @@ pub(crate) struct Restoration {
     pub(crate) passed_over: u64,
     /// Whether history is kept.
     pub(crate) history: History,
+    /// Format of the new data.
+    pub(crate) format: StorageFormat,
 }
 
 /// A restored member.
@@ -122,7 +124,7 @@ impl Restoration {
             members: founding.members,
             snapshot: snapshot.state_machine.snapshot(),
         };
-        let options = options(&dir, founding.member_id);
+        let options = options(&dir, founding.member_id, self.format);
         Replica::create(Arc::new(disk), options, bootstrap).and_then(Replica::close)?;
         cleanup.keep();
         Ok(restored)
@@ -153,15 +155,15 @@ impl Restoration {
     }
 }
 
-/// Returns options for a replica that is created and never runs. Only `dir` matters.
-fn options(dir: &Path, member_id: u64) -> replica::Options {
+/// Returns options for a replica that is created and never runs. Only `dir` and `format` matter.
+fn options(dir: &Path, member_id: u64, format: StorageFormat) -> replica::Options {
     replica::Options {
         dir: dir.to_owned(),
         core: raft::Config::new(MemberId(member_id), random::random()),
         tick_millis: 100,
         segment_bytes: wal::Options::SEGMENT_BYTES,
         snapshot_log_bytes_min: u64::MAX,
-        storage: replica::Storage::new(None, usize::MAX, 100),
+        storage: replica::Storage::new(Some(format), usize::MAX, 100),
         request_ticks_max: 1,
         executed_keys_max: replica::EXECUTED_KEYS_MAX,
         command_bytes_max: 0,

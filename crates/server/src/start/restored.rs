@@ -6,14 +6,14 @@
 use anyhow::{Context, Result, bail, ensure};
 use backup::lost::{LostBackups, LostCluster};
 use backup::reader::{Audience, ReadError, Reader};
-use backup::scratch::TemporaryFiles;
+use backup::scratch::spill_of_member;
 use backup_core::choice::Selector;
 use backup_core::history::Wanted;
 use backup_core::restore::{Request, Restored};
 use etcd_api::holdfast::RestoredMoment;
-use mvcc::Revision;
+use mvcc::{Revision, Spill};
 use replica::Bootstrap;
-use settings::Config;
+use settings::{Config, StorageFormat};
 use store::{History, HistoryId};
 use tracing::{info, warn};
 
@@ -37,10 +37,13 @@ pub(super) async fn fill(
     };
     ensure!(members.len() == 1, "only a single first member can restore a backup: name one");
     let is_recovery = !wanted.approval.is_empty();
+    let has_segments = config.storage.format != Some(StorageFormat::Snapshots);
+    let spill = spill_of_member(&config.data_dir, has_segments);
     let restored = if is_recovery {
         let lost = LostCluster { cluster_id: wanted.cluster_id, history: selector(wanted).history };
-        LostBackups::new(config).restore(lost, Revision(u64::try_from(wanted.revision)?)).await?
-    } else if let Some(restored) = restore(config, wanted).await? {
+        let revision = Revision(u64::try_from(wanted.revision)?);
+        LostBackups::new(config).restore(lost, revision, spill).await?
+    } else if let Some(restored) = restore(config, wanted, spill).await? {
         restored
     } else {
         info!("there are no backups, so the cluster begins empty");
@@ -72,7 +75,11 @@ fn selector(wanted: &RestoredMoment) -> Selector {
 }
 
 /// Restores a state of another cluster. Returns `None` if there are no backups, and need be none.
-async fn restore(config: &Config, wanted: &RestoredMoment) -> Result<Option<Restored>> {
+async fn restore(
+    config: &Config,
+    wanted: &RestoredMoment,
+    spill: Option<Spill>,
+) -> Result<Option<Restored>> {
     let backup = config.backup.as_ref();
     let backup = backup.context("this member has no --backup-url, which says where backups are")?;
     let (repository, selector) = (backup.repository.with_prefix(&wanted.prefix)?, selector(wanted));
@@ -85,7 +92,6 @@ async fn restore(config: &Config, wanted: &RestoredMoment) -> Result<Option<Rest
         (_, _, _) => bail!("time, revision and snapshot each name a moment: send one of them"),
     };
     let (accepts_loss, past) = (wanted.accept_loss, History::Forgotten);
-    let spill = Some(TemporaryFiles::of_member(&config.data_dir).spill());
     match reader.restore(&Request { selector, wanted: moment, accepts_loss, past, spill }).await {
         Ok(restored) => Ok(Some(restored)),
         Err(ReadError::Empty(_)) if wanted.or_empty => Ok(None),
