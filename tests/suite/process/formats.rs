@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
+use tests::wait::until_async;
 use tests::{Client, Cluster, Options, Server, programs};
 use tonic::Request;
 
@@ -138,21 +139,57 @@ fn data_directory_of_version_1_is_opened_whole() {
 }
 
 #[test]
+fn data_of_version_1_keeps_its_format_until_it_is_switched_to_segments() {
+    run(async {
+        let options = Options::new(Server::Holdfast, 1).flags(&["--memory-budget-bytes=1"]);
+        let mut cluster = Cluster::prepare(options)?;
+        let member = cluster.data(0).join("member");
+        copy(&stored("member"), &member)?;
+        copy(&stored("member/wal"), &member.join("wal"))?;
+        for (flags, said) in [
+            (&[][..], "--memory-budget-bytes has no effect"),
+            (&["--storage-format=segments"], "the storage format is segments"),
+            (&[], "the storage format is segments"),
+        ] {
+            cluster.launch_with(0, flags, &[])?;
+            cluster.await_ready(0)?;
+            cluster.process_mut(0)?.wait_for(said, Duration::from_secs(30))?;
+            if !flags.is_empty() {
+                let url = cluster.client_url(0);
+                let is_saved = |page: &String| !page.contains("\nholdfast_segments 0\n");
+                let page = async || super::gateway::get(&url, "/metrics").ok().filter(is_saved);
+                until_async("the first segment", Duration::from_secs(30), page).await?;
+            }
+            check_keys(&cluster.client(0)?, 0, &KEYS).await?;
+            check_keys(&cluster.client(0)?, 40, &KEYS_AT_40).await?;
+            cluster.stop(0)?;
+        }
+        Ok(())
+    });
+}
+
+/// Restores a snapshot with its history for the only member of a cluster that does not run yet.
+pub(super) fn restore(snapshot: &Path, cluster: &Cluster) -> Result<()> {
+    let restored = Command::new(programs::holdfast()?)
+        .args(["snapshot", "restore"])
+        .arg(snapshot)
+        .args(["--bump-revision=0", "--mark-compacted=false", "--name=m0"])
+        .args([
+            "--initial-cluster-token=tests",
+            &format!("--data-dir={}", cluster.data(0).display()),
+        ])
+        .arg(format!("--initial-advertise-peer-urls={}", cluster.peer_url(0)))
+        .arg(format!("--initial-cluster=m0={}", cluster.peer_url(0)))
+        .status()?;
+    ensure!(restored.success(), "the snapshot was not restored: {restored}");
+    Ok(())
+}
+
+#[test]
 fn snapshot_of_version_1_is_restored_whole() {
     run(async {
         let mut cluster = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
-        let restored = Command::new(programs::holdfast()?)
-            .args(["snapshot", "restore"])
-            .arg(stored("snapshot.db"))
-            .args(["--bump-revision=0", "--mark-compacted=false", "--name=m0"])
-            .args([
-                "--initial-cluster-token=tests",
-                &format!("--data-dir={}", cluster.data(0).display()),
-            ])
-            .arg(format!("--initial-advertise-peer-urls={}", cluster.peer_url(0)))
-            .arg(format!("--initial-cluster=m0={}", cluster.peer_url(0)))
-            .status()?;
-        ensure!(restored.success(), "the snapshot was not restored: {restored}");
+        restore(&stored("snapshot.db"), &cluster)?;
         cluster.start_member(0)?;
         let client = cluster.client(0)?;
         check_keys(&client, 0, &KEYS).await?;
