@@ -19,6 +19,8 @@ pub struct Follower<W: World> {
     pub(crate) world: Arc<W>,
     fault: Mutex<Option<String>>,
     pub(crate) compared: AtomicU64,
+    /// Number of promotions that this member is running.
+    promotions: AtomicU64,
     /// The connection for calls of clients.
     pub(crate) forwarding: AsyncMutex<Forwarding<W>>,
 }
@@ -29,6 +31,15 @@ pub(crate) struct Forwarding<W: World> {
     pub(crate) failed: Option<usize>,
 }
 
+/// Counts a promotion as running until it is dropped.
+pub(crate) struct Pending<'a>(&'a AtomicU64);
+
+impl Drop for Pending<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
 impl<W: World> Follower<W> {
     /// Creates the follower of a member.
     pub fn new(world: W) -> Follower<W> {
@@ -36,6 +47,7 @@ impl<W: World> Follower<W> {
             world: Arc::new(world),
             fault: Mutex::default(),
             compared: AtomicU64::new(0),
+            promotions: AtomicU64::new(0),
             forwarding: AsyncMutex::new(Forwarding { link: None, failed: None }),
         }
     }
@@ -53,6 +65,16 @@ impl<W: World> Follower<W> {
     /// Returns the last revision at which this member found equal hashes; 0 if it compared none.
     pub fn compared(&self) -> u64 {
         self.compared.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether this member is running a promotion.
+    pub fn is_promoting(&self) -> bool {
+        self.promotions.load(Ordering::Relaxed) > 0
+    }
+
+    pub(crate) fn note_promotion(&self) -> Pending<'_> {
+        self.promotions.fetch_add(1, Ordering::Relaxed);
+        Pending(&self.promotions)
     }
 
     /// Returns whether this cluster is promoted.

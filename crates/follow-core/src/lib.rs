@@ -23,6 +23,7 @@
 //! - A revision is never served under older users and roles than the source had when it was written
 //!   (module `users`), and a forwarded call has no more rights than a client without a user.
 //! - At most one of both clusters takes writes, and a promotion leaves one that can (`promote`).
+//! - No promotion that was requested before a successful cancellation completes after it.
 //!
 //! # Decisions
 //!

@@ -66,10 +66,14 @@ impl<W: World> Follower<W> {
         link: &Link<W>,
         observed: &mut VecDeque<(Duration, u64)>,
     ) -> Result<(), Error> {
-        let view = self.world.state().view;
+        // A view that is held during a call would keep all later writes in memory.
+        let (ours, compacted) = {
+            let view = self.world.state().view;
+            (view.revision().0, view.compacted())
+        };
         let last = observed.back().map(|(_, revision)| *revision);
-        let from = last.or(view.compacted().map(|revision| revision.0)).unwrap_or(1);
-        if let Some(revision) = compacted_revision(link, from, view.revision().0).await? {
+        let from = last.or(compacted.map(|revision| revision.0)).unwrap_or(1);
+        if let Some(revision) = compacted_revision(link, from, ours).await? {
             observed.push_back((self.world.now(), revision));
         }
         let mut due = None;
@@ -78,7 +82,7 @@ impl<W: World> Follower<W> {
         {
             due = Some(revision);
         }
-        let is_new = |due: &u64| view.compacted().is_none_or(|ours| ours.0 < *due);
+        let is_new = |due: &u64| compacted.is_none_or(|compacted| compacted.0 < *due);
         let Some(revision) = due.filter(is_new) else { return Ok(()) };
         self.propose(FollowChange::Compact { revision: revision.cast_signed() }).await??;
         Ok(())

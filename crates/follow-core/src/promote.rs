@@ -9,6 +9,9 @@
 //! attempt is recorded first, so that this promotion can no longer succeed, and only then the alarm
 //! is cleared. Otherwise both could take writes. Each attempt has an alarm of its own, because
 //! somebody else may have begun a later attempt by then.
+//!
+//! Canceling records an attempt too. A promotion takes only the number after the one that it found
+//! when it was requested, so canceling also stops a promotion that is still at its checks.
 
 use std::time::Duration;
 
@@ -20,7 +23,7 @@ use crate::error::Error;
 use crate::follower::Follower;
 use crate::link::Link;
 use crate::users::{Care, Replay};
-use crate::world::{Position, Source, Space, State, World, within};
+use crate::world::{Position, Source, Space, State, World, race, within};
 
 /// How many earlier attempts to promote a copy are remembered.
 const ATTEMPTS: u64 = 1000;
@@ -79,8 +82,9 @@ impl<W: World> Follower<W> {
     ///
     /// If it cannot be promoted now. The source then takes writes, unless the error says otherwise.
     pub async fn promote(&self) -> Result<Promoted, Error> {
-        let link = self.ready_source().await?;
-        let attempt = self.new_attempt().await?;
+        let (_pending, found) = (self.note_promotion(), self.last_attempt());
+        let link = self.unless_superseded(found, self.ready_source()).await?;
+        let attempt = self.attempt_after(found).await?;
         info!(source = link.url, attempt = attempt.number, "ending writes at the source");
         let begun = self.world.now();
         let promoted = |revision| Promoted { revision, pause: self.world.now() - begun };
@@ -131,7 +135,8 @@ impl<W: World> Follower<W> {
     ///
     /// If there is nothing here yet, or this cluster cannot commit.
     pub async fn promote_without_source(&self) -> Result<Promoted, Error> {
-        let attempt = self.new_attempt().await?.number;
+        let (_pending, found) = (self.note_promotion(), self.last_attempt());
+        let attempt = self.attempt_after(found).await?.number;
         let promoted = self.check_promotion_without_source().await?;
         let revision = promoted.revision;
         self.propose(FollowChange::Promote { revision, attempt }).await??;
@@ -139,7 +144,7 @@ impl<W: World> Follower<W> {
         Ok(promoted)
     }
 
-    /// Lets the source take writes again.
+    /// Stops all promotions that have begun, and lets the source take writes again.
     ///
     /// # Errors
     ///
@@ -147,7 +152,12 @@ impl<W: World> Follower<W> {
     pub async fn cancel_promotion(&self) -> Result<(), Error> {
         // From here on, earlier attempts can no longer succeed.
         let attempt = self.new_attempt().await?;
-        let link = self.connect(None).await?;
+        let link = self.connect(None).await.or_else(|error| {
+            not_now(format!(
+                "no promotion can complete any more, but the source cannot be asked whether it \
+                 takes writes: {error}"
+            ))
+        })?;
         self.unfreeze(&link, attempt).await?;
         if is_corrupt(&link, attempt).await? {
             return not_now(
@@ -261,12 +271,34 @@ impl<W: World> Follower<W> {
         }
     }
 
+    /// Records the attempt that directly follows `found`. Fails if another one came in between.
+    async fn attempt_after(&self, found: Attempt) -> Result<Attempt, Error> {
+        let attempt = self.new_attempt().await?;
+        if attempt.number != found.number + 1 {
+            return not_now(SUPERSEDED);
+        }
+        Ok(attempt)
+    }
+
+    /// Gives up work as soon as there is a later attempt than `last`.
+    async fn unless_superseded<T>(
+        &self,
+        last: Attempt,
+        work: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        let superseded = async {
+            self.world.until(&move |state| state.follow.attempt() != last.number).await;
+            not_now(SUPERSEDED)
+        };
+        race(superseded, work).await
+    }
+
     async fn take_over(&self, link: &Link<W>, attempt: Attempt) -> Result<u64, Error> {
         let last = match self.set_alarm(link, attempt, true).await? {
             Some(revision) => revision,
             None => link.position().await?.revision,
         };
-        self.take_last_state(link, last, Replay::Waits).await?;
+        self.unless_superseded(attempt, self.take_last_state(link, last, Replay::Waits)).await?;
         self.propose(FollowChange::Promote { revision: last, attempt: attempt.number }).await??;
         Ok(last)
     }
@@ -311,6 +343,9 @@ impl<W: World> Follower<W> {
         link.call(ALARM, || link.source.set_alarm(attempt.member_id(), is_raised)).await
     }
 }
+
+const SUPERSEDED: &str =
+    "the promotion was canceled, or another promotion or a new copy has begun meanwhile";
 
 const ALARM: &str = "the alarm CORRUPT";
 

@@ -115,19 +115,24 @@ impl Mirror {
             FollowState::NotFollowing | FollowState::Copying if !fault.is_empty() => {
                 lag.explanation = fault;
             }
+            FollowState::NotFollowing => {
+                "waiting for the source to answer".clone_into(&mut lag.explanation);
+            }
             FollowState::Following if is_silent => {
                 lag.state = FollowState::CutOff;
                 let why = if fault.is_empty() { String::new() } else { format!(": {fault}") };
                 lag.explanation = format!("the source does not answer{why}");
             }
             FollowState::Following if !fault.is_empty() => lag.explanation = fault,
-            FollowState::NotFollowing
-            | FollowState::Copying
+            FollowState::Copying
             | FollowState::Following
             | FollowState::CutOff
             | FollowState::CopyingAgain
             | FollowState::Parted
             | FollowState::Promoted => {}
+        }
+        if self.follower.is_promoting() {
+            lag.explanation = format!("a promotion is in progress; {}", lag.explanation);
         }
         lag
     }

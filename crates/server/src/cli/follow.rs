@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, bail};
 use clap::Subcommand;
 use ctl::{Calling, Channel, Client, Format, Printer, block_on, table};
 use etcd_api::holdfast::following_client::FollowingClient;
@@ -12,8 +12,9 @@ use etcd_api::holdfast::{
     PromoteResponse, RestartRequest,
 };
 use serde_json::{Value, json};
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::timeout;
-use tonic::{Response, Status};
+use tonic::{Code, Response, Status};
 
 #[derive(Subcommand)]
 pub(super) enum Follow {
@@ -32,7 +33,7 @@ pub(super) enum Follow {
         #[command(flatten)]
         calling: Calling,
     },
-    /// Let the followed cluster take writes again, after a promotion that did not end.
+    /// Stop a promotion that has not ended, and let the followed cluster take writes again.
     Cancel(Calling),
     /// Copy the followed cluster again, and replace everything here.
     Restart(Calling),
@@ -44,13 +45,20 @@ const HEADINGS: [&str; 7] =
 /// Time limit for a promotion. The members have limits of their own.
 const PROMOTION_TIMEOUT: Duration = Duration::from_secs(600);
 
+const PROMOTION_CONTINUES: &str = "the promotion goes on if the member has received it: see \
+                                   `holdfast follow status`, or stop it with `holdfast follow \
+                                   cancel`";
+
 impl Follow {
     pub(super) fn run(self, out: &mut Printer<'_>) -> Result<u8> {
         match self {
             Follow::Status(calling) => return status(&Client::new(calling, None)?, out),
             Follow::Promote { dry_run, source_lost, calling } => {
                 let request = PromoteRequest { dry_run, source_lost };
-                let done = call(calling, async |mut service| service.promote(request).await)?;
+                let done = {
+                    let sequel = if dry_run { "nothing has changed" } else { PROMOTION_CONTINUES };
+                    call(calling, sequel, async |mut service| service.promote(request).await)?
+                };
                 let json = json!({
                     "dryRun": dry_run, "sourceLost": source_lost, "revision": done.revision,
                     "pauseMilliseconds": done.pause_milliseconds,
@@ -59,14 +67,18 @@ impl Follow {
             }
             Follow::Cancel(calling) => {
                 let request = CancelPromotionRequest {};
-                call(calling, async |mut service| service.cancel_promotion(request).await)?;
+                let sequel = "the promotion may not be canceled: run this again";
+                call(calling, sequel, async |mut service| service.cancel_promotion(request).await)?;
                 out.either(
                     "The followed cluster takes writes again.",
                     json!({ "canceled": true }),
                 )?;
             }
             Follow::Restart(calling) => {
-                call(calling, async |mut service| service.restart(RestartRequest {}).await)?;
+                let sequel = "the new copy may still begin: see `holdfast follow status`";
+                call(calling, sequel, async |mut service| {
+                    service.restart(RestartRequest {}).await
+                })?;
                 out.either("Copying the followed cluster anew.", json!({ "restarted": true }))?;
             }
         }
@@ -74,15 +86,42 @@ impl Follow {
     }
 }
 
-/// Calls the first member that can be reached. Each of them can do it.
+/// Calls the first member that can be reached. Each of them can do it, and continues when the
+/// caller has gone: `sequel` tells the user what that means.
 fn call<T>(
     calling: Calling,
+    sequel: &str,
     send: impl AsyncFnOnce(FollowingClient<Channel>) -> Result<Response<T>, Status>,
 ) -> Result<T> {
     block_on(async {
-        let sent = send(connect(&Client::new(calling, None)?).await?);
-        Ok(timeout(PROMOTION_TIMEOUT, sent).await.context("the request timed out")??.into_inner())
+        let service = connect(&Client::new(calling, None)?).await?;
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        let mut terminate = signal(SignalKind::terminate())?;
+        let answer = tokio::select! {
+            answer = timeout(PROMOTION_TIMEOUT, send(service)) => answer,
+            _ = interrupt.recv() => bail!("interrupted; {sequel}"),
+            _ = terminate.recv() => bail!("terminated; {sequel}"),
+        };
+        match answer {
+            Ok(Ok(answer)) => Ok(answer.into_inner()),
+            // Errors of the connection have a source.
+            Ok(Err(status)) if std::error::Error::source(&status).is_some() => {
+                bail!("the connection failed ({}); {sequel}", status.message())
+            }
+            Ok(Err(status)) => Err(explain(status)),
+            Err(_) => bail!("the request timed out; {sequel}"),
+        }
     })
+}
+
+fn explain(status: Status) -> anyhow::Error {
+    if status.code() == Code::Unimplemented {
+        return anyhow!(
+            "this is etcd, or a Holdfast that cannot follow: name the members of the new cluster \
+             in --endpoints, not those of its source"
+        );
+    }
+    status.into()
 }
 
 fn describe(request: PromoteRequest, done: &PromoteResponse) -> String {
@@ -143,12 +182,16 @@ async fn ask(member: &Client) -> Result<FollowStatusResponse> {
     let mut service = connect(member).await?;
     let answered = timeout(member.command_timeout(), service.status(FollowStatusRequest {})).await;
     let answered = answered.context("the request timed out")?;
-    Ok(answered.map_err(|status| anyhow!("{}", status.message()))?.into_inner())
+    Ok(answered.map_err(explain).map_err(ctl::failure::explained)?.into_inner())
 }
 
 /// Returns the name of a state as people read it.
-fn name(state: FollowState) -> String {
-    state.as_str_name().to_lowercase().replace('_', " ")
+fn name(status: &FollowStatusResponse) -> String {
+    let is_new = !status.source.is_empty() && status.revision <= 1;
+    if status.state() == FollowState::NotFollowing && is_new {
+        return "waiting".to_owned();
+    }
+    status.state().as_str_name().to_lowercase().replace('_', " ")
 }
 
 fn row(endpoint: &str, answer: &Result<FollowStatusResponse>) -> Vec<String> {
@@ -165,7 +208,7 @@ fn row(endpoint: &str, answer: &Result<FollowStatusResponse>) -> Vec<String> {
     let behind = Duration::from_millis(status.lag_milliseconds);
     vec![
         endpoint.to_owned(),
-        name(status.state()),
+        name(status),
         status.revision.to_string(),
         unless_zero(status.source_revision),
         if behind.is_zero() { String::new() } else { format!("{behind:.1?}") },
@@ -178,7 +221,7 @@ fn to_json(endpoint: &str, answer: &Result<FollowStatusResponse>) -> Value {
     match answer {
         Ok(status) => json!({
             "endpoint": endpoint,
-            "state": name(status.state()),
+            "state": name(status),
             "explanation": status.explanation,
             "source": status.source,
             "revision": status.revision,

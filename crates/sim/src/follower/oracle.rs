@@ -18,11 +18,13 @@ pub(super) const KEY: &[u8] = b"key-0";
 /// Stands for clients without a user.
 const ANYBODY: &str = "anybody";
 
-/// Who could read at the source, over time.
+/// Who could read at the source over time, and what the user was told.
 #[derive(Debug, Default)]
 pub(super) struct Oracle {
     /// After each change of users: the source's revision, and the readers.
     readers: Vec<(u64, BTreeSet<&'static str>)>,
+    /// Whether the user was told that the promotion in progress is canceled.
+    pub(super) is_canceled: bool,
 }
 
 impl Oracle {
@@ -90,7 +92,15 @@ pub(super) fn check_command(state: &State, before: &StateMachine, command: &Comm
     }
 }
 
+pub(super) fn check_canceled(state: &State) -> Verdict {
+    if state.oracle.is_canceled && state.copy.is_promoted() {
+        return violation("cancel", "a promotion completes although it was canceled with success");
+    }
+    Ok(())
+}
+
 fn check_promoted(state: &State) -> Verdict {
+    check_canceled(state)?;
     let Space { counted, quota, .. } = state.copy.space();
     if quota.is_some_and(|quota| quota <= counted) {
         return violation("one writer", "a copy over its quota is promoted, so nobody can write");

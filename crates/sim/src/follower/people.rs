@@ -172,13 +172,49 @@ pub(super) async fn promote(run: Arc<Run>, members: [Member; 2]) {
     run.pause(0, FAULTS_MILLIS).await;
     while is_early && run.has_faults() {
         let at = run.state().random.index(members.len());
-        let is_promoted = members[at].promote().await.is_ok();
+        let promotion = members[at].promote();
+        let is_promoted = if run.state().random.chance(500) {
+            join(promotion, cancel(&run, &members)).await.is_ok()
+        } else {
+            promotion.await.is_ok()
+        };
+        run.state().oracle.is_canceled = false;
         run.state().count(if is_promoted { "promotion among faults" } else { "promotion failed" });
         run.pause(0, 20_000).await;
     }
     run.timers.sleep(FAULTS_MILLIS.saturating_sub(run.timers.now()) + RECOVERY_MILLIS).await;
     let verdict = promote_in_peace(&run, &members[0]).await;
     run.state().verdict.get_or_insert(verdict);
+}
+
+/// Cancels a promotion that has just begun, through any member.
+async fn cancel(run: &Run, members: &[Member; 2]) {
+    let pause_max = run.state().random.weighted(&[(1, 200), (1, 3000)]);
+    run.pause(0, pause_max).await;
+    let at = run.state().random.index(members.len());
+    if members[at].cancel_promotion().await.is_ok() {
+        let mut state = run.state();
+        state.count("promotion canceled");
+        state.oracle.is_canceled = true;
+        let verdict = oracle::check_canceled(&state);
+        state.judge(verdict);
+    }
+}
+
+/// Runs two futures side by side, and polls the first one first.
+async fn join<T>(first: impl Future<Output = T>, second: impl Future<Output = ()>) -> T {
+    let (mut first, mut second) = (pin!(first), pin!(second));
+    let (mut result, mut has_ended) = (None, false);
+    poll_fn(|context| {
+        if result.is_none()
+            && let Poll::Ready(done) = first.as_mut().poll(context)
+        {
+            result = Some(done);
+        }
+        has_ended = has_ended || second.as_mut().poll(context).is_ready();
+        result.take_if(|_| has_ended).map_or(Poll::Pending, Poll::Ready)
+    })
+    .await
 }
 
 async fn promote_in_peace(run: &Run, member: &Member) -> Verdict {
