@@ -356,6 +356,7 @@ impl Driver {
         if let Some(published) = published {
             self.publish(published);
         }
+        self.recorder.on_replies(replies.iter().map(|(_, reply)| reply));
         self.shared.inbox.answer(replies);
         for job in jobs {
             jobs::start(job, self.shared.clone(), self.metrics.clone());

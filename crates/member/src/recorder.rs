@@ -11,7 +11,7 @@ use etcd_api::holdfast::RecordedEvent;
 use etcd_api::holdfast::recorded_event::{Kind, Message as MessageKind};
 use parking_lot::Mutex;
 use raft::{Ballot, Body, Campaign, MemberId, Message, RoleKind, Term};
-use replica::{Event, Outgoing, PeerMessage, Published};
+use replica::{Event, Outgoing, PeerMessage, Published, Reply, TransferRefusal};
 
 use crate::record::{Record, micros};
 use crate::tick_clock::now;
@@ -29,6 +29,8 @@ pub(crate) struct Recorder {
     connected: BTreeSet<MemberId>,
     /// The last term of which this member has applied an entry while the term had a leader.
     committed: Option<Term>,
+    /// When the transfer of leadership in progress was requested, and the event for its failure.
+    transfer: Option<(Duration, RecordedEvent)>,
 }
 
 fn event(kind: Kind, peer: Option<MemberId>, term: Term) -> RecordedEvent {
@@ -40,7 +42,7 @@ impl Recorder {
     /// Creates the recorder, and records the role with which the member starts.
     pub(crate) fn new(me: MemberId, record: Arc<Mutex<Record>>, first: &Published) -> Recorder {
         let (heard, connected) = (BTreeMap::new(), BTreeSet::new());
-        let recorder = Recorder { me, record, heard, connected, committed: None };
+        let recorder = Recorder { me, record, heard, connected, committed: None, transfer: None };
         recorder.push_role(first);
         recorder
     }
@@ -83,6 +85,7 @@ impl Recorder {
                 && published.role == RoleKind::Leader
             {
                 self.push(event(Kind::Transfer, *to, published.term));
+                self.transfer = Some((at, event(Kind::TransferFailed, *to, published.term)));
             }
         }
     }
@@ -92,6 +95,21 @@ impl Recorder {
         for Outgoing { to, message } in messages {
             if let PeerMessage::Raft(message) = message {
                 self.on_message(Kind::Sent, *to, message);
+            }
+        }
+    }
+
+    /// Records a transfer of leadership that the replica has given up.
+    pub(crate) fn on_replies<'a>(&mut self, replies: impl Iterator<Item = &'a Reply>) {
+        if self.transfer.is_none() {
+            return;
+        }
+        for reply in replies {
+            if let Reply::Transferred(outcome) = reply
+                && let Some((at, failure)) = self.transfer.take()
+                && matches!(outcome, Err(TransferRefusal::Timeout))
+            {
+                self.push(RecordedEvent { micros: micros(now().saturating_sub(at)), ..failure });
             }
         }
     }

@@ -6,7 +6,8 @@
 //! change it. Any record may be missing: one follower's is enough.
 //!
 //! An outage without an election is a time in which the leader was paused, or in which so many
-//! voters waited for their disks or were paused that the rest was no majority.
+//! voters waited for their disks or were paused that the rest was no majority. Writes also wait
+//! during a transfer of leadership that fails.
 //!
 //! All times here are ages in microseconds, so a greater one is earlier.
 
@@ -64,6 +65,7 @@ pub(super) fn find(records: &[Record], voters: &[u64]) -> Vec<Outage> {
     }
     outages.extend(evidence.ongoing(previous));
     let mut stalls = evidence.stalls();
+    stalls.extend(evidence.failed_transfers());
     stalls.retain(|stall| !outages.iter().any(|outage| overlaps(span(stall), span(outage))));
     outages.extend(stalls);
     outages.sort_by_key(|outage| outage.age_micros);
@@ -317,6 +319,18 @@ impl Evidence<'_> {
             return (Cause::MajorityEnded, gone);
         }
         (Cause::ConnectionLost, leader)
+    }
+
+    /// Returns the times in which a leader waited in vain for its successor.
+    fn failed_transfers(&self) -> impl Iterator<Item = Outage> {
+        self.of_kind(Kind::TransferFailed).map(|(leader, event)| Outage {
+            age_micros: event_span(event).0,
+            micros: event.micros,
+            cause: Cause::TransferFailed.into(),
+            suspects: Vec::from_iter(Some(event.peer).filter(|peer| *peer != 0)),
+            old_leader: leader,
+            ..Outage::default()
+        })
     }
 
     /// Returns the times in which paused members or slow disks kept a leader from committing.

@@ -19,6 +19,7 @@ fn event(text: &str) -> RecordedEvent {
         "closed" => (Kind::Disconnected, Message::NoMessage),
         "connected" => (Kind::Connected, Message::NoMessage),
         "transfer" => (Kind::Transfer, Message::NoMessage),
+        "gave-up" => (Kind::TransferFailed, Message::NoMessage),
         "sync" => (Kind::SlowSync, Message::NoMessage),
         "pause" => (Kind::Pause, Message::NoMessage),
         "got-vote" => (Kind::Received, Message::VoteGranted),
@@ -90,6 +91,12 @@ fn transfer_counts_from_its_request() {
     assert_eq!(outages(3, &["", &winner, ""]), ["9310+110 Over HandedOver[1] to 2[3]"]);
     let third = "9300 got-transfer-request 2 2, 9300 lost 1 1 50, 9200 role 2 2, 9200 commit 2 2";
     assert_eq!(outages(3, &["", "", third]), ["9350+150 Over HandedOver[1] to 2[]"]);
+}
+
+#[test]
+fn transfer_that_fails_is_an_outage_without_an_election() {
+    let leader = "9000 transfer 2 1, 8000 gave-up 2 1 1000";
+    assert_eq!(outages(3, &[leader, "", "-"]), ["9000+1000 Over TransferFailed[2] to 0[]"]);
 }
 
 #[test]

@@ -12,6 +12,9 @@ const UNAUTHENTICATED = 16;
 /** etcd's texts for a caller who has proven nothing, or not enough. */
 const NO_USER = /user name is empty|user name not found|revision of auth store is old/;
 
+/** etcd's texts for a call that needs a leader, and gets none. */
+const NO_LEADER = /no leader|request timed out/;
+
 /** A call that the member has refused, or has not answered. */
 export class Refusal extends Error {
   /**
@@ -54,7 +57,11 @@ export async function call(name, request = {}, timeout = TIMEOUT) {
 /** Logs in. The token lives as long as the tab. */
 export async function logIn(name, password) {
   logOut();
-  const { token } = await call("login", { name, password }, 30_000);
+  const { token } = await call("login", { name, password }, 30_000).catch((error) => {
+    if (!NO_LEADER.test(error.message)) throw error;
+    const remedy = "a login needs a leader. Without one, use a client certificate";
+    throw new Refusal(`${error.message}: ${remedy}`, error.code);
+  });
   sessionStorage.setItem("token", token);
 }
 

@@ -45,6 +45,8 @@ export function cause(outage, name) {
       return ["Leader ended", `${who} probably ended: its connections were closed.`];
     case "HANDED_OVER":
       return ["Transfer", `${who} handed over.`];
+    case "TRANSFER_FAILED":
+      return ["Failed transfer", `${who || "The successor"} was to lead, but did not take over.`];
     case "PAUSED":
       return ["Pause", `${who} ${several ? "were" : "was"} paused or got no processor time.`];
     case "SLOW_DISK":

@@ -74,6 +74,9 @@ function addRecord({ add, time, name, member: lane }, record) {
       case "TRANSFER":
         note(`is asked to hand over${event.peer ? ` to ${name(event.peer)}` : ""}`);
         break;
+      case "TRANSFER_FAILED":
+        note(`gives up handing over after ${Words.duration(micros)}`);
+        break;
       case "CONNECTED":
         note(`is connected to ${name(event.peer)}`);
         break;
