@@ -41,6 +41,14 @@ fn must(endpoints: &str, line: &str) -> Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
+/// Runs a command that must fail, and returns its output and its errors.
+fn fails(endpoints: &str, line: &str) -> Result<String> {
+    let output = holdfast(endpoints, line)?.output()?;
+    let said = String::from_utf8([output.stdout, output.stderr].concat())?;
+    ensure!(!output.status.success(), "`{line}` succeeds: {said}");
+    Ok(said)
+}
+
 /// Starts a command in the background. Its output and its temporary files go to `directory`.
 fn launch(endpoints: &str, line: &str, directory: &Path) -> Result<Process> {
     let words: Vec<OsString> = line.split(' ').map(Into::into).collect();

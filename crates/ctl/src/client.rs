@@ -9,14 +9,15 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
+use etcd_api::Refusal;
 use etcd_api::health::HealthCheckRequest;
 use etcd_api::health::health_client::HealthClient;
 use http::{HeaderName, HeaderValue, Uri};
 use tokio::time::{sleep, timeout};
-use tonic::Status;
+use tonic::{Code, Status};
 use transport::channel::{Channel, Credentials};
 
-use crate::failure::{UnknownOutcome, note};
+use crate::failure::{LeaderlessLogin, UnknownOutcome, note};
 use crate::flags::Calling;
 use access::{Access, Target};
 pub use access::{Forwarded, Preset};
@@ -48,6 +49,8 @@ pub struct Client {
     connection: Option<(Channel, Uri)>,
     /// Whether calls wait for a member that can serve them.
     is_patient: bool,
+    /// Whether calls leave out the user's password or token.
+    is_anonymous: bool,
 }
 
 impl Client {
@@ -58,7 +61,8 @@ impl Client {
     /// If they cannot be used.
     pub fn new(flags: Calling, preset: Option<Preset>) -> Result<Client> {
         let access = Rc::new(Access::new(flags, preset)?);
-        Ok(Client { targets: access.targets.clone(), access, connection: None, is_patient: true })
+        let targets = access.targets.clone();
+        Ok(Client { targets, access, connection: None, is_patient: true, is_anonymous: false })
     }
 
     /// Returns a client for each endpoint, which calls only that one, and tries once.
@@ -74,7 +78,18 @@ impl Client {
 
     fn only(&self, target: Target) -> Client {
         let access = Rc::clone(&self.access);
-        Client { access, targets: vec![target], connection: None, is_patient: false }
+        Client {
+            access,
+            targets: vec![target],
+            connection: None,
+            is_patient: false,
+            is_anonymous: false,
+        }
+    }
+
+    /// Returns such a client for the member that is called next, which does not log in.
+    pub(crate) fn anonymous(&self) -> Client {
+        Client { is_anonymous: true, ..self.only(self.targets[0].clone()) }
     }
 
     /// Returns the endpoint that is called next, as the user wrote it.
@@ -111,7 +126,7 @@ impl Client {
 
     /// Returns whether a new connection gets a new token.
     pub(crate) fn can_log_in(&self) -> bool {
-        matches!(self.access.credentials(), Ok(Credentials::User { .. }))
+        !self.is_anonymous && matches!(self.access.credentials(), Ok(Credentials::User { .. }))
     }
 
     /// Connects to the first member that can be reached. Returns the channel, and the origin of its
@@ -206,6 +221,10 @@ impl Client {
             };
             match retry::next(effect, &status) {
                 Next::Retry => return Ok(Err(status.into())),
+                // The next member may run a later release.
+                Next::Fail if status.code() == Code::Unimplemented => {
+                    return Ok(Err(status.into()));
+                }
                 Next::LogIn if may_log_in => (self.connection, may_log_in) = (None, false),
                 Next::LogIn | Next::Fail => return Err(status.into()),
                 Next::Unknown => {
@@ -227,9 +246,15 @@ impl Client {
                 let ends = [ErrorKind::ConnectionReset, ErrorKind::UnexpectedEof];
                 let is_cut =
                     error.downcast_ref().is_some_and(|io: &io::Error| ends.contains(&io.kind()));
-                match is_cut && endpoint.url.scheme().is_tls() {
-                    true => error.context("check that the member uses TLS"),
-                    false => error,
+                match forwarded {
+                    // The local end accepts connections whatever has become of the member.
+                    Some(_) if is_cut => {
+                        anyhow!("{} does not answer: it or its node is down", endpoint.text)
+                    }
+                    None if is_cut && endpoint.url.scheme().is_tls() => {
+                        error.context("check that the member uses TLS")
+                    }
+                    Some(_) | None => error,
                 }
             })?;
             // A process that hangs still accepts connections, and TLS refuses a client only after
@@ -242,15 +267,29 @@ impl Client {
         let opened = timeout(self.flags().dial_timeout, opening).await;
         let late = || format!("connecting to {} timed out", endpoint.text);
         let (mut channel, origin) = opened.ok().with_context(late)??;
-        if effect != Effect::Local {
-            // A login needs a leader too. The token then replaces this header.
-            let name = HeaderName::from_static(retry::HAS_LEADER);
-            channel = channel.with_header(name, HeaderValue::from_static("true"));
+        if !self.is_anonymous {
+            channel = self.log_in(&channel, &origin).await?;
         }
-        let login = channel.calling_as(&origin, self.access.credentials()?);
-        let late = || format!("logging in at {} timed out", endpoint.text);
-        let channel = timeout(self.command_timeout(), login).await.ok().with_context(late)??;
         Ok(self.connection.insert((channel, origin)).clone())
+    }
+
+    /// Returns a channel whose calls carry the user's credentials.
+    async fn log_in(&self, channel: &Channel, origin: &Uri) -> Result<Channel> {
+        // A member without a leader then refuses at once. The token replaces this header.
+        let name = HeaderName::from_static(retry::HAS_LEADER);
+        let channel = channel.with_header(name, HeaderValue::from_static("true"));
+        let login = channel.calling_as(origin, self.access.credentials()?);
+        let late = || format!("logging in at {} timed out", self.endpoint());
+        let answer = timeout(self.command_timeout(), login).await.ok().with_context(late)?;
+        let is_leaderless = |status: &Status| {
+            [Refusal::NoLeader, Refusal::Timeout]
+                .iter()
+                .any(|it| status.message().starts_with(it.text()))
+        };
+        answer.map_err(|error| match error.downcast_ref().is_some_and(is_leaderless) {
+            true => error.context(LeaderlessLogin(self.endpoint().to_owned())),
+            false => error,
+        })
     }
 }
 

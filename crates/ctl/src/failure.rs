@@ -30,6 +30,14 @@ struct Exit {
 #[error("the outcome of the write at {0} is unknown, so check it before you repeat it")]
 pub(crate) struct UnknownOutcome(pub(crate) String);
 
+/// A login has failed because no leader answers. No other remedy applies.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "a login with a password needs a leader, and {0} reaches none; a client certificate (--cert \
+     and --key) needs none, and `holdfast status` shows which members run"
+)]
+pub(crate) struct LeaderlessLogin(pub(crate) String);
+
 /// Returns an error that ends the program with `code`.
 pub(crate) fn exit(code: u8, text: impl AsRef<str>) -> anyhow::Error {
     Exit { code, text: escaped(text.as_ref()).into_owned() }.into()
@@ -43,6 +51,16 @@ pub(crate) fn usage(code: u8, text: String) -> anyhow::Error {
 /// Returns a function that gives an error another exit code.
 pub(crate) fn with_code(code: u8) -> impl Fn(anyhow::Error) -> anyhow::Error {
     move |error| exit(code, describe_all(error))
+}
+
+/// Replaces texts in an error, and keeps its exit code.
+pub(crate) fn reworded(error: anyhow::Error, wording: &[(String, String)]) -> anyhow::Error {
+    let before = format!("{error:#}");
+    let text = wording.iter().fold(before.clone(), |text, (old, new)| text.replace(old, new));
+    if text == before {
+        return error;
+    }
+    usage(error.downcast_ref().map_or(FAILURE, |exit: &Exit| exit.code), text)
 }
 
 /// Prints an error to the standard error, and returns the exit code.
@@ -89,11 +107,17 @@ const TLS_REMEDIES: [(&str, &str); 2] = [
     ("CertificateRequired", "give a client certificate with --cert and --key"),
 ];
 
+/// What begins the times in an error of TLS.
+const UNIX_TIMES: &str = ": verification time ";
+
 const MAJORITY: &str = "check with `holdfast status` that a majority of the members runs";
 
 /// Returns an error in which the answers of members are plain text.
 #[must_use]
 pub fn explained(error: anyhow::Error) -> anyhow::Error {
+    if let Some(login) = error.downcast_ref::<LeaderlessLogin>() {
+        return anyhow!("{login}");
+    }
     // The deepest cause is the most exact one.
     let remedy = error.chain().rev().find_map(remedy).filter(|_| !error.is::<UnknownOutcome>());
     if remedy.is_none() && !error.chain().any(<dyn Error>::is::<Status>) {
@@ -108,13 +132,25 @@ fn describe(cause: &(dyn Error + 'static)) -> String {
     match cause.downcast_ref::<Status>() {
         Some(status) if status.message().is_empty() => status.code().to_string(),
         Some(status) => status.message().trim_start_matches("holdfast: ").to_owned(),
-        None => cause.to_string(),
+        None => without_unix_times(cause.to_string()),
+    }
+}
+
+/// TLS describes a certificate that is not valid now by two UNIX times, and then their difference
+/// in brackets. Keeps only that.
+fn without_unix_times(text: String) -> String {
+    match (text.split_once(UNIX_TIMES), text.rfind(" (")) {
+        (Some((start, _)), Some(at)) => format!("{start}{}", &text[at..]),
+        _ => text,
     }
 }
 
 fn remedy(cause: &(dyn Error + 'static)) -> Option<&'static str> {
     if let Some(error) = cause.downcast_ref::<io::Error>() {
         let text = error.to_string();
+        if text.contains(UNIX_TIMES) {
+            return Some("check this machine's clock, and the dates of the member's certificate");
+        }
         return TLS_REMEDIES.iter().find(|(end, _)| text.ends_with(end)).map(|(_, remedy)| *remedy);
     }
     let message = cause.downcast_ref::<Status>()?.message();
@@ -140,5 +176,17 @@ mod tests {
         let unknown = io::Error::other("invalid peer certificate: UnknownIssuer");
         assert!(said(unknown.into()).ends_with("with --cacert"));
         assert_eq!(said(anyhow!("other")), "it failed: other");
+        let early = "certificate not valid yet: verification time 5 (UNIX), but certificate is not \
+                     valid before 9 (4 seconds in future)";
+        let early = said(io::Error::other(early).into());
+        assert!(early.contains("not valid yet (4 seconds in future); check this machine's clock"));
+    }
+
+    #[test]
+    fn other_wording_keeps_the_exit_code() {
+        let wording = [("`holdfast ".to_owned(), "`k ctl -- ".to_owned())];
+        let error = reworded(exit(BAD_CONNECTION, "see `holdfast status`"), &wording);
+        assert_eq!(error.to_string(), "see `k ctl -- status`");
+        assert_eq!(error.downcast_ref::<Exit>().unwrap().code, BAD_CONNECTION);
     }
 }

@@ -56,6 +56,7 @@ pub fn run(program: &str, words: &[OsString], preset: Preset) -> u8 {
     for name in ["ENDPOINTS", "CACERT", "CERT", "KEY", "DISCOVERY_SRV"] {
         environment.remove(&format!("ETCDCTL_{name}"));
     }
+    let wording = preset.wording.clone();
     let mut stdout = io::stdout();
     let mut printer = Printer::of_stdout(&mut stdout);
     let parsed = arguments::parse(command(program), words, &environment, is_ours, &mut printer);
@@ -63,7 +64,7 @@ pub fn run(program: &str, words: &[OsString], preset: Preset) -> u8 {
         Some(matches) => execute(&matches, &environment, Some(preset), &mut printer),
         None => Ok(0),
     });
-    done.map_err(failure::explained)
+    done.map_err(|error| failure::reworded(failure::explained(error), &wording))
         .unwrap_or_else(|error| failure::report(program.trim_end_matches([' ', '-']), error))
 }
 

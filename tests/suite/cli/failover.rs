@@ -2,15 +2,18 @@
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use anyhow::{Context, Result, ensure};
+use rustix::process::Signal;
 use serde_json::Value;
-use tests::wait;
+use tests::programs::{self, or_skip};
+use tests::{Cluster, Options, Server, wait};
 
-use super::{LIMIT, end_of, holdfast, launch, must, start_cluster};
+use super::{LIMIT, end_of, fails, holdfast, launch, must, signal, start_cluster};
 
 const ROOT: &str = "--user=root:pw";
 
@@ -83,10 +86,13 @@ fn status_and_move_leader_find_the_members_from_one_address() -> Result<()> {
         let leads = |rows: Vec<Value>| rows[0]["Status"]["leader"].as_u64() == id(&rows[target]);
         wait::until("the new leader", LIMIT, || leads(status().ok()?).then_some(()))?;
     }
+    ensure!(rows.iter().all(|row| row["Holdfast"] == env!("CARGO_PKG_VERSION")), "{rows:?}");
     cluster.kill(1);
     let (dead, rows) = (id(&rows[1]), status()?);
     ensure!(rows[1]["ID"].as_u64() == dead, "{rows:?}");
     ensure!(rows[1]["Name"] == "m1" && rows[1]["Error"].is_string(), "{rows:?}");
+    let said = fails(&first, &format!("move-leader {:x}", dead.context("no ID")?))?;
+    ensure!(said.contains("did not take over in time, and "), "{said}");
     ensure!(must(&first, "status --cluster=false -w simple")?.lines().count() == 1);
     let with_dead = holdfast(&cluster.client_urls().join(","), "status -w simple")?.output()?;
     let text = String::from_utf8(with_dead.stdout)?;
@@ -131,6 +137,88 @@ fn status_warns_of_endpoints_of_different_clusters() -> Result<()> {
     let output = holdfast(&endpoints, "status -w simple")?.output()?;
     let (rows, warning) = (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
     ensure!(warning.contains("different clusters"), "{warning}");
-    ensure!(rows.lines().filter(|row| row.ends_with(", m0")).count() == 2, "{rows}");
+    ensure!(rows.lines().filter(|row| row.contains(", m0, ")).count() == 2, "{rows}");
+    Ok(())
+}
+
+#[test]
+fn login_without_a_leader_is_explained_and_status_shows_what_needs_none() -> Result<()> {
+    let mut cluster = start_cluster(2)?;
+    let first = cluster.client_url(0);
+    must(&first, "user add root:pw")?;
+    must(&first, "auth enable")?;
+    cluster.kill(1);
+    let status = wait::until("the loss of the leader", LIMIT, || {
+        fails(&first, &format!("status -w json {ROOT}"))
+            .ok()
+            .filter(|said| said.contains("no login"))
+    })?;
+    ensure!(
+        status.contains(r#""Revision":1"#) && status.contains("client certificate"),
+        "{status}"
+    );
+    for line in ["usage", "get k --consistency=s", "put k v"] {
+        let said = fails(&first, &format!("{line} {ROOT} --command-timeout=2s"))?;
+        ensure!(said.contains("a login with a password needs a leader"), "{line}: {said}");
+    }
+    Ok(())
+}
+
+#[test]
+fn calls_that_etcd_lacks_go_to_the_next_member_or_are_explained() -> Result<()> {
+    if or_skip("commands against etcd", programs::etcd()).is_none() {
+        return Ok(());
+    }
+    let (etcd, ours) = (Cluster::start(Options::new(Server::Etcd, 1))?, start_cluster(1)?);
+    let (etcd_url, our_url) = (etcd.client_url(0), ours.client_url(0));
+    ensure!(must(&format!("{etcd_url},{our_url}"), "usage")?.contains("Total: 0 keys"));
+    ensure!(fails(&etcd_url, "usage")?.contains("name an upgraded member"));
+    for line in ["follow status", "follow promote"] {
+        let said = fails(&etcd_url, line)?;
+        ensure!(said.contains("this is etcd"), "{line}: {said}");
+    }
+    Ok(())
+}
+
+#[test]
+fn interrupted_promotion_is_shown_and_can_be_canceled() -> Result<()> {
+    let mut source = start_cluster(1)?;
+    let from = source.client_url(0);
+    must(&from, "put k v")?;
+    source.process_mut(0)?.pause()?;
+    let flag = format!("--follow={from}");
+    let mut copy = Cluster::prepare(Options::new(Server::Holdfast, 1).flags(&[&flag]))?;
+    copy.launch(0)?;
+    let to = copy.client_url(0);
+    let shows = |text: &str| {
+        let status = || must(&to, "follow status -w simple").ok();
+        wait::until(text, LIMIT, || status().filter(|said| said.contains(text)))
+    };
+    shows(", waiting, ")?;
+    source.process_mut(0)?.resume()?;
+    shows(", following, ")?;
+
+    source.process_mut(0)?.pause()?;
+    let mut promote = launch(&to, "follow promote", copy.directory())?;
+    shows("a promotion is in progress")?;
+    signal(promote.id().into(), Signal::INT)?;
+    ensure!(!end_of(&mut promote)?.success() && promote.said().contains("follow cancel"));
+    let cancel = holdfast(&to, "follow cancel")?.stdout(Stdio::null()).spawn();
+    wait::until("the end of the promotion", LIMIT, || {
+        must(&to, "follow status").ok().filter(|said| !said.contains("in progress"))
+    })?;
+    source.process_mut(0)?.resume()?;
+    ensure!(cancel?.wait()?.success());
+    must(&from, "put k later")?;
+    shows(", following, 3, ").map(drop)
+}
+
+#[test]
+fn decimal_lease_in_a_comparison_gets_a_hint() -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let input = directory.path().join("txn");
+    std::fs::write(&input, "lease(\"k\") = \"7587883126430214661\"\n\n\n\n")?;
+    let output = holdfast("127.0.0.1:1", "txn")?.stdin(std::fs::File::open(input)?).output()?;
+    ensure!(String::from_utf8(output.stderr)?.contains("hexadecimal ID"));
     Ok(())
 }

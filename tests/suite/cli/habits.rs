@@ -177,3 +177,10 @@ fn long_key_keeps_the_table_of_usage_readable() -> Result<()> {
     ensure!(must(&endpoint, "usage -w simple --hex")?.starts_with(r"\x61\x6b"));
     Ok(())
 }
+
+#[test]
+fn manual_page_has_synopses_and_exit_codes() -> Result<()> {
+    let page = must("", "man")?;
+    ensure!(page.contains(r"\fBholdfast put\fR [") && page.contains(".SH EXIT STATUS"), "{page}");
+    Ok(())
+}

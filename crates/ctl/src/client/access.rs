@@ -23,6 +23,8 @@ pub struct Preset {
     pub tls: Option<Pem>,
     /// Token to send, unless the user gives credentials.
     pub token: Option<String>,
+    /// Texts in errors and their replacements, where the caller's users have other commands.
+    pub wording: Vec<(String, String)>,
 }
 
 /// A local address that leads to a member.

@@ -1,18 +1,19 @@
 //! `member` and `move-leader`.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use etcd_api::etcdserverpb::cluster_client::ClusterClient;
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::{
     self as api, MemberAddRequest, MemberListRequest, MemberListResponse, MemberPromoteRequest,
-    MemberRemoveRequest, MemberUpdateRequest, MoveLeaderRequest, ResponseHeader, StatusRequest,
+    MemberRemoveRequest, MemberUpdateRequest, MoveLeaderRequest, MoveLeaderResponse,
+    ResponseHeader, StatusRequest,
 };
 use futures_util::future::join_all;
 
 use super::keys::Consistency;
 use crate::client::{Client, rpc};
-use crate::failure::{BAD_ARGUMENTS, exit};
+use crate::failure::{BAD_ARGUMENTS, UnknownOutcome, exit};
 use crate::output::Printer;
 use crate::output::fields::Fields;
 use crate::output::json::Object;
@@ -207,7 +208,21 @@ impl MoveLeader {
     pub(super) async fn run(self, client: &mut Client, out: &mut Printer<'_>) -> Result<()> {
         let (from, mut leader) = leader(client).await?;
         let request = MoveLeaderRequest { target_id: self.id };
-        let done = rpc!(leader, Write, MaintenanceClient.move_leader(request))?;
+        let done = match rpc!(leader, Write, MaintenanceClient.move_leader(request)) {
+            Err(error) if error.is::<UnknownOutcome>() => {
+                let now = rpc!(leader, Local, MaintenanceClient.status(StatusRequest {}));
+                match now.map_or(0, |status| status.leader) {
+                    0 => bail!("{:x} may not have taken over: see `holdfast status`", self.id),
+                    now if now == self.id => MoveLeaderResponse::default(),
+                    now => bail!(
+                        "{:x} did not take over in time, and {now:x} leads: check with `holdfast \
+                         status` that it runs and has caught up",
+                        self.id
+                    ),
+                }
+            }
+            done => done?,
+        };
         Ok(out
             .done(done.header, format!("Leadership transferred from {from:x} to {:x}", self.id))?)
     }

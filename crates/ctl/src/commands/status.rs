@@ -7,6 +7,8 @@ use anyhow::{Result, ensure};
 use clap::{ArgAction, Args};
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::{Member, StatusRequest, StatusResponse};
+use etcd_api::holdfast::admission_client::AdmissionClient;
+use etcd_api::holdfast::{StateRequest, StateResponse};
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 
@@ -15,15 +17,21 @@ use super::keys::Consistency;
 use super::member;
 use crate::arguments::switch;
 use crate::client::{Client, rpc};
-use crate::failure::{describe_all, note};
+use crate::failure::{LeaderlessLogin, describe_all, note};
 use crate::output::{Format, Printer};
 use crate::table;
 
 /// New columns go to the end, because scripts count them.
-const HEADINGS: [&str; 13] = [
+const HEADINGS: [&str; 14] = [
     "ENDPOINT", "ID", "VERSION", "DB SIZE", "IN USE", "LEADER", "LEARNER", "TERM", "INDEX",
-    "APPLIED", "REVISION", "ERRORS", "NAME",
+    "APPLIED", "REVISION", "ERRORS", "NAME", "HOLDFAST",
 ];
+
+/// The version of the releases that do not tell theirs.
+const UNTOLD_VERSION: &str = "0.1.0";
+
+/// The error in the row of a member at which a login fails for lack of a leader.
+const NO_LOGIN: &str = "no leader, so no login";
 
 #[derive(Args, Debug)]
 pub(super) struct Status {
@@ -40,11 +48,19 @@ struct Row {
     /// Its entry in the list of members, if it was found there.
     member: Option<Member>,
     answer: Result<StatusResponse, String>,
+    /// What Holdfast tells without a login.
+    state: Option<StateResponse>,
 }
 
 impl Row {
     fn name(&self) -> &str {
         self.member.as_ref().map_or("", |member| &member.name)
+    }
+
+    /// Returns Holdfast's own version. The column VERSION has that of etcd's API.
+    fn release(&self) -> Option<&str> {
+        let version = &self.state.as_ref()?.version;
+        Some(if version.is_empty() { UNTOLD_VERSION } else { version })
     }
 }
 
@@ -52,7 +68,8 @@ impl Status {
     pub(super) async fn run(self, client: &mut Client, out: &mut Printer<'_>) -> Result<u8> {
         client.prepare()?;
         let mut given = client.each();
-        let answers = join_all(given.iter_mut().map(ask)).await;
+        let (answers, states): (Vec<_>, Vec<_>) =
+            join_all(given.iter_mut().map(ask)).await.into_iter().unzip();
         let code = u8::from(answers.iter().any(Result::is_err));
         let clusters = BTreeSet::from_iter(answers.iter().flatten().map(cluster_of));
         let mut members = Vec::new();
@@ -61,20 +78,32 @@ impl Status {
             members.extend(found.into_iter().map(|member| (cluster, member)));
         }
         let (mut rows, mut shown) = (Vec::new(), Vec::new());
-        for (one, answer) in given.iter().zip(answers) {
+        for ((one, answer), state) in given.iter().zip(answers).zip(states) {
             let found = members.iter().find(|(cluster, member)| match &answer {
                 Ok(status) => (cluster_of(status), id_of(status)) == (*cluster, member.id),
-                Err(_) => one.is_at(&member.client_ur_ls),
+                Err(_) => one.is_at(&member.client_ur_ls) || one.is_at(&member.peer_ur_ls),
             });
             shown.extend(found);
+            // After a recovery, the lost cluster and the new one list the same addresses.
+            shown.extend(members.iter().filter(|(cluster, member)| {
+                let is_other = answer.as_ref().is_ok_and(|status| cluster_of(status) != *cluster);
+                is_other && one.is_at(&member.client_ur_ls)
+            }));
             let member = found.map(|(_, member)| member.clone());
-            let (endpoint, answer) = (one.endpoint().to_owned(), answer.map_err(describe_all));
-            rows.push(Row { endpoint, member, answer });
+            let (endpoint, answer) = (one.endpoint().to_owned(), answer.map_err(describe));
+            rows.push(Row { endpoint, member, answer, state });
         }
         let others = members.iter().filter(|found| self.cluster && !shown.contains(found));
         rows.extend(join_all(others.map(|(_, member)| ask_other(client, member))).await);
         print(&rows, out)?;
         warn_of_several_clusters(&rows);
+        if rows.iter().any(|row| row.answer.as_ref().is_err_and(|error| error == NO_LOGIN)) {
+            note(
+                "A login with a password needs a leader, so this is only what the members in \
+                 --endpoints tell without one. A client certificate (--cert and --key) needs no \
+                 leader.",
+            );
+        }
         let mut errors = rows.iter().flat_map(|row| &row.answer).flat_map(|status| &status.errors);
         if errors.any(|error| error.contains("NOSPACE")) {
             note("The store is full: `holdfast usage` shows what fills it.");
@@ -83,8 +112,20 @@ impl Status {
     }
 }
 
-async fn ask(client: &mut Client) -> Result<StatusResponse> {
-    rpc!(client, Local, MaintenanceClient.status(StatusRequest {}))
+async fn ask(client: &mut Client) -> (Result<StatusResponse>, Option<StateResponse>) {
+    let status = rpc!(client, Local, MaintenanceClient.status(StatusRequest {}));
+    let state = match &status {
+        Ok(_) => rpc!(client, Local, AdmissionClient.state(StateRequest {})).ok(),
+        Err(error) if error.is::<LeaderlessLogin>() => {
+            rpc!(client.anonymous(), Local, AdmissionClient.state(StateRequest {})).ok()
+        }
+        Err(_) => None,
+    };
+    (status, state)
+}
+
+fn describe(error: anyhow::Error) -> String {
+    if error.is::<LeaderlessLogin>() { NO_LOGIN.to_owned() } else { describe_all(error) }
 }
 
 fn id_of(status: &StatusResponse) -> u64 {
@@ -139,10 +180,13 @@ async fn members_of(
 /// Asks a member that is not among the endpoints.
 async fn ask_other(client: &Client, member: &Member) -> Row {
     let mut endpoint = member.client_ur_ls.first().cloned().unwrap_or_default();
+    let mut state = None;
     let answer = async {
         let mut one = client.of_member(&member.client_ur_ls)?;
         one.endpoint().clone_into(&mut endpoint);
-        let status = ask(&mut one).await?;
+        let (status, told) = ask(&mut one).await;
+        state = told.filter(|told| told.member_id == member.id);
+        let status = status?;
         ensure!(
             id_of(&status) == member.id,
             "member {:x} answers at this URL: check --advertise-client-urls",
@@ -150,8 +194,8 @@ async fn ask_other(client: &Client, member: &Member) -> Row {
         );
         Ok(status)
     };
-    let answer = answer.await.map_err(describe_all);
-    Row { endpoint, member: Some(member.clone()), answer }
+    let answer = answer.await.map_err(describe);
+    Row { endpoint, member: Some(member.clone()), answer, state }
 }
 
 fn print(rows: &[Row], out: &mut Printer<'_>) -> std::io::Result<()> {
@@ -172,16 +216,21 @@ fn print(rows: &[Row], out: &mut Printer<'_>) -> std::io::Result<()> {
     }
 }
 
-fn cells(row @ Row { endpoint, member, answer }: &Row) -> Vec<String> {
+fn cells(row @ Row { endpoint, member, answer, state }: &Row) -> Vec<String> {
     let status = match answer {
         Ok(status) => status,
         Err(error) => {
-            let cell = |heading| match (heading, member) {
-                ("ENDPOINT", _) => endpoint.clone(),
-                ("ID", Some(member)) => format!("{:x}", member.id),
-                ("LEARNER", Some(member)) => member.is_learner.to_string(),
-                ("ERRORS", _) => error.clone(),
-                ("NAME", _) => row.name().to_owned(),
+            let cell = |heading| match (heading, member, state) {
+                ("ENDPOINT", ..) => endpoint.clone(),
+                ("ID", Some(member), _) => format!("{:x}", member.id),
+                ("ID", None, Some(state)) => format!("{:x}", state.member_id),
+                ("LEARNER", Some(member), _) => member.is_learner.to_string(),
+                ("TERM", _, Some(state)) => state.last_term.to_string(),
+                ("INDEX", _, Some(state)) => state.last_index.to_string(),
+                ("REVISION", _, Some(state)) => state.revision.to_string(),
+                ("ERRORS", ..) => error.clone(),
+                ("NAME", ..) => row.name().to_owned(),
+                ("HOLDFAST", ..) => row.release().unwrap_or_default().to_owned(),
                 _ => String::new(),
             };
             return HEADINGS.map(cell).into();
@@ -203,11 +252,12 @@ fn cells(row @ Row { endpoint, member, answer }: &Row) -> Vec<String> {
         header.revision.to_string(),
         status.errors.join("; "),
         row.name().to_owned(),
+        row.release().unwrap_or_default().to_owned(),
     ]
 }
 
 /// Returns the JSON of etcdctl's `endpoint status`, or an error if the member did not answer.
-fn to_json(row @ Row { endpoint, member, answer }: &Row) -> Value {
+fn to_json(row @ Row { endpoint, member, answer, state }: &Row) -> Value {
     let (name, id) = (row.name(), member.as_ref().map(|member| member.id));
     match answer {
         Ok(status) => {
@@ -215,6 +265,7 @@ fn to_json(row @ Row { endpoint, member, answer }: &Row) -> Value {
             json!({
                 "Endpoint": endpoint,
                 "Name": name,
+                "Holdfast": row.release(),
                 "Status": {
                     "header": {
                         "cluster_id": header.cluster_id,
@@ -234,6 +285,13 @@ fn to_json(row @ Row { endpoint, member, answer }: &Row) -> Value {
                 },
             })
         }
-        Err(error) => json!({ "Endpoint": endpoint, "Name": name, "ID": id, "Error": error }),
+        Err(error) => json!({
+            "Endpoint": endpoint,
+            "Name": name,
+            "Holdfast": row.release(),
+            "ID": id.or(state.as_ref().map(|state| state.member_id)),
+            "Revision": state.as_ref().map(|state| state.revision),
+            "Error": error,
+        }),
     }
 }

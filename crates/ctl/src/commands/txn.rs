@@ -20,6 +20,9 @@ use crate::output::{Format, Printer};
 use crate::password::read_line;
 use crate::quoting::unquote;
 
+const LEASE_EXAMPLE: &str = "write it like lease(\"key\") = \"694d7b2c\", with the hexadecimal ID \
+                             that `holdfast lease list` shows, not the decimal one of -w json";
+
 #[derive(Args, Debug)]
 pub(super) struct Txn {
     /// Ask for each part.
@@ -36,6 +39,9 @@ enum Operation {
 
 impl Txn {
     pub(super) async fn run(self, client: &mut Client, out: &mut Printer<'_>) -> Result<()> {
+        if self.interactive {
+            client.prepare()?;
+        }
         let request = TxnRequest {
             compare: self.part("compares:", comparison, out)?,
             success: self.part("success requests (get, put, del):", operation, out)?,
@@ -82,7 +88,10 @@ fn operation(line: &str) -> Result<RequestOp> {
 
 fn comparison(line: &str) -> Result<Compare> {
     let text = || format!("`{line}` is no comparison: write it like mod(\"key\") > \"0\"");
-    parse_comparison(line).ok_or_else(|| exit(INVALID_INPUT, text()))
+    parse_comparison(line).ok_or_else(|| match line.starts_with("lease(") {
+        true => exit(INVALID_INPUT, format!("`{line}` is no comparison: {LEASE_EXAMPLE}")),
+        false => exit(INVALID_INPUT, text()),
+    })
 }
 
 fn parse_comparison(line: &str) -> Option<Compare> {

@@ -29,7 +29,7 @@ pub(super) struct Usage {
     /// Only keys that begin with this. Needs the permission to read them.
     #[arg(long)]
     prefix: Option<OsString>,
-    /// Split the largest prefix at the next `/` until there are so many rows.
+    /// Split the largest prefix at the next `/` until there are so many rows, at most 1000.
     #[arg(long, value_name = "N", default_value_t = 20)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=1000))]
     rows: u32,
@@ -42,7 +42,9 @@ impl Usage {
         let code = |error: &anyhow::Error| error.downcast_ref().map(Status::code);
         let usage = match rpc!(client, Local, UsageClient.prefixes(request)) {
             Err(error) if code(&error) == Some(Code::Unimplemented) => {
-                bail!("{} runs etcd or an older Holdfast: upgrade it first", client.endpoint())
+                bail!(
+                    "only etcd or an older Holdfast answers: name an upgraded member in --endpoints"
+                )
             }
             Err(error) if code(&error) == Some(Code::PermissionDenied) => {
                 bail!("permission denied: give a --prefix of which the user may read all keys")

@@ -158,6 +158,7 @@ impl Admission for Admitted {
             copy_of: handle.copy_of().unwrap_or_default(),
             is_rolled_back: matches!(handle.status().behind, Some(Behind::Awaits(_))),
             summary: summary(&published, &handle.status().core),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
         }))
     }
 

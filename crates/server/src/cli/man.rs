@@ -24,7 +24,29 @@ Commands that call members take the flags under CONNECTION.
 .SH COMMANDS
 ";
 
-const END: &str = r".SH ENVIRONMENT
+const END: &str = r".SH EXIT STATUS
+0 means success. Commands that etcdctl has too have its codes:
+.TP
+1
+A failure.
+.TP
+2
+A refused login, or a failed question about a lease.
+.TP
+3
+Bad input.
+.TP
+4
+An unsupported value.
+.TP
+5
+A canceled watch.
+.TP
+128
+Wrong arguments.
+.PP
+The other commands exit with 2 for a bad flag, and else with 1.
+.SH ENVIRONMENT
 Every flag of a member can also be set by a variable:
 .B \-\-data\-dir
 by
@@ -63,6 +85,7 @@ pub(super) fn print(root: Command, out: &mut dyn Write) -> io::Result<()> {
     for (name, leaf) in leaves(&root) {
         let own = leaf.get_arguments().filter(|flag| !is_shared(flag));
         let part = only(own.collect())
+            .bin_name(format!("holdfast {name}"))
             .long_about(leaf.get_long_about().or(leaf.get_about()).cloned().unwrap_or_default());
         writeln!(out, ".SS \"holdfast {name}\"")?;
         print_body(&Man::new(part), out)?;
@@ -73,11 +96,17 @@ pub(super) fn print(root: Command, out: &mut dyn Write) -> io::Result<()> {
     out.write_all(END.as_bytes())
 }
 
-/// Prints the description and the flags of a command, without the headings of a page of its own.
+/// Prints synopsis, description and flags of a command, without the headings of a page of its own.
 fn print_body(page: &Man, out: &mut dyn Write) -> io::Result<()> {
     let mut text = Vec::new();
-    for section in [Man::render_description_section as Section, Man::render_options_section] {
+    let sections: [Section; 3] = [
+        Man::render_synopsis_section,
+        Man::render_description_section,
+        Man::render_options_section,
+    ];
+    for section in sections {
         section(page, &mut text)?;
+        text.extend(b".PP\n");
     }
     let text = String::from_utf8_lossy(&text);
     let mut lines = text.lines().filter(|line| !line.starts_with(".SH"));
