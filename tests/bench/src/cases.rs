@@ -1,5 +1,12 @@
 //! The comparisons ("cases").
 
+mod build;
+
+use build::{
+    backed_up, case, curve, few, follow, hard, large, named, quick, sweep, tells, tls, to_all,
+    tool, users, watch,
+};
+
 /// A comparison. Each run has its own cluster with empty data.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Case {
@@ -54,6 +61,9 @@ pub(super) enum Work {
         /// Whether all keys are written before the measurement.
         filled: bool,
     },
+    /// Runs our own load generator with 6 connections and 256 requests in flight on each, for
+    /// 10,000 keys with values of 1 KiB. `op` is its `--op`.
+    Deep { op: &'static str },
     /// Writes this number of keys; measures memory, ranges over all keys, and restarts.
     Large { keys: u64, quick_keys: u64 },
     /// Repeatedly fails the leader.
@@ -191,6 +201,9 @@ pub(super) const CASES: &[Case] = &[
     quick(tls(tool("tls-lin", "TLS, linearizable range", 3, 100, LINEARIZABLE, 150_000))),
     tls(tool("tls-txn", "TLS, txn of 1 put", 3, 100, TXN_PUT, 100_000)),
     tls(tool("tls-keepalive", "TLS, lease keepalive", 3, 100, KEEPALIVE, 150_000)),
+    hard("deep-put", "TLS, put of 1 KiB, 1536 in flight", Work::Deep { op: "put" }),
+    hard("deep-txn", "TLS, txn of 1 KiB, 1536 in flight", Work::Deep { op: "txn" }),
+    hard("deep-lin", "TLS, linearizable range, 1536 in flight", Work::Deep { op: "range" }),
     hard("slow-100", "slow disks, 100 clients", Work::SlowDisks { clients: 100 }),
     hard("slow-1000", "slow disks, 1000 clients", Work::SlowDisks { clients: 1000 }),
     hard("stall", "the disk of the leader stalls", Work::Stall),
@@ -348,142 +361,6 @@ pub(super) const CASES: &[Case] = &[
     curve(watch("watch-100", "watch, 1 member, 100 watchers of a key", 1, WATCH_100, 20_000, 100)),
     curve(watch("watch-10k", "watch, 1 member, 10 k watchers of a key", 1, WATCH_10K, 500, 10_000)),
 ];
-
-const fn case(name: &'static str, title: &'static str, members: usize, work: Work) -> Case {
-    Case { name, title, members, work, part: Part::Whole, has_tls: false, rounds_max: u64::MAX }
-}
-
-/// A run of the tool against the leader, with the usual number of connections.
-const fn tool(
-    name: &'static str,
-    title: &'static str,
-    members: usize,
-    clients: u32,
-    words: &'static [&'static str],
-    total: u64,
-) -> Case {
-    let connections = match clients {
-        1 => 1,
-        1000 => 100,
-        _ => 10,
-    };
-    let tool = Tool {
-        connections,
-        clients,
-        words,
-        total: ("--total", total),
-        each: 1,
-        tells: Tells::RateAndLatency,
-        target: Target::Leader,
-    };
-    case(name, title, members, Work::Tool(tool))
-}
-
-const fn watch(
-    name: &'static str,
-    title: &'static str,
-    members: usize,
-    words: &'static [&'static str],
-    puts: u64,
-    watchers: u64,
-) -> Case {
-    let tool = Tool {
-        connections: 10,
-        clients: 10,
-        words,
-        total: ("--put-total", puts),
-        each: watchers,
-        tells: Tells::Rate,
-        target: Target::Leader,
-    };
-    case(name, title, members, Work::Tool(tool))
-}
-
-/// A run of the tool without and with users.
-const fn users(
-    name: &'static str,
-    title: &'static str,
-    words: &'static [&'static str],
-    total: u64,
-) -> Case {
-    let mut case = few(tool(name, title, 3, 100, words, total));
-    if let Work::Tool(tool) = case.work {
-        case.work = Work::Users(tool);
-    }
-    case
-}
-
-const fn follow(name: &'static str, title: &'static str, rate: u64) -> Case {
-    few(case(name, title, 3, Work::Follow { rate, seconds: 20 }))
-}
-
-const fn sweep(
-    name: &'static str,
-    title: &'static str,
-    members: usize,
-    words: &'static [&'static str],
-    filled: bool,
-) -> Case {
-    few(case(name, title, members, Work::Sweep { words, filled }))
-}
-
-/// A case of three members with TLS under hard conditions.
-const fn hard(name: &'static str, title: &'static str, work: Work) -> Case {
-    tls(few(case(name, title, 3, work)))
-}
-
-const fn tls(case: Case) -> Case {
-    Case { has_tls: true, ..case }
-}
-
-const fn named(case: Case) -> Case {
-    Case { part: Part::Named, rounds_max: 1, ..case }
-}
-
-const fn backed_up(mut case: Case) -> Case {
-    if let Work::Tool(tool) = case.work {
-        case.work = Work::BackedUp(tool);
-    }
-    case
-}
-
-const fn few(mut case: Case) -> Case {
-    case.rounds_max = FEW_ROUNDS;
-    case
-}
-
-/// Quick runs write fewer keys.
-const fn large(name: &'static str, title: &'static str, keys: u64) -> Case {
-    let quick_keys = if keys > 50_000 { 50_000 } else { keys };
-    case(name, title, 1, Work::Large { keys, quick_keys })
-}
-
-const fn curve(case: Case) -> Case {
-    let mut case = few(case);
-    case.part = Part::Curve;
-    case
-}
-
-const fn quick(mut case: Case) -> Case {
-    case.part = Part::Quick;
-    case
-}
-
-const fn tells(tells: Tells, mut case: Case) -> Case {
-    if let Work::Tool(mut tool) = case.work {
-        tool.tells = tells;
-        case.work = Work::Tool(tool);
-    }
-    case
-}
-
-const fn to_all(mut case: Case) -> Case {
-    if let Work::Tool(mut tool) = case.work {
-        tool.target = Target::All;
-        case.work = Work::Tool(tool);
-    }
-    case
-}
 
 /// Returns the case called `name`.
 pub(super) fn find(name: &str) -> Option<&'static Case> {

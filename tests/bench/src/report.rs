@@ -80,6 +80,10 @@ fn how(case: &Case) -> String {
             "`load run {}`: with 100 in flight (rate, quantiles, CPU), then on schedules below\n",
             words.join(" ")
         ),
+        Work::Deep { op } => format!(
+            "`load run --op={op}` at the leader: 6 connections with 256 requests in flight each, \
+             10,000 keys, values of 1 KiB\n"
+        ),
         Work::Large { keys, .. } => format!(
             "{keys} keys of 32 bytes with values of 256 bytes, written with 500 in flight; then \
              one client reads\n"

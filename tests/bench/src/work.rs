@@ -1,6 +1,7 @@
 //! Runs a case once on a side.
 
 mod backups;
+mod deep;
 mod disks;
 mod floods;
 mod follow;
@@ -118,6 +119,7 @@ impl Bench {
                 self.tool(&cluster, leader, tool, &[])
             }
             Work::Sweep { words, filled } => self.sweep(&cluster, words, filled),
+            Work::Deep { op } => self.deep(&cluster, op),
             Work::Large { keys, quick_keys } => {
                 self.large(&mut cluster, self.scaled(keys, quick_keys))
             }

@@ -1,9 +1,9 @@
 //! The load of a Kubernetes on its store, on a fixed schedule.
 //!
-//! Like kube-apiserver, it updates objects with transactions that compare the revision, watches
-//! each kind of object with previous values, spreads its calls over all members, and compacts the
-//! history. It also checks the store: every comparison must hold, and every write must arrive as
-//! one event.
+//! Like kube-apiserver, it creates, updates and deletes objects with transactions that compare the
+//! revision, watches each kind of object with previous values, spreads its calls over all members,
+//! and compacts the history. It also checks the store: every comparison must hold, and every write
+//! must arrive as one event.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -30,17 +30,24 @@ const KINDS: [(&str, usize, usize); 4] = [
 ];
 const LEASES: usize = 0;
 const PODS: usize = 2;
+const EVENTS: usize = 3;
 
 /// What is done, to which kind, and how often per second with 100,000 nodes.
-const ACTIVITIES: [(Action, usize, f64); 6] = [
+const ACTIVITIES: [(Action, usize, f64); 10] = [
     (Action::Update, LEASES, 13_000.0),
     (Action::Update, 1, 333.0),
     (Action::Update, PODS, 300.0),
-    (Action::Update, 3, 200.0),
+    (Action::Update, EVENTS, 200.0),
+    (Action::Create, PODS, 100.0),
+    (Action::Delete, PODS, 100.0),
+    (Action::Create, EVENTS, 200.0),
+    (Action::Delete, EVENTS, 200.0),
     (Action::Get, PODS, 500.0),
     (Action::List, PODS, 5.0),
 ];
 
+/// Seconds after which an object that the load has created is deleted.
+const LIFETIME_SECONDS: f64 = 2.0;
 /// Number of objects in a page of a list.
 const PAGE: u64 = 500;
 /// A prime number, with which successive requests concern objects whose keys are far apart.
@@ -56,7 +63,8 @@ pub(crate) struct Options {
     /// Client addresses of the members, separated by commas
     #[arg(long, value_delimiter = ',', required = true)]
     endpoints: Vec<SocketAddr>,
-    /// Number of nodes; each brings 11 objects and 0.13 lease renewals per second
+    /// Number of nodes; each brings 11 objects, and per second 0.13 lease renewals and 0.003
+    /// creations and deletions
     #[arg(long, default_value_t = 100_000)]
     nodes: usize,
     /// Duration in seconds, after the objects are written
@@ -84,7 +92,9 @@ pub(crate) struct Report {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Action {
+    Create,
     Update,
+    Delete,
     Get,
     List,
     Compact,
@@ -94,7 +104,10 @@ enum Action {
 struct Request {
     action: Action,
     kind: usize,
+    /// Index of the object. One that is created has a new key next to that one's.
     object: usize,
+    /// Position among the requests of its activity.
+    number: usize,
     /// Time at which it is due, in nanoseconds from the start.
     intended: u64,
 }
@@ -105,7 +118,11 @@ struct ApiServer<'a> {
     pool: Pool,
     /// Revision of each object by kind; 0 while it is being written, and after a failed write.
     revisions: Vec<Vec<u64>>,
+    /// Revision of each created object, by kind and number; `None` while it is being created.
+    created: HashMap<(usize, usize), Option<u64>>,
     pending: HashMap<u64, Request>,
+    /// Whether a write has failed, and may have had an effect.
+    has_doubt: bool,
     /// Number of requests of each activity that were due.
     due: [usize; ACTIVITIES.len()],
     tags: u64,
@@ -140,7 +157,9 @@ pub(crate) fn run(options: &Options) -> Result<Report> {
         options,
         pool,
         revisions,
+        created: HashMap::new(),
         pending: HashMap::new(),
+        has_doubt: false,
         due: Default::default(),
         tags: 0,
         written: 0,
@@ -170,7 +189,7 @@ impl ApiServer<'_> {
             }
         }
         let mut open: Vec<Request> = self.pending.values().copied().collect();
-        let is_certain = self.revisions.iter().flatten().all(|revision| *revision != 0);
+        let is_certain = !self.has_doubt && open.is_empty();
         ensure!(!is_certain || self.pool.events() <= self.written, "events arrived twice");
         for activity in 0..ACTIVITIES.len() {
             let unsent = (self.due[activity]..).map(|number| self.request(activity, number));
@@ -186,8 +205,10 @@ impl ApiServer<'_> {
 
     fn request(&self, activity: usize, number: usize) -> Request {
         let (action, kind, rate) = ACTIVITIES[activity];
-        let intended = nanoseconds(number as f64 / (rate * self.options.nodes as f64 / 100_000.0));
-        Request { action, kind, object: number * STRIDE % self.revisions[kind].len(), intended }
+        let delay = if action == Action::Delete { LIFETIME_SECONDS } else { 0.0 };
+        let seconds = delay + number as f64 / (rate * self.options.nodes as f64 / 100_000.0);
+        let object = number * STRIDE % self.revisions[kind].len();
+        Request { action, kind, object, number, intended: nanoseconds(seconds) }
     }
 
     fn send_due(&mut self, until: u64) -> Result<()> {
@@ -205,7 +226,8 @@ impl ApiServer<'_> {
         let intended = nanoseconds(second as f64);
         let is_due =
             self.options.keep < second && second.is_multiple_of(self.options.compact_every);
-        let compaction = Request { action: Action::Compact, kind: PODS, object: 0, intended };
+        let compaction =
+            Request { action: Action::Compact, kind: PODS, object: 0, number: 0, intended };
         if intended < until && (!is_due || self.send(compaction)?) {
             self.timeline.push(self.revision);
         }
@@ -214,8 +236,17 @@ impl ApiServer<'_> {
 
     /// Sends a request. Returns false if it must wait.
     fn send(&mut self, request: Request) -> Result<bool> {
-        let Request { action, kind, object, intended } = request;
-        if action == Action::Update && self.revisions[kind][object] == 0 {
+        let Request { action, kind, object, number, intended } = request;
+        let created = self.created.get(&(kind, number)).copied();
+        if action == Action::Delete && created.flatten().is_none() {
+            let creations = ACTIVITIES.iter().position(|it| (it.0, it.1) == (Action::Create, kind));
+            if created.is_some() || creations.is_some_and(|at| self.due[at] <= number) {
+                return Ok(false);
+            }
+        }
+        if (action == Action::Update && self.revisions[kind][object] == 0)
+            || (action == Action::Delete && created.is_none())
+        {
             self.record(request).on_dropped(intended);
             return Ok(true);
         }
@@ -228,16 +259,25 @@ impl ApiServer<'_> {
         self.tags += 1;
         connection.send(call, &body, self.tags)?;
         self.pending.insert(self.tags, request);
-        if action == Action::Update {
-            self.revisions[kind][object] = 0;
+        match action {
+            Action::Create => drop(self.created.insert((kind, number), None)),
+            Action::Update => self.revisions[kind][object] = 0,
+            Action::Delete => drop(self.created.remove(&(kind, number))),
+            Action::Get | Action::List | Action::Compact => {}
         }
         Ok(true)
     }
 
-    fn message(&self, Request { action, kind, object, .. }: Request) -> (Call, Message) {
+    fn message(&self, Request { action, kind, object, number, .. }: Request) -> (Call, Message) {
         let (prefix, _, bytes) = KINDS[kind];
         let key = key(prefix, object);
+        let new_key = || [&key[..], format!("-{number}").as_bytes()].concat();
         match action {
+            Action::Create => (Call::Txn, message::update(&new_key(), &vec![b'c'; bytes], 0)),
+            Action::Delete => {
+                let revision = self.created[&(kind, number)].expect("it is created");
+                (Call::Txn, message::delete(&new_key(), revision))
+            }
             Action::Update => {
                 (Call::Txn, message::update(&key, &vec![b'u'; bytes], self.revisions[kind][object]))
             }
@@ -256,13 +296,26 @@ impl ApiServer<'_> {
     fn on_completion(&mut self, completion: &Completion, now: u64) -> Result<()> {
         let request = self.pending.remove(&completion.tag).context("a watch has ended")?;
         self.record(request).on_end(request.intended, now, completion.outcome);
-        if request.action == Action::Update && completion.outcome == Outcome::Answered {
-            let revision = message::read_update(&completion.body)
-                .with_context(|| format!("{request:?} found another revision than was written"))?;
-            self.revisions[request.kind][request.object] = revision;
-            self.revision = self.revision.max(revision);
-            self.written += 1;
+        let Request { action, kind, object, number, .. } = request;
+        if matches!(action, Action::Get | Action::List | Action::Compact) {
+            return Ok(());
         }
+        if completion.outcome != Outcome::Answered {
+            self.has_doubt = true;
+            if action == Action::Create {
+                self.created.remove(&(kind, number));
+            }
+            return Ok(());
+        }
+        let revision = message::read_update(&completion.body)
+            .with_context(|| format!("{request:?} found another revision than was written"))?;
+        if action == Action::Create {
+            self.created.insert((kind, number), Some(revision));
+        } else if action == Action::Update {
+            self.revisions[kind][object] = revision;
+        }
+        self.revision = self.revision.max(revision);
+        self.written += 1;
         Ok(())
     }
 

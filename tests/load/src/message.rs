@@ -114,12 +114,22 @@ pub(crate) fn watch_prefix(prefix: &str, previous: bool) -> Message {
 }
 
 /// Creates the `TxnRequest` with which Kubernetes updates an object: it writes the key if that was
-/// last changed at `revision`, and reads it otherwise.
+/// last changed at `revision`, and reads it otherwise. With the revision 0, it creates the key.
 pub(crate) fn update(key: &[u8], value: &[u8], revision: u64) -> Message {
+    if_unchanged(txn_put(key, value), key, revision)
+}
+
+/// Creates the `TxnRequest` with which Kubernetes deletes an object, under the same condition.
+pub(crate) fn delete(key: &[u8], revision: u64) -> Message {
+    let operation = Message::default().message(3, Message::default().bytes(1, key));
+    if_unchanged(Message::default().message(2, operation), key, revision)
+}
+
+fn if_unchanged(txn: Message, key: &[u8], revision: u64) -> Message {
     const MOD_REVISION: u64 = 2;
     let compare = Message::default().number(2, MOD_REVISION).bytes(3, key).number(6, revision);
     let read = Message::default().message(1, range(key, &[], RangeOptions::default()));
-    txn_put(key, value).message(1, compare).message(3, read)
+    txn.message(1, compare).message(3, read)
 }
 
 /// Decodes the revision of a transaction from its answer. `None` if its comparison failed.

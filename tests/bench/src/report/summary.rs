@@ -17,6 +17,7 @@ pub(super) type Row = (&'static str, &'static str, &'static str);
 /// Title and rows of each table.
 pub(super) const TABLES: &[(&str, &[Row])] = &[
     ("With TLS, three members", TLS),
+    ("With TLS, 1,536 requests in flight, values of 1 KiB", DEEP),
     ("Without TLS", PLAIN),
     ("CPU, memory and disk", RESOURCES),
     ("Large stores", LARGE),
@@ -36,6 +37,15 @@ const TLS: &[Row] = &[
     ("server CPU per put", "tls-put-100", SERVER_CPU),
     ("server CPU per linearizable read", "tls-lin", SERVER_CPU),
     ("RSS of all members after the puts", "tls-put-100", RSS),
+];
+
+const DEEP: &[Row] = &[
+    ("puts", "deep-put", RATE),
+    ("transactions of one put", "deep-txn", RATE),
+    ("linearizable reads", "deep-lin", RATE),
+    ("server CPU per put", "deep-put", SERVER_CPU),
+    ("server CPU per transaction", "deep-txn", SERVER_CPU),
+    ("server CPU per linearizable read", "deep-lin", SERVER_CPU),
 ];
 
 const PLAIN: &[Row] = &[
