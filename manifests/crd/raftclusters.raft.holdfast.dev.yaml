@@ -22,10 +22,10 @@ spec:
         - jsonPath: ".status.conditions[?(@.type==\"Ready\")].reason"
           name: "Status"
           type: "string"
-        - jsonPath: ".status.leader.name"
+        - jsonPath: ".status.members[?(@.role==\"Leader\")].name"
           name: "Leader"
           type: "string"
-        - jsonPath: ".status.leader.term"
+        - jsonPath: ".status.members[?(@.role==\"Leader\")].term"
           name: "Term"
           type: "string"
         - jsonPath: ".status.versions.current"
@@ -1396,6 +1396,8 @@ spec:
                           rule: "self.all(flag, !flag.matches('^--follow(-.*)?(=.*)?$'))"
                         - message: "server.extraArgs contains --ui: use spec.ui"
                           rule: "self.all(flag, !flag.matches('^--ui(=.*)?$'))"
+                        - message: "server.extraArgs contains --storage-format: use spec.storage.format"
+                          rule: "self.all(flag, !flag.matches('^--storage-format(=.*)?$'))"
                         - message: "server.extraArgs sets a flag twice: remove one of them"
                           rule: "self.all(flag, self.filter(other, other.split('=')[0] == flag.split('=')[0]).size() == 1)"
                     heartbeatMillis:
@@ -1489,6 +1491,12 @@ spec:
                     size: "8Gi"
                   description: "Volume of each member."
                   properties:
+                    format:
+                      description: "Format of the members' files."
+                      enum:
+                        - "Segments"
+                        - "Snapshots"
+                      type: "string"
                     maxSize:
                       description: "Size up to which the volumes grow by themselves. If less than a fifth of a volume is free, all of them grow by half, by at least 5Gi, and at most once in 6 hours."
                       maxLength: 20
@@ -1519,7 +1527,7 @@ spec:
                       type: "object"
                     size:
                       default: "8Gi"
-                      description: "Size of each volume, at least twice `server.quotaBytes`. If it is raised, the volumes grow one after the other, without a restart unless their storage driver needs one. It cannot be less than what the volumes have."
+                      description: "Size of each volume: at least twice `server.quotaBytes`, and to hold a full store with its history, three times that and 256Mi. If it is raised, the volumes grow one after the other, without a restart unless their storage driver needs one. It cannot be less than what the volumes have."
                       maxLength: 20
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
@@ -1686,10 +1694,10 @@ spec:
                       rule: "self.matches('^[0-9]{1,6}[.][0-9]{1,6}[.][0-9]{1,6}$')"
               type: "object"
               x-kubernetes-validations:
-                - message: "storage.size is less than twice server.quotaBytes: while a member writes a snapshot, the previous one is still on the volume; increase storage.size or lower server.quotaBytes"
+                - message: "storage.size is less than twice server.quotaBytes: a member writes new files before it deletes old ones; increase storage.size or lower server.quotaBytes"
                   rule: "!isQuantity(string(self.storage.size)) || !quantity(string(self.storage.size)).isGreaterThan(quantity('0')) || quantity(string(self.storage.size)).asApproximateFloat() >= 2.0 * double(self.server.quotaBytes)"
-                - message: "resources.limits.memory is less than twice server.quotaBytes: members keep all keys and their history in memory, and would be killed before the quota refuses a write; raise the memory limit or lower server.quotaBytes"
-                  rule: "!has(self.resources.limits) || !('memory' in self.resources.limits) || !isQuantity(string(self.resources.limits['memory'])) || quantity(string(self.resources.limits['memory'])).asApproximateFloat() >= 2.0 * double(self.server.quotaBytes)"
+                - message: "resources.limits.memory is less than twice server.quotaBytes: members with snapshots keep all keys and their history in memory, and would be killed before the quota refuses a write; raise the memory limit or lower server.quotaBytes"
+                  rule: "!(self.version.startsWith('0.1.') || (has(self.storage.format) && self.storage.format == 'Snapshots')) || !has(self.resources.limits) || !('memory' in self.resources.limits) || !isQuantity(string(self.resources.limits['memory'])) || quantity(string(self.resources.limits['memory'])).asApproximateFloat() >= 2.0 * double(self.server.quotaBytes)"
                 - message: "podTemplate.affinity replaces the rule that scheduling.antiAffinity: Required generates: write that rule into podTemplate.affinity and remove antiAffinity, or remove podTemplate.affinity"
                   rule: "!has(self.podTemplate.affinity) || self.scheduling.antiAffinity != 'Required'"
                 - message: "auth is enabled, but the user root can neither log in nor show a certificate, because tls.client is disabled: name a Secret with its password in auth.rootPasswordSecretRef, or remove tls.client.disabled"
@@ -2013,6 +2021,24 @@ spec:
                   description: "Generation of the specification that this status describes."
                   format: "int64"
                   type: "integer"
+                obstacle:
+                  description: "What the user must settle before a recovery can be proposed or continue."
+                  properties:
+                    members:
+                      description: "The members that may return and whose nodes do not answer, or the survivor that `spec.lost` names."
+                      items:
+                        type: "string"
+                      type: "array"
+                    reason:
+                      description: "`MembersMayReturn`, `SurvivorDeclaredLost`, `NoData` or `NotApplicable`."
+                      type: "string"
+                    text:
+                      description: "Cause and remedy."
+                      type: "string"
+                  required:
+                    - "reason"
+                    - "text"
+                  type: "object"
                 operation:
                   description: "The operation in progress."
                   properties:
@@ -2214,6 +2240,9 @@ spec:
                 selector:
                   default: ""
                   description: "Label selector of the pods, for the scale subresource."
+                  type: "string"
+                storageFormat:
+                  description: "Format of the members' files."
                   type: "string"
                 summary:
                   description: "Reason of the condition `Ready`, as a single word."

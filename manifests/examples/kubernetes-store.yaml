@@ -5,7 +5,7 @@ metadata:
   name: kubernetes-store
 spec:
   storage:
-    size: 24Gi
+    size: 32Gi
   server:
     quotaBytes: 8589934592
     autoCompaction:
@@ -13,6 +13,7 @@ spec:
   resources:
     requests:
       cpu: 500m
-      memory: 2Gi
+      memory: 4Gi
     limits:
-      memory: 16Gi
+      # Half of it holds the most recent values. The others are read from the volume.
+      memory: 4Gi

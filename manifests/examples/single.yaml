@@ -10,7 +10,7 @@ spec:
     retention:
       whenDeleted: Delete
   server:
-    # Memory and volume must be at least twice the quota.
+    # The volume should hold three times the quota, and 256Mi more.
     quotaBytes: 134217728
   resources:
     requests:

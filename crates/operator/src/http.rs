@@ -6,17 +6,21 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
-use http_body_util::Full;
-use hyper::body::{Bytes, Incoming};
+use http_body_util::StreamBody;
+use hyper::body::{Body, Bytes, Frame, Incoming};
+use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Request, Response};
+use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpListener;
 
+/// The text of a page. Each part is built when the connection has room for it.
+pub type Parts = Box<dyn Iterator<Item = String> + Send>;
+
 /// Returns status and text for a path. `None` if the page does not exist.
-pub type Pages = Arc<dyn Fn(&str) -> Option<(u16, String)> + Send + Sync>;
+pub type Pages = Arc<dyn Fn(&str) -> Option<(StatusCode, Parts)> + Send + Sync>;
 
 /// Serves pages at an address until the process ends.
 ///
@@ -75,13 +79,23 @@ fn open(address: SocketAddr) -> io::Result<TcpListener> {
     TcpListener::from_std(socket.into())
 }
 
-fn response(page: Option<(u16, String)>) -> Response<Full<Bytes>> {
-    let (status, text) = page.unwrap_or((404, "page not found\n".to_owned()));
-    let response = Response::builder()
-        .status(status)
-        .header("content-type", "text/plain; version=0.0.4; charset=utf-8")
-        .body(Full::new(Bytes::from(text)));
-    response.unwrap_or_default()
+/// Returns a page that has one part.
+#[must_use]
+pub fn short_page(status: StatusCode, text: &str) -> (StatusCode, Parts) {
+    (status, Box::new(std::iter::once(text.to_owned())))
+}
+
+fn response(
+    page: Option<(StatusCode, Parts)>,
+) -> Response<impl Body<Data = Bytes, Error = Infallible>> {
+    let (status, parts) =
+        page.unwrap_or_else(|| short_page(StatusCode::NOT_FOUND, "page not found\n"));
+    let frames = parts.map(|part| Ok(Frame::data(Bytes::from(part))));
+    let mut response = Response::new(StreamBody::new(futures_util::stream::iter(frames)));
+    *response.status_mut() = status;
+    let kind = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
+    response.headers_mut().insert(CONTENT_TYPE, kind);
+    response
 }
 
 #[cfg(test)]

@@ -77,7 +77,7 @@ mod trial;
 pub use controller::{Settings, run};
 pub use errors::describe;
 pub use flags::{Command, Flags, LogFormat, TrialFlags};
-pub use http::{Pages, serve};
+pub use http::{Pages, Parts, serve, short_page};
 pub use image::DefaultImage;
 pub use lease::LeaderElector;
 pub use metrics::Metrics;

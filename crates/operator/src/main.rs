@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use clap::Parser as _;
+use hyper::StatusCode;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::{Api, Client};
 use operator::{
-    Command, DefaultImage, Flags, LeaderElector, LogFormat, Metrics, Settings, Trial, TrialFlags,
-    describe,
+    Command, DefaultImage, Flags, LeaderElector, LogFormat, Metrics, Parts, Settings, Trial,
+    TrialFlags, describe, short_page,
 };
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::{error, info};
@@ -135,14 +136,18 @@ async fn serve_pages(
 ) -> Result<()> {
     let is_ready = is_ready.clone();
     let health = move |path: &str| match path {
-        "/healthz" => Some((200, "ok\n".to_owned())),
-        "/readyz" if is_ready.load(Ordering::Relaxed) => Some((200, "ok\n".to_owned())),
-        "/readyz" => Some((503, "not connected to Kubernetes yet\n".to_owned())),
+        "/healthz" => Some(short_page(StatusCode::OK, "ok\n")),
+        "/readyz" if is_ready.load(Ordering::Relaxed) => Some(short_page(StatusCode::OK, "ok\n")),
+        "/readyz" => {
+            Some(short_page(StatusCode::SERVICE_UNAVAILABLE, "not connected to Kubernetes yet\n"))
+        }
         _ => None,
     };
     operator::serve(flags.health_address, Arc::new(health)).await?;
     let metrics = metrics.clone();
-    let page = move |path: &str| (path == "/metrics").then(|| (200, metrics.text()));
+    let page = move |path: &str| {
+        (path == "/metrics").then(|| (StatusCode::OK, Box::new(metrics.clone().parts()) as Parts))
+    };
     operator::serve(flags.metrics_address, Arc::new(page)).await
 }
 

@@ -1,6 +1,8 @@
 //! Metrics of the operator in Prometheus' text format.
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -15,6 +17,12 @@ use planner::crd::{
 /// Upper bounds of the buckets for durations, in seconds.
 const BOUNDS: [f64; 8] = [0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0, 30.0];
 
+/// Number of clusters in one part of the page.
+const PART_CLUSTERS: usize = 200;
+
+/// Namespace and name of a cluster.
+type Key = (String, String);
+
 /// All metrics.
 #[derive(Debug, Default)]
 pub struct Metrics {
@@ -24,9 +32,9 @@ pub struct Metrics {
     errors: Mutex<BTreeMap<&'static str, u64>>,
     refusals: Mutex<BTreeMap<Refusal, u64>>,
     durations: Durations,
-    clusters: Mutex<BTreeMap<(String, String), ClusterMetrics>>,
+    clusters: Mutex<BTreeMap<Key, ClusterMetrics>>,
     /// Whether the last reconciliation of each cluster failed.
-    failed: Mutex<BTreeMap<(String, String), bool>>,
+    failed: Mutex<BTreeMap<Key, bool>>,
 }
 
 /// A temporary refusal, which is retried and does not count as an error.
@@ -114,24 +122,43 @@ impl Metrics {
         self.failed.lock().remove(&key);
     }
 
-    /// Returns all metrics as text.
-    #[must_use]
-    pub fn text(&self) -> String {
+    /// Returns all metrics as text, in parts that are built one at a time. The page of a large
+    /// fleet has tens of megabytes.
+    pub fn parts(self: Arc<Self>) -> impl Iterator<Item = String> + Send {
         let mut page = Page::default();
         self.describe_operator(&mut page);
-        let clusters = self.clusters.lock();
-        for (name, help, samples) in CLUSTER_GAUGES {
-            let series = clusters.iter().flat_map(|(key, cluster)| {
-                let samples = samples(cluster).into_iter();
+        let help = "1 if the last reconciliation of the cluster failed, else 0.";
+        let failed = Arc::clone(&self).gauge(
+            ("holdfast_cluster_reconcile_failed", help),
+            |metrics| &metrics.failed,
+            |failed| single(Some(*failed)),
+        );
+        let gauges = CLUSTER_GAUGES.iter().flat_map(move |(name, help, samples)| {
+            Arc::clone(&self).gauge((name, help), |metrics| &metrics.clusters, *samples)
+        });
+        std::iter::once(page.into_text()).chain(gauges).chain(failed)
+    }
+
+    /// Returns the parts of one gauge with series for each cluster in a table.
+    fn gauge<T: 'static>(
+        self: Arc<Self>,
+        (name, help): (&'static str, &'static str),
+        table: fn(&Metrics) -> &Mutex<BTreeMap<Key, T>>,
+        samples: fn(&T) -> Vec<Series>,
+    ) -> impl Iterator<Item = String> + Send {
+        let (mut after, mut help) = (Bound::Unbounded, Some(help));
+        std::iter::from_fn(move || {
+            let table = table(&self).lock();
+            let rows = table.range((after.clone(), Bound::Unbounded)).take(PART_CLUSTERS);
+            after = Bound::Excluded(rows.clone().last()?.0.clone());
+            let series = rows.flat_map(|(key, row)| {
+                let samples = samples(row).into_iter();
                 samples.map(|(labels, value)| ([cluster_labels(key), labels].concat(), value))
             });
-            family(&mut page, name, Type::Gauge, help, series);
-        }
-        let failed = self.failed.lock();
-        let series = failed.iter().map(|(key, failed)| (cluster_labels(key), u64::from(*failed)));
-        let help = "1 if the last reconciliation of the cluster failed, else 0.";
-        family(&mut page, "holdfast_cluster_reconcile_failed", Type::Gauge, help, series);
-        page.into_text()
+            let mut page = Page::default();
+            family(&mut page, name, Type::Gauge, &mut help, series);
+            Some(page.into_text())
+        })
     }
 
     /// Writes the metrics that are not about a single cluster.
@@ -149,12 +176,18 @@ impl Metrics {
         let errors = self.errors.lock();
         let series = errors.iter().map(|(kind, count)| by_kind(kind, count));
         let help = "Failed reconciliations, by what failed: observe, status or step.";
-        family(page, "holdfast_operator_reconcile_errors_total", Type::Counter, help, series);
+        family(
+            page,
+            "holdfast_operator_reconcile_errors_total",
+            Type::Counter,
+            &mut Some(help),
+            series,
+        );
         let refusals = self.refusals.lock();
         let series = refusals.iter().map(|(refusal, count)| by_kind(refusal.name(), count));
         let help = "Writes that were refused temporarily, and retried: status_conflict, \
                     step_conflict, too_early or namespace_terminating.";
-        family(page, "holdfast_operator_retries_total", Type::Counter, help, series);
+        family(page, "holdfast_operator_retries_total", Type::Counter, &mut Some(help), series);
     }
 }
 
@@ -231,14 +264,21 @@ fn single(value: Option<impl Into<u64>>) -> Vec<Series> {
     value.into_iter().map(|value| (Vec::new(), value.into())).collect()
 }
 
-fn cluster_labels((namespace, name): &(String, String)) -> Vec<(&'static str, String)> {
+fn cluster_labels((namespace, name): &Key) -> Vec<(&'static str, String)> {
     vec![("namespace", namespace.clone()), ("name", name.clone())]
 }
 
-/// Writes a metric with its series. A metric without any is left out.
-fn family(page: &mut Page, name: &str, kind: Type, help: &str, all: impl Iterator<Item = Series>) {
-    for (at, (labels, value)) in all.enumerate() {
-        if at == 0 {
+/// Writes a metric with its series. The first one takes the help, so a metric without any is left
+/// out.
+fn family(
+    page: &mut Page,
+    name: &str,
+    kind: Type,
+    help: &mut Option<&str>,
+    all: impl Iterator<Item = Series>,
+) {
+    for (labels, value) in all {
+        if let Some(help) = help.take() {
             page.family(name, kind, help);
         }
         let labels: Vec<_> = labels.iter().map(|(label, text)| (*label, text.as_str())).collect();
@@ -321,6 +361,12 @@ pub(crate) mod tests {
 
     use super::*;
 
+    impl Metrics {
+        pub(crate) fn text(self) -> String {
+            Arc::new(self).parts().collect()
+        }
+    }
+
     /// Returns metrics in which each one has a value.
     pub(crate) fn with_every_metric() -> Metrics {
         let time = "2026-01-01T00:00:00Z";
@@ -358,6 +404,18 @@ pub(crate) mod tests {
         ] {
             assert!(text.lines().any(|it| it == line), "{line} is not in\n{text}");
         }
+    }
+
+    #[test]
+    fn page_of_many_clusters_comes_in_small_parts_and_has_each_cluster_once() {
+        let (metrics, clusters) = (Arc::new(Metrics::default()), 2 * PART_CLUSTERS + 1);
+        let (spec, status) = (RaftClusterSpec::default(), RaftClusterStatus::default());
+        (0..clusters).for_each(|at| metrics.show("a", &at.to_string(), &spec, &status));
+        let parts: Vec<String> = metrics.parts().collect();
+        assert!(parts.iter().all(|part| part.lines().count() <= PART_CLUSTERS + 2));
+        let text = parts.concat();
+        assert_eq!(text.matches("\nholdfast_cluster_ready{").count(), clusters);
+        assert_eq!(text.matches("# TYPE holdfast_cluster_ready ").count(), 1);
     }
 
     #[test]

@@ -53,7 +53,7 @@ pub use platform::{InheritedMetadata, NetworkPolicySpec, ServiceSpec, ServiceTyp
 pub use raft_backup::{
     BackupCondition, BackupReason, KeepReason, RaftBackup, RaftBackupSpec, RaftBackupStatus,
 };
-pub use recover::{EmptyVolume, ProposalStatus, RecoveryStatus};
+pub use recover::{EmptyVolume, ObstacleReason, ObstacleStatus, ProposalStatus, RecoveryStatus};
 pub use restore::{OriginStatus, RestorePhase, RestoreSpec, RestoreStatus};
 pub use revert::{RevertPhase, RevertSpec, RevertStatus, RevertTask};
 pub use serving::{AutoCompaction, CompactionMode, ServerSpec};
@@ -62,7 +62,7 @@ pub use status::{
     Operation, OperationType, QuorumStatus, RaftClusterStatus, VersionStatus, VolumeGrowth,
     VolumeStatus,
 };
-pub use storage::{Retention, RetentionSpec, StorageSpec, in_bytes, quantity_of};
+pub use storage::{Retention, RetentionSpec, StorageFormat, StorageSpec, in_bytes, quantity_of};
 pub use tls::{IssuerRef, OwnCertificates, Plaintext, SecretRef, TlsSource, TlsSpec};
 
 /// API group of `RaftCluster`, and prefix of the operator's labels and annotations.
@@ -97,8 +97,16 @@ pub fn ours(name: &str) -> String {
         type_ = "string",
         json_path = ".status.conditions[?(@.type==\"Ready\")].reason"
     ),
-    printcolumn(name = "Leader", type_ = "string", json_path = ".status.leader.name"),
-    printcolumn(name = "Term", type_ = "string", json_path = ".status.leader.term"),
+    printcolumn(
+        name = "Leader",
+        type_ = "string",
+        json_path = ".status.members[?(@.role==\"Leader\")].name"
+    ),
+    printcolumn(
+        name = "Term",
+        type_ = "string",
+        json_path = ".status.members[?(@.role==\"Leader\")].term"
+    ),
     printcolumn(name = "Version", type_ = "string", json_path = ".status.versions.current"),
     printcolumn(
         name = "Backup",
@@ -174,7 +182,8 @@ pub struct RaftClusterSpec {
     /// Volume of each member.
     #[schemars(extend("x-kubernetes-validations" = rules(rule::STORAGE)))]
     pub storage: StorageSpec,
-    /// Resource requests and limits of each member's container.
+    /// Resource requests and limits of each member's container. With segments, members keep as much
+    /// of the store in memory as fits into half of the limit.
     #[schemars(extend("x-kubernetes-validations" = rules(rule::RESOURCES)))]
     pub resources: ResourceRequirements,
     /// Additions to the pods: labels, annotations and scheduling. The pods of rehearsals and

@@ -7,6 +7,7 @@ pub(crate) mod canary;
 pub(crate) mod certificate;
 pub(crate) mod clients;
 pub(crate) mod follow;
+pub(crate) mod format;
 pub(crate) mod on_demand;
 pub(crate) mod recover;
 pub(crate) mod refuse;
@@ -347,12 +348,16 @@ fn form(view: &View<'_>) -> Next {
                 let doing = view.why_not_serving(*ordinal).unwrap_or("restoring a backup");
                 Next::WaitFor(format!("waiting for pod {}: {doing}", view.pod_name(*ordinal)))
             }
-            Some(pod) if view.can_join(*ordinal) => Next::Step(Step::Form {
-                ordinal: *ordinal,
-                pod: pod.uid.clone(),
-                token: view.observed.cluster.token(),
-                content: restore::content(view),
-            }),
+            Some(pod) if view.can_join(*ordinal) => {
+                restore::preparation(view).unwrap_or_else(|| {
+                    Next::Step(Step::Form {
+                        ordinal: *ordinal,
+                        pod: pod.uid.clone(),
+                        token: view.observed.cluster.token(),
+                        content: restore::content(view),
+                    })
+                })
+            }
             Some(_) | None => Next::WaitFor(view.awaited(*ordinal)),
         },
     }

@@ -20,7 +20,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use crate::crd::{
     CertificateTimes, ConditionType, GROUP, LeaderStatus, MemberPhase, MemberRole, MemberStatus,
-    QuorumStatus, RaftClusterStatus, VersionStatus, VolumeStatus, quantity_of,
+    QuorumStatus, RaftClusterStatus, StorageFormat, VersionStatus, VolumeStatus, quantity_of,
 };
 use crate::decide::{self, Decision};
 use crate::observed::{
@@ -69,10 +69,12 @@ pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus 
         origin: restore::origin(view),
         revert: decide::revert::progress(view),
         proposal: None,
+        obstacle: None,
         recovery: None,
         former_cluster_ids: Vec::new(),
         members,
         volumes: volume_status(view),
+        storage_format: decide::format::has_segments(view).then_some(StorageFormat::Segments),
         certificates: certificates(view),
         conditions: Vec::new(),
     };

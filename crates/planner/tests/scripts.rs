@@ -25,6 +25,7 @@
 //! | `founded`, `token` | the only pod has founded the cluster; prints the cluster's token |
 //! | `budget other` | someone changed the PodDisruptionBudget; also `none`, or its minimum |
 //! | `survivor 2 last=9`, `node 1 silent`, `recovered 2` | what is known of a lost majority |
+//! | `obstacle`, `leads-since` | print `status.obstacle` and `status.leader` |
 //! | `told none`, `told again` | no leader answers; it answers again |
 //! | `set 5`, `leader 1`, `wanted v2` | pods of the StatefulSet, leader, wanted pod template |
 //! | `forget`, `delete`, `after 600` | clears the status; deletes the cluster; passes 600 s |

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use planner::crd::{
     AntiAffinity, CompactionMode, PullPolicy, RaftCluster, RaftClusterSpec, RaftClusterStatus,
-    ServerSpec,
+    ServerSpec, StorageFormat,
 };
 use planner::observed::Audience;
 use serde_json::{Map, Value, json};
@@ -216,8 +216,8 @@ fn container(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
 fn resources(cluster: &RaftCluster) -> ResourceRequirements {
     let mut resources = cluster.spec.resources.clone();
     let mut defaults = RaftClusterSpec::default().resources;
-    // The default limit fits the default quota. With less than twice the quota, members would be
-    // killed.
+    // The default limit fits the default quota. With less than twice the quota, members with
+    // snapshots would be killed.
     if ServerSpec::default().quota_bytes < cluster.spec.server.quota_bytes {
         defaults.limits = None;
     }
@@ -284,8 +284,18 @@ fn arguments(cluster: &RaftCluster, site: &Site, token: &str) -> Vec<String> {
     arguments.extend(cluster.spec.follow.iter().flat_map(follow::arguments));
     arguments.extend(cluster.spec.backup.iter().flat_map(|backup| backup::arguments(backup, site)));
     arguments.extend(cluster.spec.ui.then(|| "--ui".to_owned()));
+    arguments.extend(storage_format(cluster).map(|format| format!("--storage-format={format}")));
     arguments.extend(server.extra_args.iter().cloned());
     arguments
+}
+
+/// Returns the value of `--storage-format`. Versions before 0.2.0 have snapshots, and no such flag.
+fn storage_format(cluster: &RaftCluster) -> Option<&'static str> {
+    match cluster.spec.storage.format? {
+        StorageFormat::Segments => Some("segments"),
+        StorageFormat::Snapshots if cluster.spec.version.starts_with("0.1.") => None,
+        StorageFormat::Snapshots => Some("snapshots"),
+    }
 }
 
 /// Returns the directory with the certificates of an audience.

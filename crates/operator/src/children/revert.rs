@@ -41,9 +41,20 @@ pub(super) fn job(cluster: &RaftCluster, site: &Site) -> Option<Value> {
     let mut spec = job::spec((cluster, site), &own, Access::Members, &arguments);
     // The planner decides about further attempts, because an approval may be void by then.
     spec["backoffLimit"] = json!(0);
+    add_scratch_space(&mut spec["template"]["spec"]);
     let mut job = object(site, "batch/v1", "Job", &child_name(site, Child::Revert), ("spec", spec));
     job["metadata"]["labels"] = json!(job::labels(cluster, site, &own));
     Some(job)
+}
+
+/// Gives a pod a directory on the node's disk, in which the command keeps the earlier values.
+fn add_scratch_space(pod: &mut Value) {
+    let push = |list: &mut Value, item| list.as_array_mut().expect("it is a list").push(item);
+    push(&mut pod["volumes"], json!({"name": "scratch", "emptyDir": {}}));
+    push(
+        &mut pod["containers"][0]["volumeMounts"],
+        json!({"name": "scratch", "mountPath": "/tmp"}),
+    );
 }
 
 /// Returns a hash of a request, by which its results are recognized.

@@ -207,3 +207,19 @@ fn groups_follow_the_user_unless_they_are_set() {
     assert_eq!(found["fsGroupChangePolicy"], "Always", "another user can take over the files");
     assert!(found["runAsNonRoot"] == false && found["seccompProfile"].is_object(), "{found}");
 }
+
+#[test]
+fn storage_format_is_passed_only_if_it_is_set_and_the_version_knows_the_flag() {
+    for (spec, expected) in [
+        ("{}", None),
+        ("{storage: {format: Segments}}", Some("--storage-format=segments")),
+        ("{storage: {format: Snapshots}}", Some("--storage-format=snapshots")),
+        ("{storage: {format: Snapshots}, version: 0.1.0}", None),
+    ] {
+        let cluster = RaftCluster::new("demo", serde_yaml::from_str(spec).unwrap());
+        let pod = pod::pod(&cluster, &Site::demo(), "");
+        let mut flags =
+            pod["containers"][0]["args"].as_array().unwrap().iter().flat_map(Value::as_str);
+        assert_eq!(flags.find(|flag| flag.starts_with("--storage")), expected, "{spec}");
+    }
+}

@@ -114,8 +114,8 @@ pub enum Reason {
     Paused,
     /// The operator cannot reach the members or the API server.
     Unreachable,
-    /// The specification is invalid, or contradicts the existing members. The operator changes
-    /// nothing.
+    /// The specification is invalid, or contradicts the existing members. The operator does not
+    /// apply it.
     InvalidSpec,
     /// `spec.version` is not reachable in one step from the running version.
     UnsupportedVersion,

@@ -13,6 +13,38 @@ pub struct ProposalStatus {
     pub text: String,
 }
 
+/// What the user must settle before a recovery can be proposed or continue.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+pub struct ObstacleStatus {
+    /// `MembersMayReturn`, `SurvivorDeclaredLost`, `NoData` or `NotApplicable`.
+    pub reason: ObstacleReason,
+    /// Cause and remedy.
+    pub text: String,
+    /// The members that may return and whose nodes do not answer, or the survivor that `spec.lost`
+    /// names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub members: Vec<String>,
+}
+
+/// Why there is no recovery.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ObstacleReason {
+    /// The members that do not answer could still form a quorum.
+    MembersMayReturn,
+    /// `spec.lost` names the member that is to continue.
+    SurvivorDeclaredLost,
+    /// No member with data answers, and no backups can be restored.
+    NoData,
+    /// A recovery is not what this cluster needs.
+    NotApplicable,
+}
+
+impl ObstacleReason {
+    pub(crate) fn with(self, text: impl Into<String>) -> ObstacleStatus {
+        ObstacleStatus { reason: self, text: text.into(), members: Vec::new() }
+    }
+}
+
 /// An approved recovery that is not finished.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]

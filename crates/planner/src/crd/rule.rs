@@ -89,17 +89,19 @@ pub(super) const SPEC: &[Rule] = &[
          !quantity(string(self.storage.size)).isGreaterThan(quantity('0')) || \
          quantity(string(self.storage.size)).asApproximateFloat() >= 2.0 * \
          double(self.server.quotaBytes)",
-        "storage.size is less than twice server.quotaBytes: while a member writes a snapshot, the \
-         previous one is still on the volume; increase storage.size or lower server.quotaBytes",
+        "storage.size is less than twice server.quotaBytes: a member writes new files before it \
+         deletes old ones; increase storage.size or lower server.quotaBytes",
     ),
     (
-        "!has(self.resources.limits) || !('memory' in self.resources.limits) || \
+        "!(self.version.startsWith('0.1.') || (has(self.storage.format) && \
+         self.storage.format == 'Snapshots')) || \
+         !has(self.resources.limits) || !('memory' in self.resources.limits) || \
          !isQuantity(string(self.resources.limits['memory'])) || \
          quantity(string(self.resources.limits['memory'])).asApproximateFloat() >= 2.0 * \
          double(self.server.quotaBytes)",
-        "resources.limits.memory is less than twice server.quotaBytes: members keep all keys and \
-         their history in memory, and would be killed before the quota refuses a write; raise the \
-         memory limit or lower server.quotaBytes",
+        "resources.limits.memory is less than twice server.quotaBytes: members with snapshots keep \
+         all keys and their history in memory, and would be killed before the quota refuses a \
+         write; raise the memory limit or lower server.quotaBytes",
     ),
     (
         "!has(self.podTemplate.affinity) || self.scheduling.antiAffinity != 'Required'",

@@ -12,9 +12,10 @@ use super::backup::BackupStatus;
 use super::condition::{ConditionStatus, ConditionType, Reason};
 use super::follow::FollowStatus;
 use super::image::ImageStatus;
-use super::recover::{ProposalStatus, RecoveryStatus};
+use super::recover::{ObstacleStatus, ProposalStatus, RecoveryStatus};
 use super::restore::{OriginStatus, RestoreStatus};
 use super::revert::RevertStatus;
+use super::storage::StorageFormat;
 
 /// Status of the cluster. 64-bit numbers are strings, because JSON would round them.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -86,6 +87,9 @@ pub struct RaftClusterStatus {
     /// A proposed recovery of a lost majority, which waits for `spec.approve`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proposal: Option<ProposalStatus>,
+    /// What the user must settle before a recovery can be proposed or continue.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
+    pub obstacle: Option<ObstacleStatus>,
     /// An approved recovery that is not finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<RecoveryStatus>,
@@ -98,6 +102,10 @@ pub struct RaftClusterStatus {
     pub members: Vec<MemberStatus>,
     /// Volumes of the members.
     pub volumes: VolumeStatus,
+    /// `Segments` once a member is known to have them. Absent for a cluster with snapshots, and for
+    /// one that was found on existing volumes.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
+    pub storage_format: Option<StorageFormat>,
     /// When certificates expire.
     pub certificates: CertificateTimes,
     /// Conditions of the cluster.

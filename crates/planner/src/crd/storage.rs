@@ -10,9 +10,10 @@ use super::rule::{self, rules};
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct StorageSpec {
-    /// Size of each volume, at least twice `server.quotaBytes`. If it is raised, the volumes grow
-    /// one after the other, without a restart unless their storage driver needs one. It cannot be
-    /// less than what the volumes have.
+    /// Size of each volume: at least twice `server.quotaBytes`, and to hold a full store with its
+    /// history, three times that and 256Mi. If it is raised, the volumes grow one after the other,
+    /// without a restart unless their storage driver needs one. It cannot be less than what the
+    /// volumes have.
     #[schemars(extend("x-kubernetes-validations" = rules(rule::SIZE)))]
     pub size: Quantity,
     /// Size up to which the volumes grow by themselves. If less than a fifth of a volume is free,
@@ -29,6 +30,20 @@ pub struct StorageSpec {
     pub storage_class_name: Option<String>,
     /// Whether volumes are kept when they are no longer needed.
     pub retention: RetentionSpec,
+    /// Format of the members' files. By default, clusters that are created with version 0.2.0 or
+    /// later have `Segments`, and others keep `Snapshots`. Setting `Segments` switches an existing
+    /// cluster, which then cannot go back to an earlier version.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub format: Option<StorageFormat>,
+}
+
+/// Format of the members' files.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StorageFormat {
+    /// The store may be larger than the members' memory.
+    Segments,
+    /// The whole store is in memory, and versions before 0.2.0 can read the files.
+    Snapshots,
 }
 
 /// Whether volumes are kept when they are no longer needed.
@@ -59,6 +74,7 @@ impl Default for StorageSpec {
             max_size: None,
             storage_class_name: None,
             retention: RetentionSpec::default(),
+            format: None,
         }
     }
 }

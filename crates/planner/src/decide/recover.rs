@@ -24,7 +24,7 @@ use std::cmp::Reverse;
 
 use k8s_openapi::jiff::Timestamp;
 
-use crate::crd::{ProposalStatus, RecoveryStatus};
+use crate::crd::{ObstacleReason, ObstacleStatus, ProposalStatus, RecoveryStatus};
 use crate::observed::{
     BackupEnd, ClusterId, Identity, LogReport, MemberId, Membership, Ordinal, View,
     has_former_data, hash, is_recovery_due, may_be_following, quorum,
@@ -34,10 +34,12 @@ use guard::{Guard, gone_for, ordinal_of};
 
 /// What the operator can do about a cluster without a leader.
 pub(crate) enum Assessment {
-    /// Nothing: the cluster is not lost, or nobody can continue.
+    /// Nothing: the cluster is not lost, or facts are still being collected.
     None,
-    /// Something must be settled first. Says what.
-    Uncertain(String),
+    /// Nothing, and the conditions need not mention a recovery: members must return.
+    Futile(ObstacleStatus),
+    /// Something must be settled first.
+    Uncertain(ObstacleStatus),
     /// This recovery is possible, if the user approves it.
     Proposal(ProposalStatus, Box<RecoveryStatus>),
 }
@@ -100,13 +102,15 @@ impl<'a> LostCluster<'a> {
 
     /// Says so if `spec.lost` names the chosen survivor. It restarts to begin the new cluster, and
     /// would count as gone in that moment.
-    fn contradiction(&self, view: &View<'_>) -> Option<String> {
+    fn contradiction(&self, view: &View<'_>) -> Option<ObstacleStatus> {
         let name = view.pod_name(self.chosen.ordinal);
         view.spec.lost.contains(&name).then(|| {
-            format!(
+            let text = format!(
                 "spec.lost names {name}, but it runs and has the newest data: remove it from \
                  spec.lost, or stop it"
-            )
+            );
+            let reason = ObstacleReason::SurvivorDeclaredLost;
+            ObstacleStatus { reason, text, members: vec![name.clone()] }
         })
     }
 
@@ -155,7 +159,7 @@ impl<'a> LostCluster<'a> {
     }
 
     /// Says which members must return or be declared lost.
-    fn uncertainty(&self, view: &View<'_>) -> String {
+    fn uncertainty(&self, view: &View<'_>) -> ObstacleStatus {
         let name = view.pod_name(self.chosen.ordinal);
         self.guard.uncertainty(view, &format!("{name} could continue alone"))
     }
@@ -192,16 +196,21 @@ pub(crate) fn assess(view: &View<'_>) -> Assessment {
     }
     let Some(lost) = LostCluster::of(view, None) else { return restore::assess(view) };
     let is_led = view.observed.recover.reports.values().any(|report| report.has_leader);
-    if is_led || lost.is_majority() {
+    if is_led {
         return Assessment::None;
     }
-    if may_be_following(view.spec, status) {
-        return Assessment::Uncertain(
-            "it copies another cluster: delete it with its volumes, and create it again".to_owned(),
-        );
+    if lost.is_majority() {
+        return Assessment::Futile(ObstacleReason::NotApplicable.with(
+            "a majority of the members runs with its data: if they elect no leader, check the \
+             network between them and their logs",
+        ));
     }
-    if let Some(text) = lost.contradiction(view) {
-        return Assessment::Uncertain(text);
+    if may_be_following(view.spec, status) {
+        let text = "it copies another cluster: delete it with its volumes, and create it again";
+        return Assessment::Uncertain(ObstacleReason::NotApplicable.with(text));
+    }
+    if let Some(obstacle) = lost.contradiction(view) {
+        return Assessment::Uncertain(obstacle);
     }
     if lost.guard.could_return() {
         return Assessment::Uncertain(lost.uncertainty(view));
@@ -231,7 +240,10 @@ pub(crate) fn step(view: &View<'_>) -> Next {
             {
                 Next::WaitFor("waiting until the approval is in the status".to_owned())
             }
-            Assessment::Proposal(..) | Assessment::Uncertain(_) | Assessment::None => Next::Nothing,
+            Assessment::Proposal(..)
+            | Assessment::Uncertain(_)
+            | Assessment::Futile(_)
+            | Assessment::None => Next::Nothing,
         };
     };
     if recovery.empty_volume.is_some() {
@@ -243,17 +255,20 @@ pub(crate) fn step(view: &View<'_>) -> Next {
     if is_void(view, recovery, Some(&lost)) {
         return Next::WaitFor("the approved recovery does not fit any more".to_owned());
     }
-    if let Some(text) = lost.contradiction(view) {
-        return Next::WaitFor(text);
+    if let Some(obstacle) = lost.contradiction(view) {
+        return Next::WaitFor(obstacle.text);
     }
     if let Some((other, _)) = lost.others.first() {
         return Next::Step(Step::Recover(RecoverStep::Retire(*other)));
     }
     if lost.guard.could_return() {
-        return Next::WaitFor(lost.uncertainty(view));
+        return Next::WaitFor(lost.uncertainty(view).text);
     }
     if !recovery.started {
         return Next::WaitFor("waiting until the start is in the status".to_owned());
+    }
+    if let Some(step) = stop_lost_pod(view) {
+        return Next::Step(step);
     }
     Next::Step(Step::Recover(RecoverStep::Begin {
         survivor: lost.chosen,
@@ -262,6 +277,27 @@ pub(crate) fn step(view: &View<'_>) -> Next {
         gone: lost.guard.to_recheck(),
         backup: backup_revision(recovery),
     }))
+}
+
+/// Deletes a pod that may still run the lost cluster where the operator cannot see it. Its node
+/// stops it as soon as it reaches Kubernetes again. The volume stays until the new cluster serves.
+fn stop_lost_pod(view: &View<'_>) -> Option<Step> {
+    let (ordinal, pod) = view.observed.pods.iter().find(|(ordinal, pod)| {
+        let may_run =
+            pod.is_node_silent || (is_declared(view, **ordinal) && pod.state.is_running());
+        may_run && pod.membership == Membership::Silent && !pod.is_deleting
+    })?;
+    Some(Step::DeletePod(*ordinal, pod.uid.clone()))
+}
+
+/// Returns whether `spec.lost` names an ordinal.
+pub(super) fn is_declared(view: &View<'_>, ordinal: Ordinal) -> bool {
+    view.spec.lost.contains(&view.pod_name(ordinal))
+}
+
+/// Returns what the user must settle before an approved recovery continues.
+pub(crate) fn obstacle(view: &View<'_>, recovery: &RecoveryStatus) -> Option<ObstacleStatus> {
+    LostCluster::of(view, Some(MemberId::parse(&recovery.member_id)?))?.contradiction(view)
 }
 
 /// Returns the next state of an approved recovery. `None` if it must not continue.
@@ -303,16 +339,19 @@ pub(crate) fn new_id(view: &View<'_>) -> Option<ClusterId> {
 }
 
 /// Returns whether to keep this volume for now. Volumes of the lost cluster are deleted one at a
-/// time.
+/// time, except for those that were declared lost, and as long as the rest could form a quorum.
 pub(super) fn keeps_volume(view: &View<'_>, ordinal: Ordinal) -> bool {
+    let is_old = |at: Ordinal| {
+        has_former_data(view, at) && view.volume(at).is_some_and(|volume| !volume.is_deleting)
+    };
     let is_filled = |other: Ordinal| {
         let is_vacant = view.member(other).is_none() && view.problem(other).is_none();
-        let is_old = has_former_data(view, other)
-            && view.volume(other).is_some_and(|volume| !volume.is_deleting);
-        other != ordinal && is_vacant && !is_old
+        other != ordinal && is_vacant && !is_old(other)
     };
-    has_former_data(view, ordinal)
-        && view.volume(ordinal).is_some_and(|volume| !volume.is_deleting)
+    let old = view.wanted().filter(|at| view.member(*at).is_none() && is_old(*at)).count();
+    is_old(ordinal)
+        && !is_declared(view, ordinal)
+        && old < quorum(view.wanted().count())
         && !view.is_overdue()
         && (view.learners().next().is_some() || view.wanted().any(is_filled))
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::versions;
+use super::{format, restore, versions};
 use crate::crd::{BucketLookup, Reason};
 use crate::observed::{ClusterId, Identity, Ordinal, RootUser, View};
 
@@ -13,8 +13,8 @@ pub(crate) enum Refusal {
     Contradiction(String),
     /// Members or volumes belong to several clusters. The operator changes nothing.
     Mismatch(String),
-    /// The running version cannot be changed to the requested one. The operator does not update the
-    /// pods.
+    /// The members cannot run with the requested version or settings. The operator does not update
+    /// the pods.
     Version(Reason, String),
 }
 
@@ -70,8 +70,11 @@ pub(super) fn refusal(view: &View<'_>) -> Option<Refusal> {
             ),
         ));
     }
-    if let Some(text) = beyond_version(view) {
+    if let Some(text) = beyond_version(view).or_else(|| restore::beyond_version(view)) {
         return Some(Refusal::Version(Reason::UnsupportedVersion, text));
+    }
+    if let Some((reason, text)) = format::objection(view) {
+        return Some(Refusal::Version(reason, text));
     }
     let floor = versions::floor(view)?;
     (wanted < floor).then(|| {
@@ -91,7 +94,9 @@ pub(super) fn refusal(view: &View<'_>) -> Option<Refusal> {
 /// its answer about users.
 pub(crate) fn beyond_version(view: &View<'_>) -> Option<String> {
     let spec = view.spec;
-    versions::parse(&spec.version).filter(|version| *version < [0, 2, 0])?;
+    if !versions::is_before_0_2(&spec.version) {
+        return None;
+    }
     let is_first_build =
         view.observed.auth.report.is_some_and(|report| report.root == RootUser::Unsupported);
     let backup = spec.backup.as_ref();

@@ -105,7 +105,9 @@ pub(super) fn pod_without_volume(view: &View<'_>) -> Next {
 pub(super) fn leftover_volume(view: &View<'_>) -> Next {
     let Some(leader_report) = view.leader_report() else { return Next::Nothing };
     let mut wait = Next::Nothing;
-    for ordinal in view.wanted() {
+    let mut ordinals: Vec<Ordinal> = view.wanted().collect();
+    ordinals.sort_by_key(|ordinal| !recover::is_declared(view, *ordinal));
+    for ordinal in ordinals {
         if view.member(ordinal).is_some() || recover::keeps_volume(view, ordinal) {
             continue;
         }

@@ -52,14 +52,12 @@ fn advance(view: &View<'_>, before: &RevertStatus, phase: RevertPhase) -> Revert
     let job = view.observed.revert.job.as_ref().filter(|job| job.run == before.run);
     let is_approved = before.is_approved(view.spec.approve.as_deref());
     match (phase, job.and_then(|job| Some((job, job.outcome.as_ref()?)))) {
-        (_, Some((_, RevertOutcome::Written(counts)))) => RevertStatus {
-            phase: None,
-            text: counts.to_string(),
-            finished: true,
-            problem: None,
-            failures: 0,
-            ..before.clone()
-        },
+        (_, Some((_, RevertOutcome::Written(counts)))) => finish(before, counts.to_string()),
+        (RevertPhase::Counting, Some((_, RevertOutcome::Counted(found))))
+            if found.counts.put == 0 && found.counts.deleted == 0 =>
+        {
+            finish(before, format!("there is nothing to approve: {}", found.counts))
+        }
         (RevertPhase::Proposed, _) if is_approved && !view.spec.paused => {
             enter(before, after_approval(before))
         }
@@ -76,6 +74,10 @@ fn advance(view: &View<'_>, before: &RevertStatus, phase: RevertPhase) -> Revert
         (_, Some((job, RevertOutcome::Counted(found)))) => propose(before, job, found),
         (_, Some((_, RevertOutcome::Failed(_))) | None) => watch(view, before, phase, job),
     }
+}
+
+fn finish(before: &RevertStatus, text: String) -> RevertStatus {
+    RevertStatus { phase: None, text, finished: true, problem: None, failures: 0, ..before.clone() }
 }
 
 /// Returns the first phase of an approved proposal.

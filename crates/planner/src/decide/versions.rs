@@ -2,10 +2,12 @@
 //!
 //! A version reads the data of the next minor version, and no later ones. Log entries and snapshots
 //! pass from member to member as they were written, so what counts is the highest version that has
-//! ever run in the cluster. The status remembers it.
+//! ever run in the cluster. The status remembers it. Segments are an exception: no version before
+//! 0.2.0 reads them.
 
 use std::collections::BTreeSet;
 
+use super::format;
 use crate::observed::{ObservedPod, PodState, View};
 
 /// Major, minor and patch version.
@@ -22,6 +24,13 @@ pub(crate) fn text([major, minor, patch]: &Version) -> String {
     format!("{major}.{minor}.{patch}")
 }
 
+/// The version that brought histories of backups, and segments.
+pub(super) const V0_2: Version = [0, 2, 0];
+
+pub(super) fn is_before_0_2(version: &str) -> bool {
+    parse(version).is_some_and(|version| version < V0_2)
+}
+
 /// Returns the versions of the members that answer.
 pub(crate) fn running(view: &View<'_>) -> BTreeSet<Version> {
     let members = view.leader_report().into_iter().flat_map(|report| report.members.values());
@@ -34,6 +43,7 @@ pub(crate) fn floor(view: &View<'_>) -> Option<Version> {
     let started = parse(&view.spec.version).filter(|_| has_started(view));
     let highest = running(view).last().copied().max(started);
     let oldest = highest.map(|[major, minor, _]| [major, minor.saturating_sub(1), 0]);
+    let oldest = oldest.max(format::has_segments(view).then_some(V0_2));
     known.max(oldest)
 }
 

@@ -6,7 +6,7 @@
 use crate::crd::{
     AntiAffinity, RaftClusterSpec, RaftClusterStatus, SchedulingSpec, UpdateSpec, UpdateStrategy,
 };
-use crate::decide::ACCESS;
+use crate::decide::{ACCESS, format};
 use crate::observed::{Ordinal, View};
 use crate::step::Step;
 
@@ -17,6 +17,7 @@ const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 pub(super) fn message(view: &View<'_>, status: &RaftClusterStatus) -> Option<String> {
     let mut found: Vec<String> = overridden(view.spec).map(str::to_owned).collect();
     found.extend(view.observed.platform.without_effect.iter().cloned());
+    found.extend(format::small_volumes(view));
     for child in ACCESS {
         let error = view.error_of(&Step::ApplyChild(child));
         found.extend(error.map(|error| format!("Kubernetes refuses the {child}: {error}")));

@@ -1,7 +1,9 @@
 //! Reports the recovery of a lost majority, in the status and in events.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+
 use crate::crd::{ConditionStatus, MemberStatus, RaftClusterStatus, Reason, RecoveryStatus};
-use crate::decide::recover::{Assessment, assess, continued, new_id, step};
+use crate::decide::recover::{Assessment, assess, continued, new_id, obstacle, step};
 use crate::observed::{Membership, ObservedPod, Ordinal, View, has_former_data, recovery_due_at};
 use crate::step::{Event, EventReason, Next, PublishAfter, Severity};
 
@@ -12,6 +14,11 @@ pub(super) fn report(view: &View<'_>, status: &mut RaftClusterStatus) {
     if let Some(id) = new_id(view) {
         status.former_cluster_ids.extend(before.cluster_id.clone());
         status.cluster_id = Some(id.to_string());
+        // A survivor may lead the new cluster in the same term as the lost one.
+        status.leader.take_if(|_| view.leader_report().is_none());
+        if let Some(leader) = &mut status.leader {
+            leader.since = Time(view.observed.now);
+        }
         // The token stays: it is a flag of the pods, and a change would restart the only member.
         return;
     }
@@ -23,10 +30,15 @@ pub(super) fn report(view: &View<'_>, status: &mut RaftClusterStatus) {
         {
             Some(RecoveryStatus::clone(recovery))
         }
-        (None, Assessment::Proposal(..) | Assessment::Uncertain(_) | Assessment::None) => None,
+        (None, _) => None,
     };
-    if let (Assessment::Proposal(proposal, _), None) = (assessment, &status.recovery) {
-        status.proposal = Some(proposal);
+    match (&status.recovery, assessment) {
+        (Some(recovery), _) => status.obstacle = obstacle(view, recovery),
+        (None, Assessment::Proposal(proposal, _)) => status.proposal = Some(proposal),
+        (None, Assessment::Uncertain(found) | Assessment::Futile(found)) => {
+            status.obstacle = Some(found);
+        }
+        (None, Assessment::None) => {}
     }
 }
 
@@ -65,16 +77,18 @@ pub(super) fn explain(
         return (ConditionStatus::False, Reason::Recovering, text);
     }
     let text = match assess(view) {
-        Assessment::None => match (reason, recovery_due_at(view.spec, status)) {
-            (Reason::QuorumLost | Reason::DataLost, Some(due)) if view.observed.now < due => {
-                format!(
-                    "{text}; if this lasts until {due:.0} (repair.replaceAfterSeconds), the \
+        Assessment::None | Assessment::Futile(_) => {
+            match (reason, recovery_due_at(view.spec, status)) {
+                (Reason::QuorumLost | Reason::DataLost, Some(due)) if view.observed.now < due => {
+                    format!(
+                        "{text}; if this lasts until {due:.0} (repair.replaceAfterSeconds), the \
                      operator shows how the cluster can continue without the missing members"
-                )
+                    )
+                }
+                _ => text,
             }
-            _ => text,
-        },
-        Assessment::Uncertain(what) => format!("{text}; {what}"),
+        }
+        Assessment::Uncertain(obstacle) => format!("{text}; {}", obstacle.text),
         Assessment::Proposal(proposal, _) => match &view.spec.approve {
             Some(other) if *other != proposal.id => format!(
                 "{text}; {}, not to {other}, which approves nothing at present",

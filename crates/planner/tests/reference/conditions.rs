@@ -76,7 +76,8 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
         ],
         ConditionType::MembersUpdated => [
             &[AllUpdated],
-            &[Updating, WaitingForQuorum, WaitingForUser, UnsupportedVersion, DowngradeForbidden],
+            &[Updating, WaitingForQuorum, WaitingForUser, UnsupportedVersion, DowngradeForbidden,
+              InvalidSpec],
             &[],
         ],
         ConditionType::ScaleComplete => [

@@ -55,6 +55,18 @@ impl ScriptRunner {
         self.observed.recover.nodes.insert(format!("node-{ordinal}"), state);
     }
 
+    /// Describes `status.obstacle`.
+    pub(super) fn obstacle(&self) -> String {
+        let Some(found) = &self.observed.cluster.status.obstacle else { return "none".to_owned() };
+        format!("{:?} {:?}: {}", found.reason, found.members, found.text)
+    }
+
+    /// Describes `status.leader`.
+    pub(super) fn leads_since(&self) -> String {
+        let leader = self.observed.cluster.status.leader.as_ref().expect("there is a leader");
+        format!("{} in term {} since {}", leader.name, leader.term, leader.since.0)
+    }
+
     /// The survivor at an ordinal has begun a new cluster.
     pub(super) fn recovered(&mut self, ordinal: u32) {
         let recovery =

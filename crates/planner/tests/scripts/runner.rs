@@ -569,6 +569,8 @@ impl Runner for ScriptRunner {
             "claim" => self.claim(first, words[1].1),
             "calm" => return Ok(plan(&self.spec, &self.observed).is_calm.to_string()),
             "founded" => self.founded(),
+            "obstacle" => return Ok(self.obstacle()),
+            "leads-since" => return Ok(self.leads_since()),
             "token" => return Ok(self.observed.cluster.token()),
             "forget" => self.observed.cluster.status = RaftClusterStatus::default(),
             "delete" => self.observed.cluster.is_deleting = true,

@@ -124,3 +124,12 @@ fn prefix_to_revert_is_not_expanded_by_kubernetes() {
     assert!(has(&cluster, Child::Revert, "--prefix=/$$$$/$$(A)"));
     assert!(has(&cluster, Child::Revert, "--accept-loss"));
 }
+
+#[test]
+fn revert_has_scratch_space_on_disk() {
+    let cluster = cluster("{backup: {url: 's3://b'}, revert: {revision: '7'}}");
+    let pod = &job(&cluster, Child::Revert).unwrap()["spec"]["template"]["spec"];
+    let last = |list: &Value| list.as_array().unwrap().last().unwrap().clone();
+    assert_eq!(last(&pod["volumes"]), json!({"name": "scratch", "emptyDir": {}}));
+    assert_eq!(last(&pod["containers"][0]["volumeMounts"])["mountPath"], "/tmp");
+}

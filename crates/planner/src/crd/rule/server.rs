@@ -62,6 +62,10 @@ pub(in crate::crd) const EXTRA_ARGS: &[Rule] = &[
         "server.extraArgs contains --ui: use spec.ui",
     ),
     (
+        "self.all(flag, !flag.matches('^--storage-format(=.*)?$'))",
+        "server.extraArgs contains --storage-format: use spec.storage.format",
+    ),
+    (
         "self.all(flag, self.filter(other, other.split('=')[0] == flag.split('=')[0]).size() == 1)",
         "server.extraArgs sets a flag twice: remove one of them",
     ),

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use crate::crd::{ObstacleReason, ObstacleStatus};
 use crate::observed::{Location, MemberId, NodeState, ObservedVolume, Ordinal, View, quorum};
 
 /// Why a member certainly does not return with its data.
@@ -88,7 +89,7 @@ impl Guard {
     }
 
     /// Says which members must return or be declared lost.
-    pub(super) fn uncertainty(&self, view: &View<'_>, possibility: &str) -> String {
+    pub(super) fn uncertainty(&self, view: &View<'_>, possibility: &str) -> ObstacleStatus {
         let members = self.missing.iter().map(|(id, ordinal)| {
             let Some(ordinal) = ordinal else { return format!("member {id}") };
             let node = view.before(*ordinal).and_then(|before| before.data_node.as_ref());
@@ -96,12 +97,20 @@ impl Guard {
             format!("{}{node}", view.pod_name(*ordinal))
         });
         let surplus = self.surplus();
-        format!(
+        let text = format!(
             "{possibility}, but the members that do not answer may still form a quorum: \
              start them again; or make sure that {surplus} of {} cannot return, and delete the \
              node, taint it with node.kubernetes.io/out-of-service, or name the pod in spec.lost",
             members.collect::<Vec<String>>().join(", ")
-        )
+        );
+        let is_cut_off = |ordinal: &Ordinal| {
+            let node = view.before(*ordinal).and_then(|before| before.data_node.as_ref());
+            let state = node.and_then(|node| view.observed.recover.nodes.get(node));
+            state.is_some_and(|state| *state != NodeState::Ready)
+        };
+        let cut_off = self.missing.iter().filter_map(|(_, at)| *at).filter(is_cut_off);
+        let members = cut_off.map(|ordinal| view.pod_name(ordinal)).collect();
+        ObstacleStatus { reason: ObstacleReason::MembersMayReturn, text, members }
     }
 }
 

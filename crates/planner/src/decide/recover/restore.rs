@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use k8s_openapi::jiff::Timestamp;
 
 use super::guard::{Guard, without_claim};
-use super::{Assessment, backup_revision, last_seen, proposal_id};
-use crate::crd::{EmptyVolume, ProposalStatus, RecoveryStatus};
+use super::{Assessment, backup_revision, last_seen, proposal_id, stop_lost_pod};
+use crate::crd::{EmptyVolume, ObstacleReason, ProposalStatus, RecoveryStatus};
 use crate::observed::{Identity, Location, ObservedVolume, Ordinal, View, may_be_following};
 use crate::step::{Next, RecoverStep, Step};
 
@@ -30,8 +30,20 @@ pub(super) fn assess(view: &View<'_>) -> Assessment {
     let Identity::Known(cluster_id) = view.identity else { return Assessment::None };
     let is_copy = may_be_following(view.spec, &view.observed.cluster.status);
     let guard = guard(view);
-    if view.spec.backup.is_none() || is_copy || is_data_there(view) || guard.gone.is_empty() {
+    if view.observed.pods.values().any(|pod| pod.is_restoring) {
         return Assessment::None;
+    }
+    if is_data_there(view) {
+        let text = "the members that answer cannot continue alone: start the others again";
+        return Assessment::Futile(ObstacleReason::NotApplicable.with(text));
+    }
+    if view.spec.backup.is_none() || is_copy {
+        let text = "no member with data answers, and there are no backups to restore: start one \
+                    member again";
+        return Assessment::Futile(ObstacleReason::NoData.with(text));
+    }
+    if guard.gone.is_empty() {
+        return Assessment::Futile(guard.uncertainty(view, POSSIBILITY));
     }
     if guard.could_return() {
         return Assessment::Uncertain(guard.uncertainty(view, POSSIBILITY));
@@ -42,16 +54,16 @@ pub(super) fn assess(view: &View<'_>) -> Assessment {
     });
     let Some((ordinal, volume)) = founder else {
         let gone: Vec<String> = guard.gone.keys().map(|at| view.pod_name(*at)).collect();
-        return Assessment::Uncertain(format!(
+        return Assessment::Uncertain(ObstacleReason::NoData.with(format!(
             "{POSSIBILITY}, but no pod runs on an empty volume: delete the volume claim and the \
              pod of one of {}",
             gone.join(", ")
-        ));
+        )));
     };
     let (revision, until) =
         match view.observed.recover.backups.get(&ordinal).map(|end| end.stored()) {
             Some(Ok(end)) => end,
-            Some(Err(why)) => return Assessment::Uncertain(why),
+            Some(Err(why)) => return Assessment::Uncertain(ObstacleReason::NoData.with(why)),
             None => return Assessment::None,
         };
     let id = proposal_id(&format!("{cluster_id} {} {revision} {:?}", volume.claim_uid, guard.gone));
@@ -139,7 +151,10 @@ pub(super) fn step(view: &View<'_>, recovery: &RecoveryStatus) -> Next {
     }
     let guard = guard(view);
     if guard.could_return() {
-        return Next::WaitFor(guard.uncertainty(view, POSSIBILITY));
+        return Next::WaitFor(guard.uncertainty(view, POSSIBILITY).text);
+    }
+    if let Some(step) = stop_lost_pod(view) {
+        return Next::Step(step);
     }
     Next::Step(Step::Recover(RecoverStep::Restore {
         ordinal,

@@ -30,6 +30,7 @@ impl ScriptRunner {
                 return;
             }
             (Some("counted"), _) => (JobState::Succeeded(now), counted(counts)),
+            (Some("counted-none"), _) => (JobState::Succeeded(now), counted(Counts::default())),
             (Some("counted-more"), _) => {
                 (JobState::Failed(now), counted(Counts { deleted: 101, ..counts }))
             }

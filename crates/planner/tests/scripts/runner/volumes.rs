@@ -26,6 +26,7 @@ impl ScriptRunner {
             "unmarked" => volume.mark = Mark::default(),
             "marked" => volume.mark.cluster_id = Some(CLUSTER),
             "member" => volume.mark.member_id = Some(id(ordinal)),
+            "recovered" => volume.mark.cluster_id = self.observed.pods[&at].membership.cluster_id(),
             "stranger" => volume.mark.member_id = Some(MemberId(0xff)),
             "foreign" => volume.mark.cluster_id = Some(ClusterId(0xdead)),
             "owned" => volume.mark.is_owned = true,

@@ -1,0 +1,94 @@
+//! Decides what follows from the format in which the members store their data.
+//!
+//! With snapshots a store must fit into memory, and versions before 0.2.0 can read it. With
+//! segments neither holds. The status records that a cluster has segments: it was founded with them,
+//! or a member has run with `spec.storage.format: Segments`. Every other cluster with data counts as
+//! one with snapshots.
+
+use super::{autogrow, versions};
+use crate::crd::{Reason, StorageFormat, in_bytes, quantity_of};
+use crate::observed::{Identity, View};
+
+/// Space for the Raft log and the segments that are being written, in bytes.
+const SPARE_BYTES: u64 = 256 << 20;
+
+/// Returns whether some member is known to have segments.
+pub(crate) fn has_segments(view: &View<'_>) -> bool {
+    let status = &view.observed.cluster.status;
+    if status.storage_format == Some(StorageFormat::Segments) {
+        return true;
+    }
+    if view.identity == Identity::NotFormed || versions::is_before_0_2(&view.spec.version) {
+        return false;
+    }
+    match view.spec.storage.format {
+        Some(StorageFormat::Segments) => versions::has_started(view),
+        Some(StorageFormat::Snapshots) => false,
+        // The first member's volume keeps its mark until a leader has answered.
+        None => {
+            let founder = view.observed.volumes.iter().find(|(_, volume)| volume.mark.is_founder);
+            let Some(pod) = founder.and_then(|(ordinal, _)| view.pod(*ordinal)) else {
+                return false;
+            };
+            match versions::running(view).first() {
+                Some(running) => versions::V0_2 <= *running,
+                None => Some(&*pod.revision) == view.revision(),
+            }
+        }
+    }
+}
+
+fn quota_bytes(view: &View<'_>) -> u64 {
+    u64::try_from(view.spec.server.quota_bytes).unwrap_or(0)
+}
+
+/// Returns why the pods must not get the requested format or memory.
+pub(super) fn objection(view: &View<'_>) -> Option<(Reason, String)> {
+    let is_old = versions::is_before_0_2(&view.spec.version)
+        || versions::running(view).first().is_some_and(|lowest| *lowest < versions::V0_2);
+    let (reason, text) = match view.spec.storage.format {
+        Some(StorageFormat::Segments) if is_old => (
+            Reason::UnsupportedVersion,
+            "members before version 0.2.0 cannot read segments: remove spec.storage.format, and \
+             set it when all members run 0.2.0",
+        ),
+        Some(StorageFormat::Snapshots) if has_segments(view) => (
+            Reason::InvalidSpec,
+            "the members have segments, and cannot return to snapshots: remove \
+             spec.storage.format, or restore a backup into a new cluster",
+        ),
+        None if view.identity != Identity::NotFormed
+            && !has_segments(view)
+            && lacks_memory(view) =>
+        {
+            (
+                Reason::InvalidSpec,
+                "resources.limits.memory is less than twice server.quotaBytes, and members with \
+                 snapshots keep the whole store in memory: raise the limit, or first switch with \
+                 spec.storage.format: Segments. Set that also if the volumes have segments already",
+            )
+        }
+        Some(StorageFormat::Segments | StorageFormat::Snapshots) | None => return None,
+    };
+    Some((reason, text.to_owned()))
+}
+
+fn lacks_memory(view: &View<'_>) -> bool {
+    let limit = view.spec.resources.limits.as_ref().and_then(|limits| limits.get("memory"));
+    limit.and_then(|limit| in_bytes(&limit.0)).is_some_and(|limit| limit < 2 * quota_bytes(view))
+}
+
+/// Says so if the volumes can be full before the quota is. Segments take up to one and a half times
+/// the live data and the history, each of which may be as large as the quota.
+pub(crate) fn small_volumes(view: &View<'_>) -> Option<String> {
+    let most = view.spec.storage.max_size.as_ref().and_then(|size| in_bytes(&size.0));
+    let size = most.max(autogrow::wanted_size(view))?;
+    let needed = 3 * quota_bytes(view) + SPARE_BYTES;
+    (has_segments(view) && size < needed).then(|| {
+        format!(
+            "the volumes can be full before spec.server.quotaBytes is reached: raise \
+             spec.storage.size or maxSize to {}, or lower the quota",
+            quantity_of(needed.next_multiple_of(1 << 20))
+        )
+    })
+}
