@@ -21,13 +21,13 @@ use crate::moment::Clock;
 use crate::output::note;
 use crate::text::paragraph;
 
-pub(crate) use config::kubeconfig;
+pub(crate) use config::{destination, kubeconfig};
 
 /// Name of the plugin as a field manager. Flux removes fields whose manager begins with `kubectl`.
 const MANAGER: &str = "raft-plugin";
 
 /// Pause between two looks at an object that is awaited.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How often a change is decided again because the object changed meanwhile, and the pause before
 /// each attempt. A busy operator writes the status many times a second.
@@ -53,7 +53,7 @@ pub(crate) struct UnknownKind(String);
 /// The API server does not answer, or cannot at the moment.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot reach Kubernetes: {0}")]
-struct Unreachable(String);
+pub(crate) struct Unreachable(String);
 
 /// A connection to Kubernetes.
 #[derive(Clone)]

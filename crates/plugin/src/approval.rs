@@ -16,6 +16,9 @@ const FAILURES_MAX: u32 = 2;
 /// Number of ranges that the status lists at most. There may be older ones then.
 const LISTED_RANGES_MAX: usize = 50;
 
+/// The remedy that the operator names while missing members may return.
+const NAME_THE_POD: &str = "name the pod in spec.lost";
+
 /// Where a revert or a recovery stands.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
@@ -44,7 +47,7 @@ impl Subject {
             Subject::Recovery(lost_id) => {
                 match cluster.condition(ConditionType::ClusterIDConsistent) {
                     Some(consistent) if consistent.is_false() => bail!("{}", consistent.message),
-                    Some(_) | None => Ok(recovery_stage(cluster, lost_id.as_ref())),
+                    Some(_) | None => recovery_stage(cluster, lost_id.as_ref()),
                 }
             }
         }
@@ -112,6 +115,11 @@ pub(crate) fn request_revert(cluster: &Cluster, request: &RevertRequest) -> Resu
     cluster.ensure_backups()?;
     cluster.ensure_awake()?;
     cluster.ensure_not_paused()?;
+    ensure!(
+        !request.accept_loss || !cluster.is_before_0_2(),
+        "the members of version {} do not support --accept-loss: set spec.version to 0.2.0 first",
+        cluster.spec.version
+    );
     if let Some(present) = &cluster.spec.revert {
         let command = cluster.command("revert");
         ensure!(
@@ -206,13 +214,13 @@ pub(crate) fn request_recovery(
 /// Fails if `spec.lost` names a member that answers. A survivor restarts to continue alone, and
 /// the operator would take that for its loss, and forget the cluster that it has begun.
 pub(crate) fn ensure_none_is_wrongly_lost(cluster: &Cluster, answering: &[String]) -> Result<()> {
-    let (wrong, rest): (Vec<_>, Vec<_>) =
-        cluster.spec.lost.iter().cloned().partition(|pod| answering.contains(pod));
+    let wrong: Vec<_> =
+        cluster.spec.lost.iter().filter(|pod| answering.contains(pod)).cloned().collect();
     ensure!(
         wrong.is_empty(),
         "spec.lost names {}, which runs and answers. First correct that: {}",
         wrong.join(" and "),
-        cluster.patch_command(&json!({"lost": rest}))
+        cluster.undeclare_command(&wrong)
     );
     Ok(())
 }
@@ -224,20 +232,21 @@ pub(crate) fn take_back(cluster: &Cluster, before: &[String]) -> Option<Value> {
     (!stays).then(|| json!({"lost": Some(before).filter(|before| !before.is_empty())}))
 }
 
-fn recovery_stage(cluster: &Cluster, lost_id: Option<&String>) -> Stage {
+fn recovery_stage(cluster: &Cluster, lost_id: Option<&String>) -> Result<Stage> {
     let (name, status) = (cluster.name(), &cluster.status);
     let available = cluster.condition(ConditionType::Available);
     if !cluster.is_observed() {
-        return Stage::Waiting("waiting for the operator".to_owned());
+        return Ok(Stage::Waiting("waiting for the operator".to_owned()));
     }
     if cluster.is(ConditionType::Available) && status.recovery.is_none() {
-        return Stage::Finished(match &status.cluster_id {
+        return Ok(Stage::Finished(match &status.cluster_id {
             Some(id) if Some(id) != lost_id => format!("{name} serves again, as cluster {id}"),
             _ => format!("{name} has a quorum again"),
-        });
+        }));
     }
+    ensure_no_obstacle(cluster)?;
     let is_recovering = available.is_some_and(|it| it.has_reason(Reason::Recovering));
-    match &status.proposal {
+    Ok(match &status.proposal {
         Some(proposal) if cluster.spec.approve.as_ref() == Some(&proposal.id) => {
             Stage::Waiting("waiting for the operator".to_owned())
         }
@@ -245,9 +254,22 @@ fn recovery_stage(cluster: &Cluster, lost_id: Option<&String>) -> Stage {
             Stage::Waiting("waiting for the operator".to_owned())
         }
         Some(proposal) if !is_recovering => Stage::Proposed(shown(proposal)),
-        _ => {
-            let text = available.map_or_else(|| cluster.activity(), |it| it.message.clone());
-            Stage::Waiting(text.replace("name the pod in spec.lost", "run again with --lost POD"))
-        }
-    }
+        _ => Stage::Waiting(available.map_or_else(|| cluster.activity(), |it| it.message.clone())),
+    })
+}
+
+/// Fails with the remedy if only the user can bring a recovery further.
+fn ensure_no_obstacle(cluster: &Cluster) -> Result<()> {
+    // Operator 0.1.0 has only the message.
+    let message = || {
+        let available = cluster.condition(ConditionType::Available)?;
+        let is_due = cluster.status.recovery.is_none() && available.message.contains(NAME_THE_POD);
+        is_due.then_some(&available.message)
+    };
+    let Some(text) = cluster.status.obstacle.as_ref().map(|it| &it.text).or_else(message) else {
+        return Ok(());
+    };
+    let text = text.replace(NAME_THE_POD, "run this again with --lost POD");
+    let command = cluster.obstacle_command().unwrap_or_else(|| cluster.command("check"));
+    bail!("{} cannot be recovered now: {text}\nNext: {command}", cluster.name())
 }

@@ -2,7 +2,7 @@
 //!
 //! A change is a merge patch for `spec`. `None` means that the specification already says so.
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -92,6 +92,7 @@ pub(crate) fn copy(
     let (name, new) = (source.name(), &flags.new);
     let revert = source.command("revert");
     ensure!(name != new, "the new cluster needs another name; to go back in place, use {revert}");
+    ensure_version_can(source, flags, backups)?;
     let mut spec = source.object["spec"].as_object().cloned().unwrap_or_default();
     spec.retain(|field, _| !NOT_COPIED.contains(&field.as_str()));
     let mut warnings = Vec::new();
@@ -114,14 +115,23 @@ pub(crate) fn copy(
         warnings.push(format!("the cloud's role must also trust the ServiceAccount {new}"));
     }
     warnings.extend(at.and_then(|at| source.doubt_about(at)));
-    if let Some((wanted, backups)) = flags.backup.as_ref().zip(backups) {
-        let is_it = |it: &Backup| it.metadata.name == *wanted && it.spec.cluster == name;
-        if !backups.iter().any(|it| is_it(it) && it.complete().is_some_and(Condition::is_true)) {
-            warnings.push(format!(
-                "{name} has no complete RaftBackup {wanted}: this works only if its snapshot is \
-                 still kept"
-            ));
-        }
+    if let Some(wanted) = &flags.backup
+        && backups.is_some()
+        && chosen_backup(source, flags, backups).is_none()
+    {
+        warnings.push(format!(
+            "{name} has no complete RaftBackup {wanted}: this works only if its snapshot is still \
+             kept"
+        ));
+    }
+    let history = flags.history.as_ref().or_else(|| own_history(source, flags, backups));
+    let others = Vec::from_iter(source.status.backup.others.iter().map(|it| &*it.history));
+    if let Some(own) = history.filter(|_| flags.history.is_none() && !others.is_empty()) {
+        warnings.push(format!(
+            "history {own} of {name} is restored; to restore other backups at its path, add \
+             --history with one of {}",
+            others.join(", ")
+        ));
     }
     spec["replicas"] = json!(flags.replicas.or(source.size()).context("add --replicas")?);
     spec["restore"] = json!({
@@ -129,7 +139,7 @@ pub(crate) fn copy(
         "time": at,
         "revision": flags.revision.map(|revision| revision.to_string()),
         "backup": flags.backup,
-        "history": flags.history,
+        "history": history,
         "acceptLoss": flags.accept_loss.then_some(true),
     });
     if let Some(restore) = spec["restore"].as_object_mut() {
@@ -142,6 +152,50 @@ pub(crate) fn copy(
         "spec": spec,
     });
     Ok(Copy { manifest, warnings })
+}
+
+/// Returns the RaftBackup that `--backup` names, if it is complete.
+fn chosen_backup<'a>(
+    source: &Cluster,
+    flags: &Restore,
+    backups: Option<&'a [Backup]>,
+) -> Option<&'a Backup> {
+    let wanted = flags.backup.as_ref()?;
+    let is_it = |it: &&Backup| it.metadata.name == *wanted && it.spec.cluster == source.name();
+    backups?.iter().find(is_it).filter(|it| it.complete().is_some_and(Condition::is_true))
+}
+
+/// Fails if the copy's members would ignore a flag, and so restore another state.
+fn ensure_version_can(source: &Cluster, flags: &Restore, backups: Option<&[Backup]>) -> Result<()> {
+    let given = [
+        (flags.backup.is_some(), "--backup"),
+        (flags.history.is_some(), "--history"),
+        (flags.accept_loss, "--accept-loss"),
+    ];
+    let Some((_, flag)) = given.iter().find(|(is_set, _)| *is_set && source.is_before_0_2()) else {
+        return Ok(());
+    };
+    let revision = chosen_backup(source, flags, backups).and_then(|it| it.status.revision.as_ref());
+    let other = revision.map(|revision| format!("use --revision {revision}, or "));
+    bail!(
+        "the members of version {} ignore {flag}, so nothing is created: {}first upgrade with {}",
+        source.spec.version,
+        other.unwrap_or_default(),
+        source.patch_command(&json!({"version": "0.2.0"}))
+    )
+}
+
+/// Returns the history that a cluster continues. Its path may hold others too, such as that of
+/// members that ran on beside a recovery.
+fn own_history<'a>(
+    source: &'a Cluster,
+    flags: &Restore,
+    backups: Option<&[Backup]>,
+) -> Option<&'a String> {
+    // A snapshot may be that of an earlier cluster with the same name.
+    let stored = chosen_backup(source, flags, backups).and_then(|it| it.status.time);
+    let is_own = flags.backup.is_none() || source.metadata.creation_timestamp <= stored;
+    source.status.backup.history.as_ref().filter(|_| is_own && !source.is_before_0_2())
 }
 
 /// Returns the path of a field in `wanted` that `stored` lacks. The API server silently drops

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
 use jiff::Timestamp;
-use planner::crd::{ConditionType, Reason};
+use planner::crd::{ConditionType, ObstacleReason, Reason};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::text::quoted;
 
@@ -79,6 +79,7 @@ pub(crate) struct Status {
     pub(crate) backup: Backups,
     pub(crate) revert: Option<Revert>,
     pub(crate) proposal: Option<Proposal>,
+    pub(crate) obstacle: Option<Obstacle>,
     pub(crate) recovery: Option<Proposal>,
     pub(crate) members: Vec<Member>,
     pub(crate) volumes: Volumes,
@@ -125,11 +126,35 @@ pub(crate) struct Follow {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Backups {
+    pub(crate) history: Option<String>,
+    pub(crate) others: Vec<OtherHistory>,
     pub(crate) since: Option<Timestamp>,
     pub(crate) until: Option<Timestamp>,
     pub(crate) ranges: Vec<Range>,
     pub(crate) warning: Option<String>,
     pub(crate) rehearsed_at: Option<Timestamp>,
+}
+
+/// Backups at the same path that the cluster does not continue.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct OtherHistory {
+    pub(crate) history: String,
+}
+
+/// `status.obstacle`: what the user must settle before a recovery.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Obstacle {
+    pub(crate) reason: String,
+    pub(crate) text: String,
+    pub(crate) members: Vec<String>,
+}
+
+impl Obstacle {
+    pub(crate) fn has_reason(&self, reason: ObstacleReason) -> bool {
+        self.reason == format!("{reason:?}")
+    }
 }
 
 /// A span of time of which every moment can be restored.
@@ -170,6 +195,8 @@ pub(crate) struct Member {
     pub(crate) member_id: Option<String>,
     pub(crate) role: String,
     pub(crate) phase: String,
+    /// Whether its pod is ready.
+    pub(crate) ready: Option<bool>,
     pub(crate) version: Option<String>,
     pub(crate) lag: Option<u64>,
     pub(crate) node_name: Option<String>,
@@ -327,6 +354,28 @@ impl Cluster {
     pub(crate) fn patch_command(&self, spec: &Value) -> String {
         let patch = quoted(&format!(r#"{{"spec":{spec}}}"#));
         self.kubectl(&format!("patch raftcluster {} --type merge -p {patch}", self.name()))
+    }
+
+    /// Returns the command that removes members from `spec.lost`.
+    pub(crate) fn undeclare_command(&self, members: &[String]) -> String {
+        let rest: Vec<_> = self.spec.lost.iter().filter(|pod| !members.contains(pod)).collect();
+        self.patch_command(&json!({"lost": rest}))
+    }
+
+    /// Returns the command that removes the obstacle of a recovery, if there is one.
+    pub(crate) fn obstacle_command(&self) -> Option<String> {
+        let obstacle = self.status.obstacle.as_ref().filter(|it| !it.members.is_empty())?;
+        if obstacle.has_reason(ObstacleReason::SurvivorDeclaredLost) {
+            return Some(self.undeclare_command(&obstacle.members));
+        }
+        // Only the user knows which machine is off for good.
+        (obstacle.has_reason(ObstacleReason::MembersMayReturn))
+            .then(|| self.command("recover") + " --lost POD")
+    }
+
+    /// Returns whether the members have a version before 0.2.0.
+    pub(crate) fn is_before_0_2(&self) -> bool {
+        self.spec.version.starts_with("0.1.")
     }
 
     /// Fails if the operator would not act on a change.

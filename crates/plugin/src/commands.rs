@@ -14,19 +14,29 @@ mod version;
 
 use std::process::ExitCode;
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 
-use crate::api::Kubernetes;
-use crate::flags::{Command, Flags};
+use crate::api::{self, Kubernetes, Unreachable};
+use crate::flags::{Command, Connection, Flags};
 
 pub(crate) use complete::complete;
 
 pub(crate) async fn run(Flags { command, connection }: Flags) -> Result<ExitCode> {
-    let connect = async || Kubernetes::connect(&connection).await;
+    match dispatch(command, &connection).await {
+        Err(error) if error.is::<Unreachable>() => match api::destination(&connection).await {
+            Some(destination) => Err(anyhow!("{error:#}; {destination}")),
+            None => Err(error),
+        },
+        result => result,
+    }
+}
+
+async fn dispatch(command: Command, connection: &Connection) -> Result<ExitCode> {
+    let connect = async || Kubernetes::connect(connection).await;
     match command {
         Command::Status(flags) => return status::run(&connect().await?, &flags).await,
         Command::Check(flags) => return check::run(&connect().await?, &flags).await,
-        Command::Ctl(flags) => return call::ctl(&connection, flags).await,
+        Command::Ctl(flags) => return call::ctl(connection, flags).await,
         Command::Top(flags) => return call::top(&connect().await?, flags).await,
         Command::Env(flags) => env::run(&connect().await?, &flags).await,
         Command::Ui(flags) => ui::run(connect().await?, flags).await,
@@ -43,7 +53,7 @@ pub(crate) async fn run(Flags { command, connection }: Flags) -> Result<ExitCode
         Command::Recover(flags) => approve::recover(&connect().await?, &flags).await,
         Command::Report(flags) => report::run(&connect().await?, &flags).await,
         Command::Completion(flags) => complete::install(flags),
-        Command::Version(flags) => version::run(&connection, &flags).await,
+        Command::Version(flags) => version::run(connection, &flags).await,
     }?;
     Ok(ExitCode::SUCCESS)
 }

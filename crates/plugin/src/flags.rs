@@ -1,5 +1,7 @@
 //! The command line.
 
+mod connection;
+
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,6 +9,8 @@ use std::time::Duration;
 use clap::{ArgAction, Args, Parser, Subcommand, ValueEnum};
 
 use crate::moment::{self, Moment};
+
+pub(crate) use connection::Connection;
 
 /// Shows and steers Holdfast clusters on Kubernetes
 #[derive(Debug, Parser)]
@@ -27,6 +31,8 @@ pub(crate) enum Command {
     /// Find what is wrong with Kubernetes, the operator and the clusters, and name the remedy
     ///
     /// Exits with 1 if a check fails. Warnings do not count.
+    #[command(override_usage = "kubectl raft check [OPTIONS] [NAME]\n       \
+                                kubectl raft check [OPTIONS] --pre")]
     Check(Check),
     /// Run a command of `holdfast` on a cluster, such as: ctl demo -- get --prefix /a
     Ctl(Ctl),
@@ -69,62 +75,6 @@ pub(crate) enum Command {
     Completion(Completion),
     /// Show the versions of the plugin, the operator and Kubernetes
     Version(Version),
-}
-
-/// The flags of kubectl that choose Kubernetes and the user.
-#[derive(Debug, Default, Args)]
-#[command(next_help_heading = "Options of kubectl")]
-pub(crate) struct Connection {
-    /// Namespace (default: that of the context)
-    #[arg(short, long, global = true)]
-    pub(crate) namespace: Option<String>,
-    /// Context in the kubeconfig
-    #[arg(long, global = true)]
-    pub(crate) context: Option<String>,
-    /// Path of the kubeconfig (default: $KUBECONFIG, or ~/.kube/config)
-    #[arg(long, global = true, value_name = "FILE")]
-    pub(crate) kubeconfig: Option<PathBuf>,
-    /// Cluster in the kubeconfig
-    #[arg(long, global = true, hide_short_help = true)]
-    pub(crate) cluster: Option<String>,
-    /// User in the kubeconfig
-    #[arg(long, global = true, hide_short_help = true)]
-    pub(crate) user: Option<String>,
-    /// User to impersonate
-    #[arg(long = "as", global = true, hide_short_help = true, value_name = "USER")]
-    pub(crate) as_user: Option<String>,
-    /// Group to impersonate; can be repeated
-    #[arg(long, global = true, hide_short_help = true, value_name = "GROUP")]
-    pub(crate) as_group: Vec<String>,
-    /// UID to impersonate
-    #[arg(long, global = true, hide_short_help = true, value_name = "UID")]
-    pub(crate) as_uid: Option<String>,
-    /// URL of the API server
-    #[arg(short, long, global = true, hide_short_help = true, value_name = "URL")]
-    pub(crate) server: Option<String>,
-    /// Bearer token for the API server
-    #[arg(long, global = true, hide_short_help = true)]
-    pub(crate) token: Option<String>,
-    /// Certificate authority of the API server
-    #[arg(long, global = true, hide_short_help = true, value_name = "FILE")]
-    pub(crate) certificate_authority: Option<PathBuf>,
-    /// Client certificate for the API server
-    #[arg(long, global = true, hide_short_help = true, value_name = "FILE")]
-    pub(crate) client_certificate: Option<String>,
-    /// Key of that certificate
-    #[arg(long, global = true, hide_short_help = true, value_name = "FILE")]
-    pub(crate) client_key: Option<String>,
-    /// Name that the certificate of the API server must have
-    #[arg(long, global = true, hide_short_help = true, value_name = "NAME")]
-    pub(crate) tls_server_name: Option<String>,
-    /// Do not verify the certificate of the API server
-    #[arg(long, global = true, hide_short_help = true, value_name = "BOOL")]
-    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
-    pub(crate) insecure_skip_tls_verify: Option<bool>,
-    /// How long to wait for an answer of the API server, such as 5s (default 0: no limit)
-    #[arg(long, global = true, hide_short_help = true, value_name = "DURATION")]
-    #[arg(value_parser = moment::limit)]
-    pub(crate) request_timeout: Option<Duration>,
 }
 
 /// Reads a name, also in the form that `-o name` prints.
@@ -200,6 +150,9 @@ pub(crate) struct Status {
     /// List only clusters with these labels, such as team=shop
     #[arg(short = 'l', long, conflicts_with = "name")]
     pub(crate) selector: Option<String>,
+    /// Print the list without its headings
+    #[arg(long, conflicts_with = "name")]
+    pub(crate) no_headers: bool,
     /// Keep printing changes
     #[arg(short, long, conflicts_with = "wait")]
     pub(crate) watch: bool,
@@ -381,7 +334,7 @@ pub(crate) struct Restore {
     /// RaftBackup to restore
     #[arg(long, group = "state")]
     pub(crate) backup: Option<String>,
-    /// History to restore, if unrelated clusters have had this name
+    /// History to restore (default: the one that the cluster continues)
     #[arg(long, value_name = "ID")]
     pub(crate) history: Option<String>,
     /// Restore the last good moment before it if files are missing or damaged

@@ -137,7 +137,7 @@ impl Members {
         }
         let tls = certificate(kubernetes, cluster, secret).await?;
         let token = if secret.is_some() { None } else { token(kubernetes, cluster).await? };
-        Ok(Members { forwards, credentials: Preset { endpoints: Vec::new(), tls, token } })
+        Ok(Members { forwards, credentials: Preset { tls, token, ..Preset::default() } })
     }
 
     /// Connects to a member, and asks for its status. `None` if the caller may not ask.
@@ -151,7 +151,7 @@ impl Members {
                 Err(status) => Err(anyhow!("{}", status.message())),
             }
         });
-        let cause = |error| forward.take_error().unwrap_or(error);
+        let cause = |error| forward.take_error().unwrap_or_else(|| ctl::failure::explained(error));
         answer.await.map_err(cause).with_context(|| forward.pod.clone())
     }
 

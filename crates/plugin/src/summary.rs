@@ -96,6 +96,10 @@ impl Summary {
             if cluster.spec.replicas == 0 && status.replicas == 0 {
                 return Member { phase: "Asleep".to_owned(), last_seen: None, ..member };
             }
+            // It serves, and counts as ready once Kubernetes has probed it.
+            if member.phase == "Ready" && member.ready == Some(false) {
+                return Member { phase: "PodNotReady".to_owned(), ..member };
+            }
             member
         };
         let problems = problems(cluster);
@@ -234,7 +238,9 @@ fn next(cluster: &Cluster, kind: ConditionType, condition: &Condition) -> Option
     let silent = cluster.status.members.iter().find(|member| member.last_seen.is_some());
     Some(if is_about_members && cluster.spec.paused {
         cluster.command("resume")
-    } else if is_one_of(&[Reason::QuorumLost, Reason::DataLost])
+    } else if let Some(command) = cluster.obstacle_command().filter(|_| is_about_members) {
+        command
+    } else if (is_one_of(&[Reason::DataLost]) && cluster.status.obstacle.is_none())
         || (is_about_members && cluster.status.proposal.is_some())
     {
         cluster.command("recover")
@@ -294,7 +300,9 @@ fn warnings(cluster: &Cluster) -> Vec<Problem> {
         let message = format!("spec.lost declares {} lost for good", cluster.spec.lost.join(", "));
         warnings.push(problem("DeclaredLost", &message, None));
     }
-    let ignored = cluster.condition(ConditionType::FieldsIgnored).filter(|it| it.is_true());
+    let ignored = cluster.condition(ConditionType::FieldsIgnored);
+    // An old status may be about fields that are gone.
+    let ignored = ignored.filter(|it| it.is_true() && cluster.is_observed());
     let restored = cluster.condition(ConditionType::Restored);
     let others = restored.filter(|it| it.has_reason(Reason::OtherBackups));
     let conditions = ignored.into_iter().chain(others);

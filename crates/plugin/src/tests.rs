@@ -8,6 +8,7 @@
 //! | `edit "spec: {paused: true}"` | merges YAML into the object |
 //! | `observe` | marks the status as up to date |
 //! | `status [wide]`, `json`, `list`, `backups` | prints what these commands show |
+//! | `next` | prints the next step for the first problem |
 //! | `sleep`, `wake [N]`, `restart`, `rests POD` | prints the change, and applies it |
 //! | `restore "demo copy --at …"` | prints the warnings, and the fields that differ |
 //! | `revert REVISION` or `TIME`, `recover [LOST]…` | prints the change, and follows that request |
@@ -145,6 +146,7 @@ impl Runner {
         let subject = || self.subject.clone().context("nothing is requested");
         let change = match name {
             "status" => return Ok(summary::tree(&Summary::of(cluster), detail, now)),
+            "next" => return Ok(Summary::of(cluster).problems[0].next.clone().unwrap_or_default()),
             "json" => return Ok(serde_json::to_string_pretty(&Summary::of(cluster))?),
             "list" => return Ok(summary::list(&[&Summary::of(cluster)], detail, now).join("\n")),
             "backups" => {

@@ -77,7 +77,7 @@ async fn base(flags: &Connection) -> Result<Config> {
 /// Reads the kubeconfig. `None` if there is none.
 pub(crate) fn kubeconfig(flags: &Connection) -> Result<Option<Kubeconfig>> {
     if let Some(path) = &flags.kubeconfig {
-        return Ok(Some(Kubeconfig::read_from(path).map_err(|error| anyhow!("{error}"))?));
+        return read(path).map(Some);
     }
     let list = std::env::var_os("KUBECONFIG").filter(|list| !list.is_empty());
     let default =
@@ -89,10 +89,25 @@ pub(crate) fn kubeconfig(flags: &Connection) -> Result<Option<Kubeconfig>> {
 fn merged(paths: Vec<PathBuf>) -> Result<Option<Kubeconfig>> {
     let mut merged: Option<Kubeconfig> = None;
     for path in paths.iter().filter(|path| path.exists()) {
-        let file = Kubeconfig::read_from(path).and_then(|it| merged.unwrap_or_default().merge(it));
-        merged = Some(file.map_err(|error| anyhow!("{error}"))?);
+        merged = Some(merged.unwrap_or_default().merge(read(path)?)?);
     }
     Ok(merged)
+}
+
+fn read(path: &Path) -> Result<Kubeconfig> {
+    // The library's errors repeat their causes, and quote the path twice.
+    Kubeconfig::read_from(path).map_err(|error| {
+        let cause = anyhow::Error::from(error).root_cause().to_string();
+        anyhow!("cannot read the kubeconfig {}: {cause}", path.display())
+    })
+}
+
+/// Says which API server the flags lead to.
+pub(crate) async fn destination(flags: &Connection) -> Option<String> {
+    let server = base(flags).await.ok()?.cluster_url;
+    let context = flags.context.clone().or_else(|| kubeconfig(flags).ok()??.current_context);
+    let context = context.map(|context| format!(", the context {context}")).unwrap_or_default();
+    Some(format!("the server is {server}{context}"))
 }
 
 fn authorities(path: &Path) -> Result<Vec<Vec<u8>>> {
@@ -118,6 +133,21 @@ pub(super) fn for_suggestions(flags: &Connection) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn errors_name_the_file_the_server_and_the_context() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("config");
+        let flags = Connection { kubeconfig: Some(path.clone()), ..Connection::default() };
+        let error = kubeconfig(&flags).unwrap_err().to_string();
+        let start = format!("cannot read the kubeconfig {}: No such", path.display());
+        assert!(error.starts_with(&start), "{error}");
+        let text = "{current-context: lab, contexts: [{name: lab, context: {cluster: c}}], \
+                    clusters: [{name: c, cluster: {server: 'http://127.0.0.1:1'}}]}";
+        std::fs::write(&path, text).unwrap();
+        let found = destination(&flags).await.unwrap();
+        assert_eq!(found, "the server is http://127.0.0.1:1/, the context lab");
+    }
 
     #[test]
     fn missing_files_in_a_list_are_skipped_and_the_first_one_wins() {

@@ -1,7 +1,10 @@
 //! `revert` and `recover`: show a proposal, ask, approve it, and wait for the result.
 
+use std::time::Duration;
+
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::{Instant, sleep};
 
 use crate::api::{self, Kubernetes, Progress};
 use crate::approval::{self, Stage, Subject};
@@ -10,6 +13,9 @@ use crate::flags::{Approval, Recover, Revert};
 use crate::members::Members;
 use crate::output::{confirm, note, print};
 use crate::text::{WARNING, paragraph};
+
+/// How long a command that has done its work waits for the operator to see its last change.
+const OBSERVATION_LIMIT: Duration = Duration::from_secs(5);
 
 /// How following a revert or a recovery ended.
 enum End {
@@ -25,7 +31,7 @@ pub(super) async fn revert(kubernetes: &Kubernetes, flags: &Revert) -> Result<()
         let request = cluster.spec.revert.clone();
         let request = request.with_context(|| format!("no revert of {name} is requested"))?;
         let subject = Subject::Revert(request);
-        kubernetes.change(&cluster, |it| Ok(subject.withdraw(it))).await?;
+        withdraw(kubernetes, &cluster, &subject).await?;
         return print("the revert is withdrawn; keys that it has already written stay");
     }
     let (request, is_own) = request(kubernetes, &cluster, flags).await?;
@@ -36,7 +42,7 @@ pub(super) async fn revert(kubernetes: &Kubernetes, flags: &Revert) -> Result<()
     let subject = Subject::Revert(request);
     let end = follow(kubernetes, &cluster, &subject, &flags.approval).await?;
     if is_own || matches!(end, End::Finished(_)) {
-        kubernetes.change(&cluster, |it| Ok(subject.withdraw(it))).await?;
+        withdraw(kubernetes, &cluster, &subject).await?;
     }
     match end {
         End::Finished(text) => print(&format!("{name} is reverted: {text}")),
@@ -106,16 +112,29 @@ pub(super) async fn recover(kubernetes: &Kubernetes, flags: &Recover) -> Result<
 }
 
 async fn recover_with(kubernetes: &Kubernetes, cluster: &Cluster, flags: &Recover) -> Result<()> {
-    let alive =
-        if flags.lost.is_empty() { Vec::new() } else { answering(kubernetes, cluster).await? };
+    let declares = !flags.lost.is_empty() || !cluster.spec.lost.is_empty();
+    let alive = if declares { answering(kubernetes, cluster).await? } else { Vec::new() };
     kubernetes.change(cluster, |it| approval::request_recovery(it, &flags.lost, &alive)).await?;
+    approval::ensure_none_is_wrongly_lost(cluster, &alive)?;
     let subject = Subject::Recovery(cluster.status.cluster_id.clone());
     let End::Finished(text) = follow(kubernetes, cluster, &subject, &flags.approval).await? else {
         bail!("the recovery is not approved");
     };
     // The names in `spec.lost` now belong to new members.
-    kubernetes.change(cluster, |it| Ok(subject.withdraw(it))).await?;
+    withdraw(kubernetes, cluster, &subject).await?;
     print(&format!("{text}\nWait for all members with: {} --wait", cluster.command("status")))
+}
+
+/// Removes a request, and gives the operator a moment to see that. A `status` that follows would
+/// otherwise show the state before.
+async fn withdraw(kubernetes: &Kubernetes, cluster: &Cluster, subject: &Subject) -> Result<()> {
+    kubernetes.change(cluster, |it| Ok(subject.withdraw(it))).await?;
+    let began = Instant::now();
+    let is_behind = async || kubernetes.again(cluster).await.is_ok_and(|it| !it.is_observed());
+    while began.elapsed() < OBSERVATION_LIMIT && is_behind().await {
+        sleep(api::POLL_INTERVAL).await;
+    }
+    Ok(())
 }
 
 /// Returns the members that answer at this moment.

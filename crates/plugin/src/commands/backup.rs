@@ -22,6 +22,9 @@ use crate::text::{WARNING, or_dash, paragraph};
 /// How long `restore` waits while the operator's attempts fail.
 const FAILING_MAX: Duration = Duration::from_secs(30);
 
+/// How long `restore` shows only its progress. Later, the operator's steps may explain a delay.
+const QUIET_MAX: Duration = Duration::from_secs(60);
+
 fn read(object: &DynamicObject) -> Result<Backup> {
     serde_json::from_value(serde_json::to_value(object)?).context("cannot read a RaftBackup")
 }
@@ -120,14 +123,15 @@ pub(super) async fn restore(kubernetes: &Kubernetes, flags: &Restore) -> Result<
     if !flags.waiting.wait {
         return steer::show(flags.output, &copy, "is being restored");
     }
-    let mut failing_since = None;
-    let look = async || restored(kubernetes.again(&copy).await?, &mut failing_since);
+    let (began, mut failing_since) = (Instant::now(), None);
+    let look = async || restored(kubernetes.again(&copy).await?, began, &mut failing_since);
     let (copy, text) = api::wait(flags.waiting.timeout, look).await?;
     steer::show(flags.output, &copy, &text)
 }
 
 fn restored(
     copy: Cluster,
+    began: Instant,
     failing_since: &mut Option<Instant>,
 ) -> Result<Progress<(Cluster, String)>> {
     let (name, is_ready) = (copy.name(), copy.is(ConditionType::Ready));
@@ -146,7 +150,16 @@ fn restored(
             return Ok(Progress::Waiting(it.message.clone()));
         }
         Some(it) if it.is_false() && is_ready => bail!("{name} is not restored: {}", it.message),
-        Some(_) | None => return Ok(Progress::Waiting(copy.activity())),
+        Some(_) | None if began.elapsed() >= QUIET_MAX || copy.is(ConditionType::Stalled) => {
+            return Ok(Progress::Waiting(copy.activity()));
+        }
+        Some(it) if it.has_reason(Reason::Restoring) => {
+            return Ok(Progress::Waiting(it.message.clone()));
+        }
+        Some(_) | None => {
+            let (ready, all) = (copy.status.ready_members, copy.spec.replicas);
+            return Ok(Progress::Waiting(format!("{ready} of {all} members are ready")));
+        }
     };
     Ok(Progress::Done((copy, text)))
 }

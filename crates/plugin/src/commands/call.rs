@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use anyhow::{Result, ensure};
 use clap::error::{ContextKind, ErrorKind};
 use ctl::Preset;
+use serde_json::json;
 
 use crate::api::Kubernetes;
 use crate::flags::{Caller, Connection, Ctl, Top};
@@ -58,7 +59,13 @@ async fn call(
     }
     let cluster = kubernetes.cluster(&caller.name).await?;
     let members = Members::open(kubernetes, &cluster, caller.secret.as_deref(), member).await?;
-    run(program, arguments, members.preset().await?).await
+    let promote = cluster.patch_command(&json!({"follow": {"promote": true}}));
+    let ctl = cluster.command("ctl");
+    let wording = vec![
+        ("`holdfast follow promote`".to_owned(), format!("spec.follow.promote: {promote}")),
+        ("`holdfast ".to_owned(), format!("`{ctl} -- ")),
+    ];
+    run(program, arguments, Preset { wording, ..members.preset().await? }).await
 }
 
 async fn run(program: String, arguments: Vec<OsString>, preset: Preset) -> Result<ExitCode> {

@@ -92,7 +92,7 @@ fn show(
         _ => {
             let names = all.iter().map(|it| object_name("raftcluster", &it.name));
             output::result(flags.output, &json!({"items": all}), &Vec::from_iter(names), || {
-                summary::list(&all, detail(flags.output), now).join("\n")
+                table(flags, &all, now)
             })
         }
     }
@@ -116,6 +116,10 @@ fn show_one(flags: &Status, one: &Summary, summaries: &Summaries, now: Timestamp
     })
 }
 
+fn table(flags: &Status, all: &[&Summary], now: Timestamp) -> String {
+    summary::list(all, detail(flags.output), now)[usize::from(flags.no_headers)..].join("\n")
+}
+
 fn is_table(flags: &Status) -> bool {
     flags.name.is_none() && matches!(flags.output, None | Some(Format::Wide))
 }
@@ -135,7 +139,9 @@ async fn watch(
 ) -> Result<ExitCode> {
     if is_table(flags) {
         let all: Vec<&Summary> = shown.values().collect();
-        print(&summary::list(&all, detail(flags.output), clock.now()).join("\n"))?;
+        if !(flags.no_headers && all.is_empty()) {
+            print(&table(flags, &all, clock.now()))?;
+        }
     } else {
         shown.values().try_for_each(|summary| show_one(flags, summary, &shown, clock.now()))?;
     }
