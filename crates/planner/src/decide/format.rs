@@ -1,9 +1,9 @@
 //! Decides what follows from the format in which the members store their data.
 //!
 //! With snapshots a store must fit into memory, and versions before 0.2.0 can read it. With
-//! segments neither holds. The status records that a cluster has segments: it was founded with them,
-//! or a member has run with `spec.storage.format: Segments`. Every other cluster with data counts as
-//! one with snapshots.
+//! segments neither holds. The status records that a cluster has segments: it was founded with
+//! them, or a member has run with `spec.storage.format: Segments`. Every other cluster with data
+//! counts as one with snapshots.
 
 use super::{autogrow, versions};
 use crate::crd::{Reason, StorageFormat, in_bytes, quantity_of};
