@@ -1,7 +1,7 @@
-//! `cargo xtask suites`: runs etcd's own tests against `holdfast`.
+//! `cargo xtask suites`: runs etcd's own tests, and Kubernetes' storage tests, against `holdfast`.
 //!
-//! The tests are built from etcd's published module. They start `etcd`, `etcdctl` and `etcdutl`
-//! from a directory that we pass, and read certificates from their source directory.
+//! The tests are built from the published modules. They start `etcd`, `etcdctl` and `etcdutl` from
+//! a directory that we pass, and read certificates from their source directory.
 
 mod results;
 
@@ -24,13 +24,13 @@ use crate::{image, tools};
 /// The server's environment variable for `--client-threads`.
 pub(crate) const CLIENT_THREADS: &str = "HOLDFAST_CLIENT_THREADS";
 
-/// Run etcd's own tests against holdfast
+/// Run etcd's own tests, or Kubernetes' storage tests, against holdfast
 ///
 /// Tests that do not apply to Holdfast are listed with the reason, and are left out unless --run
 /// selects them.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// The suite; `e2e` takes 15 minutes
+    /// The suite; `e2e` takes 15 minutes, and `storage` is that of Kubernetes
     #[arg(default_value = "common", value_parser = SUITES.map(|suite| suite.name))]
     name: String,
     /// Run only matching tests, including those that are left out by default
@@ -56,13 +56,19 @@ const SAMPLE_PARTS: usize = 2;
 struct Suite {
     name: &'static str,
     tool: &'static str,
+    /// The directory of the tests in their module.
+    directory: &'static str,
+    /// Whether the servers must have read values from the disk.
+    is_cold: bool,
     exceptions: &'static [(&'static str, &'static str)],
     /// How `--quick` selects tests.
     quick: Quick,
 }
 
-/// How a short run selects tests. Both are regular expressions.
+/// How a short run selects tests, with regular expressions.
 enum Quick {
+    /// All.
+    All,
     /// All but these.
     Without(&'static str),
     /// Only these.
@@ -79,16 +85,20 @@ const USERS_AND_JSON: &str = "^Test(CtlV3Auth[^S].*|.*Curl.*|WatchWithLowPermiss
 
 const AUTHORITY: (&str, &str) = ("TestAuthority", "it waits for the log of Go's HTTP/2 library");
 
-const SUITES: [Suite; 2] = [
+const SUITES: [Suite; 3] = [
     Suite {
         name: "common",
         tool: "etcd-common",
+        directory: "common",
+        is_cold: false,
         exceptions: &[AUTHORITY],
         quick: Quick::Without(AUTO_TLS),
     },
     Suite {
         name: "e2e",
         tool: "etcd-e2e",
+        directory: "e2e",
+        is_cold: false,
         exceptions: &[
             (
                 "TestCtlV3SnapshotVersion",
@@ -126,6 +136,14 @@ const SUITES: [Suite; 2] = [
         ],
         quick: Quick::Only(USERS_AND_JSON),
     },
+    Suite {
+        name: "storage",
+        tool: "apiserver-storage",
+        directory: "pkg/storage/etcd3",
+        is_cold: true,
+        exceptions: &[],
+        quick: Quick::All,
+    },
 ];
 
 /// Runs one of the suites.
@@ -148,7 +166,7 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> 
             }
             None => selected.to_owned(),
         };
-        let mut entries = Vec::new();
+        let (mut entries, mut cold_values) = (Vec::new(), 0);
         // Once a test has left a goroutine behind, the later ones of that process skip themselves.
         loop {
             let mut command = suite.command(&programs)?;
@@ -156,6 +174,7 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> 
             let (is_success, mut results) = run_tests(command, options.run.is_some())?;
             let unrun = results.take_unrun();
             passes &= is_success;
+            cold_values += results.cold_values;
             entries.append(&mut results.entries);
             if unrun.is_empty() {
                 break;
@@ -165,6 +184,10 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> 
         let label = threads.map_or_else(String::new, |n| format!(" (--client-threads {n})"));
         let (passed, skipped) = report_all(entries, &label)?;
         ensure!(passed > 0 || !passes, "no test ran{label}");
+        if suite.is_cold && options.run.is_none() {
+            println!("the servers have read {cold_values} values from the disk{label}");
+            ensure!(cold_values > 0 || !passes, "no value was read from the disk{label}");
+        }
         passes &= skipped == 0 || !record::skips_nothing();
     }
     Ok(if passes { ExitCode::SUCCESS } else { ExitCode::FAILURE })
@@ -187,6 +210,7 @@ impl Suite {
             self.exceptions.iter().map(|(tests, _)| whole_parts(tests)).collect();
         let (selected, what) = match self.quick {
             _ if !options.quick => return Ok((".", left_out.join("|"))),
+            Quick::All => return Ok((".", left_out.join("|"))),
             Quick::Without(variants) => {
                 left_out.push(variants.to_owned());
                 (".", "clusters whose certificates are made by the members")
@@ -209,7 +233,7 @@ impl Suite {
     fn command(&self, programs: &Path) -> Result<Command> {
         let mut command = Command::new(tools::path_or_build(self.tool)?);
         command
-            .current_dir(tools::sources(self.tool)?.join(self.name))
+            .current_dir(tools::sources(self.tool)?.join(self.directory))
             .args(["-test.v", "-test.timeout=45m", "-test.failfast=false", "-bin-dir"])
             .arg(programs);
         Ok(command)

@@ -89,6 +89,8 @@ pub(super) const STEPS: &[Step] = &[
         ETCDCTL,
         ETCDUTL,
     ]),
+    foreground("storage", "Kubernetes' storage tests, on the disk", |job| suite(job, "storage"))
+        .needing(&[Need::Tool("apiserver-storage"), ETCDCTL, ETCDUTL]),
     foreground("kubernetes", "the operator on a local Kubernetes", kubernetes),
     foreground("kubernetes-1.33", "the short behaviours on Kubernetes 1.33", |job| {
         let line = cargo("xtask e2e --quick").with_variable(KUBERNETES_VERSION, "1.33.4");

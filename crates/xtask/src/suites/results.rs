@@ -26,6 +26,8 @@ pub(super) struct Results {
     pub(super) entries: Vec<Entry>,
     /// Output since the current top-level test began.
     pub(super) output: Vec<String>,
+    /// Number of values that the servers have read from the disk, as far as the tests print it.
+    pub(super) cold_values: u64,
 }
 
 impl Results {
@@ -41,6 +43,8 @@ impl Results {
         if let Some(entry) = self.result(line) {
             self.entries.push(entry);
         }
+        self.cold_values +=
+            line.strip_prefix("cold values: ").map_or(0, |n| n.parse().unwrap_or(0));
         self.output.push(line.to_owned());
         failure
     }
@@ -129,7 +133,7 @@ FAIL";
         let (passed, failed) = (Verdict::Passed(Duration::ZERO), Verdict::Failed);
         let mut entries = vec![leaked("A"), Entry::new("B", failed), leaked("B/1"), leaked("C")];
         entries.extend([Entry::new("D", passed), leaked("D/1"), leaked("D/2")]);
-        let mut results = Results { entries, output: Vec::new() };
+        let mut results = Results { entries, ..Results::default() };
         assert_eq!(results.take_unrun(), ["C", "D"]);
         assert_eq!(Vec::from_iter(results.entries.iter().map(|one| &one.name)), ["A", "B", "B/1"]);
     }

@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use crate::arch::Arch;
 use crate::tools::cache;
-use crate::tools::set::{Makes, Replaces, Set, Tool, replaced_by_directories};
+use crate::tools::set::{Makes, PATCHED, Replaces, Set, Tool, replaced_by_directories};
 
 /// Interval between progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(15);
@@ -54,6 +54,7 @@ pub(super) fn build(set: &Set, tool: &Tool, program: &Path, arch: Option<Arch>) 
         // For each package, the last flag that matches counts. All sets share the standard library.
         Makes::Helper => &["build", "-gcflags=all=-N -l -dwarf=false", "-gcflags=std="],
         Makes::Tests => &["test", "-c", "-vet=off", "-tags", "e2e"],
+        Makes::PatchedTests { .. } => &["test", "-c", "-vet=off"],
     };
     let flags = ["-trimpath", "-ldflags", &flags];
     go(&[command, &flags, &output, &[tool.package]].concat())?;
@@ -118,11 +119,35 @@ fn write_module(set: &Set, building: &Path) -> Result<()> {
     let path = building.join("go.mod");
     fs::write(&path, set.go_mod(&replaced))
         .with_context(|| format!("cannot write {}", path.display()))?;
+    if let Makes::PatchedTests { path, text } = set.makes {
+        // Go lets no overlay replace a file in its cache of modules.
+        copy_directory(&download(set.modules[0], set.version)?.dir, &building.join(PATCHED))?;
+        let path = building.join(PATCHED).join(path);
+        fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
+    }
     if let Some(source) = set.source {
         let path = building.join("main.go");
         fs::write(&path, source).with_context(|| format!("cannot write {}", path.display()))?;
     }
     Ok(())
+}
+
+/// Copies a directory. The copies can be written, unlike the files in Go's cache.
+fn copy_directory(from: &Path, to: &Path) -> Result<()> {
+    let copy = || -> Result<()> {
+        fs::create_dir_all(to)?;
+        for entry in fs::read_dir(from)? {
+            let entry = entry?;
+            let (from, to) = (entry.path(), to.join(entry.file_name()));
+            if from.is_dir() {
+                copy_directory(&from, &to)?;
+            } else {
+                fs::write(to, fs::read(from)?)?;
+            }
+        }
+        Ok(())
+    };
+    copy().with_context(|| format!("cannot copy {}", from.display()))
 }
 
 /// Returns the `go.mod` with which `module` was published.

@@ -1,5 +1,8 @@
 //! The available programs and the Go modules that they are built from.
 
+/// The directory with the changed copy of a module, beside our `go.mod`.
+pub(super) const PATCHED: &str = "patched";
+
 /// Programs that are built with one `go.mod`, which we generate.
 pub(super) struct Set {
     pub(super) name: &'static str,
@@ -31,6 +34,8 @@ pub(super) enum Makes {
     Helper,
     /// An executable with its tests that have the build tag `e2e`.
     Tests,
+    /// An executable with its tests, after one file of the first module was replaced.
+    PatchedTests { path: &'static str, text: &'static str },
 }
 
 /// How a module replaces other modules by its own directories.
@@ -183,6 +188,22 @@ pub(super) const SETS: &[Set] = &[
             tool("kube-proxy", "k8s.io/kubernetes/cmd/kube-proxy", "KUBE_PROXY_BIN", 15),
         ],
     },
+    Set {
+        name: "apiserver-tests",
+        version: "0.37.3",
+        modules: &["k8s.io/apiserver"],
+        makes: Makes::PatchedTests {
+            path: "pkg/storage/etcd3/testserver/test_server.go",
+            text: include_str!("sources/testserver.go"),
+        },
+        tools: &[tool(
+            "apiserver-storage",
+            "k8s.io/apiserver/pkg/storage/etcd3",
+            "APISERVER_STORAGE_TESTS",
+            200,
+        )],
+        ..PLAIN
+    },
     // Kubernetes 1.37 does not run on the containerd 1.6 of Debian 12.
     Set {
         name: "containerd",
@@ -300,6 +321,9 @@ impl Set {
         text.push_str(")\n\nreplace (\n");
         for module in replaced {
             text.push_str(&format!("\t{module} => {module} {}\n", self.staging_version()));
+        }
+        if let Makes::PatchedTests { .. } = self.makes {
+            text.push_str(&format!("\t{} => ./{PATCHED}\n", self.modules[0]));
         }
         text.push_str(")\n");
         let packages: Vec<&str> =
