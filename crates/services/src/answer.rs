@@ -11,7 +11,7 @@
 //! ```
 //!
 //! etcd keeps a copy of the whole response as long as the connection exists. Here, the response is
-//! aborted if the client reads nothing for some minutes, or so slowly that its view is [`outgrown`].
+//! aborted if the client reads nothing for some minutes, or so slowly that its view grows large.
 
 mod ahead;
 mod outgrown;

@@ -211,8 +211,10 @@ impl Reading {
             page.value(name, help, value);
         }
         let name = "holdfast_memory_bytes";
-        page.family(name, Type::Gauge, "Size of the current values, the history and the waiting commands, in bytes. With segments, \
-             only holdfast_resident_value_bytes of the first two are in memory.");
+        let help = "Size of the current values, the history and the waiting commands, in bytes. \
+                    With segments, only holdfast_resident_value_bytes of the first two are in \
+                    memory.";
+        page.family(name, Type::Gauge, help);
         let parts = [
             ("live", self.live_bytes),
             ("past", self.past_bytes),

@@ -88,7 +88,7 @@ impl KeyForm {
     }
 }
 
-/// A response or a version with all the values that it sends in memory. Nothing else can be encoded.
+/// A response or a version whose values to send are in memory. Nothing else can be encoded.
 #[derive(Clone, Debug)]
 pub struct Loaded<T>(T);
 
@@ -286,8 +286,8 @@ pub struct Part {
 }
 
 impl Part {
-    /// Creates a part with the fields of `answer`, and with `versions` instead of its own. They must
-    /// have been loaded for its form.
+    /// Creates a part with the fields of `answer`, and with `versions` instead of its own. They
+    /// must have been loaded for its form.
     #[must_use]
     pub fn of(answer: RangeAnswer, versions: Vec<Loaded<Listed>>) -> Part {
         let is_same = |listed: &Loaded<Listed>| listed.0.form == answer.form;

@@ -116,9 +116,9 @@ impl Pages {
         }
     }
 
-    /// Returns the versions to send. They are read from the view part by part if that is fast. At an
-    /// older revision, or with another sort target than the key, each part would take as long as the
-    /// whole range, so `first` has them all.
+    /// Returns the versions to send. They are read from the view part by part if that is fast. At
+    /// an older revision, or with another sort target than the key, each part would take as long as
+    /// the whole range, so `first` has them all.
     pub(super) fn source(&self, range: Range, published: &Published, first: Found) -> Source {
         let form = self.form;
         if is_read_on(&range, published) {

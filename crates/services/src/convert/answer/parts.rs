@@ -172,8 +172,8 @@ impl Pieces {
         Pieces::new([before, behind].concat(), [Gap { at: before.len(), tag, left }].into())
     }
 
-    /// Returns the next piece; `None` after the last one. `next_version` returns the versions of all
-    /// lists in order.
+    /// Returns the next piece; `None` after the last one. `next_version` returns the versions of
+    /// all lists in order.
     ///
     /// # Errors
     ///
