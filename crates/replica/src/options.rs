@@ -12,7 +12,7 @@ pub const EXECUTED_KEYS_MAX: usize = 2000;
 /// The index may always have this size, however small the budget of memory is.
 const INDEX_BYTES_MIN: usize = 64 << 20;
 const SEGMENT_BYTES_MIN: u64 = 1 << 10;
-const SEGMENT_BYTES_MAX: u64 = 64 << 20;
+pub(crate) const SEGMENT_BYTES_MAX: u64 = 64 << 20;
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
 /// The settings of one member.
@@ -60,7 +60,7 @@ pub struct Storage {
     pub memory_bytes: usize,
     /// The size of the index at which this member raises the alarm about space, in bytes.
     pub index_bytes_max: usize,
-    /// The size of a segment of the store, and of the new versions that make a checkpoint due.
+    /// The size of the new versions that make a checkpoint due, and the least of a full segment.
     pub segment_bytes: u64,
     /// The number of ticks in which all segments are verified once.
     pub verify_ticks: u64,

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use disk::{SimDisk, Survivors};
 use raft::Body;
-use replica::{Fault, PeerMessage, Replica, Storage, StorageFormat};
-use store::{Command, Compare, CompareResult, CompareWith, DeleteRange, Operation, Put, Txn};
+use replica::{Bootstrap, Fault, PeerMessage, Replica, Storage, StorageFormat};
+use store::{
+    Command, Compare, CompareResult, CompareWith, DeleteRange, History, Operation, Put, Txn,
+};
 
 use crate::crash::{self, Run};
 use crate::draw;
@@ -94,6 +96,31 @@ fn power_may_fail_at_every_call_of_the_switch_to_segments() {
     );
     let refused = open(&disk, Some(StorageFormat::Snapshots)).unwrap_err();
     assert!(matches!(refused, Fault::HasSegments(_)), "{refused}");
+}
+
+#[test]
+fn restored_member_exists_only_with_all_its_segments() {
+    let source = used(None, 7);
+    let mut state = source.replica.snapshot().into_state_machine();
+    state.reset_for_new_cluster(0, History::Kept);
+    let Bootstrap::NewCluster { cluster_id, membership, members } = founded(1) else { panic!() };
+    let restored =
+        Bootstrap::Restored { cluster_id, membership, members, snapshot: state.snapshot() };
+    let create = |disk: &SimDisk| {
+        Replica::create(Arc::new(disk.clone()), settings(None).options(1, 1), restored.clone())
+    };
+    // Each seed lets other names survive.
+    for (nth, seed) in (1..).flat_map(|nth| (0..8).map(move |seed| (nth, seed))) {
+        let disk = empty_disk(seed);
+        disk.cut_power_at(disk.calls() + nth);
+        if create(&disk).is_ok() {
+            break;
+        }
+        disk.crash(Survivors::Any);
+        let exists = Replica::exists(&disk, DIR.as_ref()).unwrap();
+        let replica = if exists { open(&disk, None) } else { create(&disk) };
+        source.followed_by(replica.unwrap()).check_contents();
+    }
 }
 
 #[test]

@@ -145,6 +145,11 @@ impl Link {
         self.outbox.is_connected()
     }
 
+    /// Returns whether the peer has answered that it supports this release.
+    pub(crate) fn takes_reports(&self) -> bool {
+        self.outbox.takes_reports()
+    }
+
     async fn keep_connected(self: Arc<Link>) {
         let mut urls = self.urls.subscribe();
         let mut pause = PAUSES.0;

@@ -69,6 +69,11 @@ impl Outbox {
         Posted::Waiting
     }
 
+    /// Returns whether [`Outbox::allow_reports`] was called for this connection.
+    pub(crate) fn takes_reports(&self) -> bool {
+        self.state.lock().takes_reports
+    }
+
     /// Records that the peer on this connection understands reports and requests for records.
     pub(crate) fn allow_reports(&self) {
         self.state.lock().takes_reports = true;

@@ -63,7 +63,8 @@ pub(crate) fn send(local: &Arc<Local>, link: &Arc<Link>, announced: Message) {
 
 async fn send_whole(local: &Local, link: &Link, announced: Message) -> Result<u64> {
     let (to, reader) = (announced.to, local.snapshot_store.read(&announced)?);
-    let asks = reader.has_segments() && local.shared.features.supports(to.0, Feature::Reports);
+    let asks = reader.has_segments()
+        && (link.takes_reports() || local.shared.features.supports(to.0, Feature::Reports));
     let (stock, mut frames) = encode(reader);
     let mut stream = open(local, link, to).await?;
     let mut first = Vec::new();

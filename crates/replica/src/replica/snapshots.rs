@@ -8,7 +8,7 @@ use raft::{Entry, Index, Input, SnapshotMeta};
 use super::Replica;
 use crate::fault::Fault;
 use crate::job::{Finished, Job, RemovalJob};
-use crate::options::StorageFormat;
+use crate::options::{SEGMENT_BYTES_MAX, StorageFormat};
 use crate::proposals::spread;
 use crate::segment_files::files_of;
 use crate::snapshot_file::{Head, SnapshotJob, SnapshotOutcome, Written, name_of};
@@ -22,6 +22,8 @@ const KEPT: usize = 2;
 /// From this size on, in bytes, the log between two snapshots is up to a quarter shorter by chance,
 /// so that members do not write theirs at the same moment.
 const STAGGERED_BYTES_MIN: u64 = 1 << 20;
+/// Segments are merged into about this many files, until these have the largest size.
+const FULL_FILES_MAX: u64 = 128;
 /// A leader holds commands back while this many segments of new versions wait for a checkpoint, and
 /// at least this number of bytes.
 const UNSAVED_SEGMENTS_MAX: u64 = 4;
@@ -233,7 +235,7 @@ impl Replica {
         let Some(meta) = self.core.snapshot_meta(self.applied.index) else { return };
         assert!(meta.id == self.applied, "a snapshot at {} of {}", meta.id, self.applied);
         let save = self.has_segments().then(|| {
-            let segment_bytes = self.options.storage.segment_bytes;
+            let segment_bytes = self.file_bytes();
             let mut save = self.state_machine.store_mut().begin_save(segment_bytes);
             if self.snapshots.shortages[0].is_some() {
                 save.skip_cleaning();
@@ -247,6 +249,13 @@ impl Replica {
         self.snapshots.is_cleaning_due = false;
         self.snapshots.begun_bytes = std::mem::take(&mut self.snapshots.log_bytes);
         self.out.jobs.push(Job::Snapshot(Box::new(job)));
+    }
+
+    /// Returns the size of a full segment. With a small budget it grows with the store, because each
+    /// file stays open.
+    fn file_bytes(&self) -> u64 {
+        let share = self.state_machine.store().footprint().segment_bytes / FULL_FILES_MAX;
+        self.options.storage.segment_bytes.max(share.min(SEGMENT_BYTES_MAX))
     }
 
     pub(super) fn has_segments(&self) -> bool {
@@ -314,8 +323,7 @@ impl Replica {
         {
             return Ok(());
         }
-        let (store, segment_bytes) =
-            (self.state_machine.store(), self.options.storage.segment_bytes);
+        let (store, segment_bytes) = (self.state_machine.store(), self.file_bytes());
         let worthwhile = segment_bytes.max(store.footprint().segment_bytes / 8);
         let is_oldest_costly =
             snapshots.unmarked.is_empty() && worthwhile < snapshots.bytes_of_oldest_alone();
