@@ -137,7 +137,7 @@ fn status_warns_of_endpoints_of_different_clusters() -> Result<()> {
     let output = holdfast(&endpoints, "status -w simple")?.output()?;
     let (rows, warning) = (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
     ensure!(warning.contains("different clusters"), "{warning}");
-    ensure!(rows.lines().filter(|row| row.contains(", m0, ")).count() == 2, "{rows}");
+    ensure!(rows.lines().filter(|row| row.ends_with(", m0")).count() == 2, "{rows}");
     Ok(())
 }
 

@@ -21,17 +21,18 @@ use crate::failure::{LeaderlessLogin, describe_all, note};
 use crate::output::{Format, Printer};
 use crate::table;
 
-/// New columns go to the end, because scripts count them.
+/// New columns go before the last one: scripts count them from the start, and take the name from
+/// the end.
 const HEADINGS: [&str; 14] = [
     "ENDPOINT", "ID", "VERSION", "DB SIZE", "IN USE", "LEADER", "LEARNER", "TERM", "INDEX",
-    "APPLIED", "REVISION", "ERRORS", "NAME", "HOLDFAST",
+    "APPLIED", "REVISION", "ERRORS", "HOLDFAST", "NAME",
 ];
 
 /// The version of the releases that do not tell theirs.
 const UNTOLD_VERSION: &str = "0.1.0";
 
 /// The error in the row of a member at which a login fails for lack of a leader.
-const NO_LOGIN: &str = "no leader, so no login";
+const NO_LOGIN: &str = "no login without a leader";
 
 #[derive(Args, Debug)]
 pub(super) struct Status {
@@ -251,8 +252,8 @@ fn cells(row @ Row { endpoint, member, answer, state }: &Row) -> Vec<String> {
         status.raft_applied_index.to_string(),
         header.revision.to_string(),
         status.errors.join("; "),
-        row.name().to_owned(),
         row.release().unwrap_or_default().to_owned(),
+        row.name().to_owned(),
     ]
 }
 
