@@ -30,6 +30,11 @@ pub(crate) enum Stage {
     Finished(String),
 }
 
+/// Only the user can bring a recovery further, as far as the operator has last seen.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct Obstructed(String);
+
 /// What the user follows.
 #[derive(Clone, Debug)]
 pub(crate) enum Subject {
@@ -271,5 +276,8 @@ fn ensure_no_obstacle(cluster: &Cluster) -> Result<()> {
     };
     let text = text.replace(NAME_THE_POD, "run this again with --lost POD");
     let command = cluster.obstacle_command().unwrap_or_else(|| cluster.command("check"));
-    bail!("{} cannot be recovered now: {text}\nNext: {command}", cluster.name())
+    bail!(Obstructed(format!(
+        "{} cannot be recovered now: {text}\nNext: {command}",
+        cluster.name()
+    )))
 }

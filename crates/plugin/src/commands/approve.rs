@@ -7,15 +7,15 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep};
 
 use crate::api::{self, Kubernetes, Progress};
-use crate::approval::{self, Stage, Subject};
+use crate::approval::{self, Obstructed, Stage, Subject};
 use crate::cluster::{Cluster, RevertRequest};
 use crate::flags::{Approval, Recover, Revert};
 use crate::members::Members;
 use crate::output::{confirm, note, print};
 use crate::text::{WARNING, paragraph};
 
-/// How long a command that has done its work waits for the operator to see its last change.
-const OBSERVATION_LIMIT: Duration = Duration::from_secs(5);
+/// Time within which a running operator shows a change in the status.
+const OBSERVATION_LIMIT: Duration = Duration::from_secs(10);
 
 /// How following a revert or a recovery ended.
 enum End {
@@ -153,9 +153,17 @@ async fn follow(
 ) -> Result<End> {
     let mut is_first = true;
     loop {
+        let mut obstructed_since = None;
         let look = async || {
             let seen = kubernetes.again(cluster).await?;
-            Ok(match subject.stage(&seen)? {
+            let stage = subject.stage(&seen);
+            let is_obstructed = stage.as_ref().is_err_and(anyhow::Error::is::<Obstructed>);
+            obstructed_since = obstructed_since.or(Some(Instant::now())).filter(|_| is_obstructed);
+            // The user may just have removed the obstacle, for example by deleting a node.
+            if obstructed_since.is_some_and(|since| since.elapsed() < OBSERVATION_LIMIT) {
+                return Ok(Progress::Waiting("waiting for the operator".to_owned()));
+            }
+            Ok(match stage? {
                 Stage::Waiting(text) => Progress::Waiting(text),
                 Stage::Proposed(proposal) => Progress::Done(Ok((proposal, seen))),
                 Stage::Finished(text) => Progress::Done(Err(text)),
