@@ -3,6 +3,7 @@
 mod commands;
 mod faults;
 mod history;
+mod large;
 mod manual;
 mod protected;
 mod repairs;

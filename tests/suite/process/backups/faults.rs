@@ -153,7 +153,10 @@ impl Disturbed {
     /// Checks that the end of a fault is reported, and that everything is stored.
     async fn recover(&mut self) -> Result<()> {
         self.write_until_logged(WORKS_AGAIN, self.recoveries + 1).await?;
-        ensure!(self.metric("holdfast_backup_failing")? == 0.0, "the metric still shows a fault");
+        // The backups are still late until the next upload has ended.
+        tests::wait::until("the metric to show no fault", NOTICE_MAX, || {
+            self.metric("holdfast_backup_failing").ok().filter(|failing| *failing == 0.0)
+        })?;
         let revision = self.client.range("k").await?.kvs[0].mod_revision;
         until_stored(&self.store, &self.url, revision).await
     }
