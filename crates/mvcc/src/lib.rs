@@ -30,8 +30,7 @@
 //!    exceptions are [`Sizes::past_versions`], [`Sizes::past_bytes`] and all durations. They depend
 //!    on [`Store::compact_step`], which each member calls at its own pace. So do the segments, and
 //!    which values are cold: that changes the time of a read, never its result. Also, a loaded
-//!   store no
-//!    longer has the hashes of earlier compactions ([`CompactionHash`]).
+//!    store no longer has the hashes of earlier compactions ([`CompactionHash`]).
 //! 2. A transaction cannot fail. The caller must check beforehand everything that could be refused:
 //!    quotas, leases, comparisons, empty keys, duplicate keys.
 //! 3. Revisions are never zero or negative here. The caller converts such values to `None` for the

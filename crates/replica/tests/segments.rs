@@ -263,6 +263,17 @@ fn leader_drops_its_log_during_a_long_transfer_and_then_sends_the_rest() {
 }
 
 #[test]
+fn log_on_the_disk_is_short_even_if_it_has_few_entries() {
+    let settings = Settings { catch_up_entries: 5000, catch_up_bytes: 1000, ..settings(None) };
+    let mut cluster = filled(settings);
+    fill(&mut cluster, 60..300);
+    cluster.close(2);
+    let report = replica::verify(Arc::new(cluster.disk(2)), DIR.as_ref()).unwrap();
+    let log = report.wal.verdict.unwrap();
+    assert!(log.last.index.0 - log.base.index.0 < 100, "{log:?}");
+}
+
+#[test]
 fn idle_members_free_the_space_of_what_is_compacted() {
     let mut cluster = filled(settings(None));
     assert!(size(&cluster.disk(2)) > 55 * 500);

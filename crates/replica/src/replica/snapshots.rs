@@ -194,7 +194,10 @@ impl Replica {
             return self.journal.trim_now(self.snapshots.durable_index());
         }
         let oldest = self.snapshots.files.first().copied().unwrap_or(Index::ZERO);
-        self.journal.trim(self.snapshots.trimmable.min(oldest))
+        // The core counts the entries that it keeps for members that lag. If they are large, it has
+        // dropped most of them from memory. A start would read them all.
+        let unneeded = self.snapshots.trimmable.max(self.core.status().evicted.index);
+        self.journal.trim(unneeded.min(oldest))
     }
 
     // === Making them ===
@@ -251,8 +254,8 @@ impl Replica {
         self.out.jobs.push(Job::Snapshot(Box::new(job)));
     }
 
-    /// Returns the size of a full segment. With a small budget it grows with the store, because each
-    /// file stays open.
+    /// Returns the size of a full segment. With a small budget it grows with the store, because
+    /// each file stays open.
     fn file_bytes(&self) -> u64 {
         let share = self.state_machine.store().footprint().segment_bytes / FULL_FILES_MAX;
         self.options.storage.segment_bytes.max(share.min(SEGMENT_BYTES_MAX))
@@ -452,7 +455,8 @@ impl Replica {
             self.snapshot_store.remove(&name_of(damaged))?;
         }
         self.snapshots.damaged = None;
-        self.remove_oldest(KEPT)
+        self.remove_oldest(KEPT)?;
+        self.trim_log()
     }
 
     /// Deletes the oldest snapshot files if there are more than should be kept.
