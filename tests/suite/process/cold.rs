@@ -92,7 +92,9 @@ async fn watch(client: &Client, start_revision: i64) -> Result<Streaming<pb::Wat
 async fn check_events(responses: &mut Streaming<pb::WatchResponse>) -> Result<()> {
     let mut events = Vec::new();
     while events.len() < usize::try_from(KEYS)? {
-        events.extend(responses.message().await?.context("the watch has ended")?.events);
+        let next = tokio::time::timeout(Duration::from_secs(60), responses.message()).await;
+        let response = next.with_context(|| format!("only {} events came", events.len()))??;
+        events.extend(response.context("the watch has ended")?.events);
     }
     ensure!(is_round(events.iter().flat_map(|event| &event.kv), 2), "the events differ");
     ensure!(is_round(events.iter().flat_map(|event| &event.prev_kv), 1), "prev_kv differs");

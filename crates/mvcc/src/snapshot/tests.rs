@@ -85,7 +85,7 @@ fn valid_stream_is_loaded() {
 
 #[test]
 fn other_format_is_refused_by_its_number() {
-    let error = load(&head(FORMAT + 1, None, 9), &[], [0, 0]).err();
+    let error = load(&head(FORMAT_WITH_SEGMENTS + 1, None, 9), &[], [0, 0]).err();
     assert_eq!(error, Some(LoadError::Format(3)));
 }
 

@@ -179,6 +179,11 @@ impl Cluster {
             reached = got_to;
             self.run_rescue_until(self.now + timeout)?;
         }
+        // The run goes on a little after the last look. A member that is not healed may begin an
+        // election in that time, if a transfer to it was delayed.
+        if self.is_rescued() {
+            return Ok(());
+        }
         let statuses = self.statuses();
         let rescue = self.rescue.as_ref().expect("the recovery phase has begun");
         rescue.demand.verdict(&statuses)
@@ -293,5 +298,17 @@ impl Cluster {
     /// Returns whether a member leads.
     pub(super) fn leads(status: &Status) -> bool {
         status.role == RoleKind::Leader
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::options::Options;
+    use crate::run::{Record, run};
+
+    #[test]
+    fn election_just_after_the_recovery_is_no_violation() {
+        let outcome = run(&Options::draw(1_798_314_767_586_000), Record::Counts);
+        assert!(outcome.violation.is_none(), "{:?}", outcome.violation);
     }
 }
