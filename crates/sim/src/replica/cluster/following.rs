@@ -182,6 +182,11 @@ impl Cluster {
     fn patience(&self) -> u64 {
         (2 * u64::from(self.options.member.request_ticks_max) + 20) * self.options.tick
     }
+
+    /// Returns how long somebody waits for an answer of the source, which has its own time limits.
+    pub(super) fn patience_with_source(&self) -> u64 {
+        self.following.as_ref().map_or(0, |following| following.source.patience())
+    }
 }
 
 impl Following {

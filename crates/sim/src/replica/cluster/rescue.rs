@@ -220,7 +220,8 @@ impl Cluster {
         let request = u64::from(self.options.member.request_ticks_max) * self.options.tick;
         let patience = TIMEOUTS * self.options.election_timeout_max()
             + 2 * self.options.workload.ttl_max * 1_000_000
-            + 2 * request;
+            + 2 * request
+            + self.patience_with_source();
         let (mut reached, mut since) = (self.reached(), self.now);
         while !self.is_over() {
             if !self.is_possible() {
