@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use mvcc::{Resident, Unreadable, Version};
+use mvcc::{Resident, Version};
 use replica::Unavailable;
 use tokio::sync::Semaphore;
 use tokio::task::{JoinHandle, spawn_blocking};
@@ -114,12 +114,18 @@ impl Readers {
         let mut started = Vec::new();
         for share in versions.chunks_mut(share_len) {
             let cold: Vec<Version> = share.iter().map(|version| Version::clone(version)).collect();
-            started.push((share, start(pool, move || read(cold, reuse)).await.map_err(refused)?));
+            started.push((
+                share,
+                start(pool, move || Resident::load_all(cold)).await.map_err(refused)?,
+            ));
         }
         for (share, thread) in started {
             let loaded = thread.await.map_err(|_| refused(Unavailable::Stopped))?;
             let loaded = loaded.inspect_err(|_| self.metrics.on_failure()).map_err(refused)?;
             for (place, version) in share.iter_mut().zip(loaded) {
+                if reuse == Reuse::Likely {
+                    place.keep(&version);
+                }
                 **place = version.into();
             }
         }
@@ -140,11 +146,4 @@ async fn start<T: Send + 'static>(
         let _permit = permit;
         work()
     }))
-}
-
-fn read(versions: Vec<Version>, reuse: Reuse) -> Result<Vec<Resident>, Unreadable> {
-    match reuse {
-        Reuse::Likely => versions.iter().map(Version::load_and_keep).collect(),
-        Reuse::Unlikely => Resident::load_all(versions),
-    }
 }

@@ -224,18 +224,27 @@ impl Version {
         Ok(Resident(loaded))
     }
 
-    /// Like [`Version::load`], and makes the value resident in its store if it is the latest one.
-    /// For reads of single keys, which are likely to be repeated.
+    /// Makes the loaded value of this version resident in its store, if it is the latest one. For
+    /// reads of single keys, which are likely to be repeated.
+    ///
+    /// The store gets a copy that the calling thread allocates. Call this on the thread that
+    /// writes, if possible: the allocator gives the space of evicted values only to the thread that
+    /// had them.
+    pub fn keep(&self, loaded: &Resident) {
+        if let (Form::Cold(cold), Form::Resident(body)) = (&self.0, &loaded.0.0) {
+            assert!(loaded.change() == self.change(), "the value is that of another version");
+            let copy = Body::from_header_and_slice(body.header.header, &body.slice);
+            cold.kept.keep(&cold.slot, cold.meta.change(), &copy, true);
+        }
+    }
+
+    /// Does [`Version::load`] and [`Version::keep`] on one thread.
     ///
     /// # Errors
     ///
     /// As [`Version::load`].
     pub fn load_and_keep(&self) -> Result<Resident, Unreadable> {
-        let loaded = self.load()?;
-        if let (Form::Cold(cold), Form::Resident(body)) = (&self.0, &loaded.0.0) {
-            cold.kept.keep(&cold.slot, cold.meta.change(), body, true);
-        }
-        Ok(loaded)
+        self.load().inspect(|loaded| self.keep(loaded))
     }
 
     /// Replaces all cold versions by resident ones. **Waits for the disk**, which it reads in the
