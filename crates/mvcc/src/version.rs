@@ -238,7 +238,8 @@ impl Version {
         }
     }
 
-    /// Does [`Version::load`] and [`Version::keep`] on one thread.
+    /// Calls [`Version::load`], then [`Version::keep`]. For tests and the simulator; the server
+    /// calls the two on different threads.
     ///
     /// # Errors
     ///

@@ -44,7 +44,7 @@ pub(super) struct Memory {
     recent_bytes: usize,
     /// The rank of the next key of the sweep.
     next_key: usize,
-    /// Number of keys that the sweep has passed since anything could have become evictable.
+    /// Number of keys that the sweep has visited in vain. Reset when a value may be evictable.
     fruitless: usize,
     /// The bytes that readers had added at the last step.
     kept_bytes: usize,

@@ -12,8 +12,8 @@ use crate::job::{Job, RemovalJob};
 use crate::options::StorageFormat;
 use crate::proposals::spread;
 
-/// How many rows and keys eviction looks at for each that a compaction would: most keys of a large
-/// store are cold already.
+/// Eviction takes this many times as many steps per turn as compaction, because most keys of a
+/// large store are cold already.
 const EVICTED_FACTOR: NonZeroUsize = NonZeroUsize::new(4).expect("more than none");
 
 /// After a start, values are loaded until this part of the budget is left.
@@ -25,7 +25,7 @@ const SPARE_TICKS: u64 = 600;
 /// How long to wait before a segment with lost records is read again, in ticks.
 const REREAD_TICKS: u64 = 100;
 
-/// The state of this work.
+/// The progress of eviction, warming and verification.
 #[derive(Debug)]
 pub(super) struct Upkeep {
     /// Whether more values have to be evicted than the last turn had time for.
