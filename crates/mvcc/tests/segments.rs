@@ -44,6 +44,29 @@ fn memory_and_space_stay_bounded_while_keys_are_overwritten() {
 }
 
 #[test]
+fn old_history_is_evicted_below_the_budget_as_fast_as_values_are_written() {
+    const MIB: usize = 1 << 20;
+    let (mut store, mut files, large) = (Store::new(), Files::default(), "v".repeat(MIB));
+    put(&mut store, "stays", "resident");
+    let mut resident = Vec::new();
+    for number in 0..200 {
+        put(&mut store, "changes", &large);
+        // The second save is late.
+        if [0, 150].contains(&number) {
+            files.save(&mut store, 64 << 20);
+        }
+        evict(&mut store, usize::MAX);
+        resident.push(store.footprint().value_bytes / MIB);
+    }
+    assert!((140..=150).contains(&resident[199]), "the window does not shrink: {resident:?}");
+    assert!(resident.windows(2).all(|it| it[0] <= it[1] + 1), "freed in a burst: {resident:?}");
+    let at = |revision| store.now().get_at(b"changes", Revision(revision)).unwrap().unwrap();
+    assert_eq!([40, 80].map(|revision| at(revision).is_cold()), [true, false]);
+    assert!(at(40).load().unwrap().value() == large.as_bytes());
+    assert!(!store.now().get(b"stays").unwrap().is_cold());
+}
+
+#[test]
 fn put_stays_dead_when_its_tombstone_is_cleaned_away_first() {
     let (mut store, mut files) = (Store::new(), Files::default());
     (0..15).for_each(|number| _ = put(&mut store, &number.to_string(), &value(number)));

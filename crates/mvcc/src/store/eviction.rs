@@ -1,7 +1,11 @@
 //! Keeps the memory of a store within a budget, by dropping values that are in segments.
 //!
-//! First the bodies of the oldest rows go, down to a reserve for watchers. Then a sweep goes round
-//! the keys, and drops the latest values that were not read since it last came by.
+//! Only a window of the newest rows keeps its bodies, however large the budget is. So a steady flow
+//! of updates frees one value for each that it writes, and the allocator reuses the space. New
+//! memory would cost more in page faults than the whole update.
+//!
+//! Above the budget, more bodies of rows go, down to a reserve for watchers. Then a sweep goes
+//! round the keys, and drops the latest values that were not read since it last came by.
 //!
 //! A value has up to three holders: its own row, and its slot or the row that superseded it. Its
 //! own row always lets go first. So each value is counted once, until its last holder drops it.
@@ -15,6 +19,15 @@ use crate::segment::ENTRY_BYTES;
 /// The newest rows keep their values up to this fraction of the budget, and this number of bytes.
 const RESERVE_DIVISOR: usize = 8;
 const RESERVE_BYTES_MAX: usize = 64 << 20;
+
+/// The usual size of the window in bytes: twice what is written between two saves. Only saved
+/// values can go, so a smaller window would free them in bursts, which the allocator returns to the
+/// kernel.
+const WINDOW_BYTES_MIN: usize = 128 << 20;
+/// For the same reason, the window grows up to this size while a save is late.
+const WINDOW_BYTES_MAX: usize = 256 << 20;
+/// It then shrinks by this fraction of what is written.
+const WINDOW_DECAY_DIVISOR: usize = 16;
 
 /// What a store takes of memory and disk. It differs between members.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -34,6 +47,7 @@ pub struct Footprint {
 }
 
 /// The counts and positions of eviction.
+#[derive(Default)]
 pub(super) struct Memory {
     pub(super) slot_bytes: usize,
     /// Bytes of resident values, minus those that readers have added. It wraps around.
@@ -42,6 +56,8 @@ pub(super) struct Memory {
     next_row: u64,
     /// Bytes of the values that the rows from there on have written.
     recent_bytes: usize,
+    /// The limit of `recent_bytes` below the budget.
+    window_bytes: usize,
     /// The rank of the next key of the sweep.
     next_key: usize,
     /// Number of keys that the sweep has visited in vain. Reset when a value may be evictable.
@@ -52,13 +68,14 @@ pub(super) struct Memory {
 
 impl Memory {
     pub(super) fn new(next_row: u64) -> Memory {
-        let [slot_bytes, value_bytes, recent_bytes, next_key, fruitless, kept_bytes] = [0; 6];
-        Memory { slot_bytes, value_bytes, next_row, recent_bytes, next_key, fruitless, kept_bytes }
+        Memory { next_row, window_bytes: WINDOW_BYTES_MIN, ..Memory::default() }
     }
 
     pub(super) fn on_append(&mut self, bytes: usize) {
         self.on_resident(bytes);
         self.recent_bytes += bytes;
+        let shrunk = self.window_bytes.saturating_sub(bytes / WINDOW_DECAY_DIVISOR);
+        self.window_bytes = shrunk.max(WINDOW_BYTES_MIN);
     }
 
     pub(super) fn on_resident(&mut self, bytes: usize) {
@@ -104,8 +121,8 @@ impl Store {
         self.memory.value_bytes.wrapping_add(self.now.kept.bytes())
     }
 
-    /// Evicts values until index and values fit into `budget` bytes, or nothing more can go. Looks
-    /// at up to `steps_max` rows and keys.
+    /// Evicts the values of old history, and others until index and values fit into `budget` bytes
+    /// or nothing more can go. Looks at up to `steps_max` rows and keys.
     pub fn evict(&mut self, budget: usize, steps_max: NonZeroUsize) -> Progress {
         if self.saving.is_none() {
             return Progress::Finished;
@@ -117,13 +134,28 @@ impl Store {
         let values_max = budget.saturating_sub(self.footprint().index_bytes);
         let reserve = (budget / RESERVE_DIVISOR).min(RESERVE_BYTES_MAX);
         for _ in 0..steps_max.get() {
-            let has_moved = values_max < self.value_bytes()
-                && ((reserve < self.memory.recent_bytes && self.evict_row()) || self.sweep_key());
+            let has_moved = if values_max < self.value_bytes() {
+                (reserve < self.memory.recent_bytes && self.evict_row()) || self.sweep_key()
+            } else {
+                self.move_window()
+            };
             if !has_moved {
                 return Progress::Finished;
             }
         }
         Progress::Unfinished
+    }
+
+    /// Drops the bodies of the next row if it has left the window. Returns whether it did.
+    fn move_window(&mut self) -> bool {
+        if self.memory.recent_bytes <= self.memory.window_bytes {
+            return false;
+        }
+        let is_evicted = self.evict_row();
+        if !is_evicted {
+            self.memory.window_bytes = self.memory.recent_bytes.min(WINDOW_BYTES_MAX);
+        }
+        is_evicted
     }
 
     /// Drops the bodies of the next row. Returns false if they are not saved.
