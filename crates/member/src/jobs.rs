@@ -20,7 +20,7 @@ pub(crate) fn start(job: Job, shared: Arc<Shared>, metrics: Arc<Metrics>) {
             | Job::Discard(_)
             | Job::Removal(_)
             | Job::Verification(_)
-            | Job::Warming(..) => false,
+            | Job::Warming(_) => false,
         };
         let run = || run_job(job, &metrics);
         let finished = if is_urgent { run() } else { priority::run_low(run) };
@@ -44,7 +44,8 @@ fn run_job(job: Job, metrics: &Metrics) -> Finished {
         | Finished::Execution(_)
         | Finished::Hash
         | Finished::Discard
-        | Finished::Reading
+        | Finished::Verification
+        | Finished::Warming(_)
         | Finished::Records(..)
         | Finished::Removal(_) => {}
     }

@@ -25,7 +25,7 @@ const SHARE_LEN_MIN: usize = 4;
 /// Whether the values of a read are likely to be read again soon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reuse {
-    /// Yes, as with a get of a single key. The store keeps them in memory.
+    /// Yes, as with a get of a single key. The store is offered them, to keep in memory.
     Likely,
     /// No, as with a list or a watch, which would only displace the values that are in use.
     Unlikely,
@@ -81,7 +81,7 @@ impl Readers {
         Resident::load_all(versions).map_err(refused)
     }
 
-    /// Returns one version with its value, which the store keeps.
+    /// Returns one version with its value, and offers that to the store.
     ///
     /// # Errors
     ///
@@ -124,7 +124,7 @@ impl Readers {
             let loaded = loaded.inspect_err(|_| self.metrics.on_failure()).map_err(refused)?;
             for (place, version) in share.iter_mut().zip(loaded) {
                 if reuse == Reuse::Likely {
-                    place.keep(&version);
+                    place.offer(&version);
                 }
                 **place = version.into();
             }

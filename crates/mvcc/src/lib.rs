@@ -49,6 +49,7 @@
 //!
 //! - Later operations do not change what a view shows.
 //! - A value is evicted only if every view that can read it finds it in a segment.
+//! - Only the writer changes a slot. Readers offer it values: see [`Store::adopt_values`].
 //! - A record is marked dead only after all earlier versions of its key.
 //! - Changes of one revision are numbered in order. Revisions have no gaps, except those made by
 //!   [`Store::skip_revisions`].
@@ -101,8 +102,10 @@ mod key_range;
 mod key_set;
 mod log;
 mod meta;
+mod offers;
 mod range;
 mod recent;
+mod repair;
 mod replay;
 mod retained;
 mod revision;
@@ -113,10 +116,10 @@ mod snapshot;
 mod spill;
 mod store;
 mod tree;
-mod upkeep;
 mod usage;
 mod version;
 mod view;
+mod warming;
 mod watch;
 
 pub use changes::Changes;
@@ -138,4 +141,5 @@ pub use store::{CompactError, Footprint, Progress, Store, Transaction};
 pub use usage::{Amount, Depth, RowKind, UsageRow};
 pub use version::{Resident, Version};
 pub use view::{CompactionHash, HashKv, Other, ReadError, Sizes, View};
+pub use warming::Warming;
 pub use watch::{Event, EventFilter, EventLimits, Events, Previous};

@@ -4,11 +4,11 @@
 use std::collections::VecDeque;
 use std::fmt;
 
+use crate::offers::Offers;
 use crate::range::{RangeRequest, RangeResult};
 use crate::revision::Revision;
 use crate::slot::Slot;
 use crate::tree::Tree;
-use crate::version::Kept;
 use crate::view::{ReadError, View};
 
 /// The trees of existing keys of some revisions of one store, without its history.
@@ -26,14 +26,14 @@ pub struct RecentViews {
 #[derive(Clone)]
 struct Keys {
     live: Tree<Slot>,
-    store: Kept,
+    store: Offers,
 }
 
 impl RecentViews {
     /// Adds the keys of a view, if it is newer than all others.
     pub fn push(&mut self, view: &View) {
         if self.roots.back().is_none_or(|(newest, _)| *newest < view.revision) {
-            let keys = Keys { live: view.live.clone(), store: view.kept.clone() };
+            let keys = Keys { live: view.live.clone(), store: view.offers.clone() };
             self.roots.push_back((view.revision, keys));
         }
     }
@@ -66,7 +66,7 @@ impl RecentViews {
     /// As [`View::range`].
     pub fn range(&self, view: &View, request: &RangeRequest<'_>) -> Result<RangeResult, ReadError> {
         let found = self.find(request.revision.unwrap_or(view.revision));
-        match found.filter(|keys| keys.store.is_same(&view.kept)) {
+        match found.filter(|keys| keys.store.is_same(&view.offers)) {
             Some(keys) => view.range_with(Some(&keys.live), request),
             None => view.range(request),
         }

@@ -89,6 +89,10 @@ impl Entry {
         self.word
     }
 
+    pub(crate) fn record_len(&self) -> usize {
+        self.len as usize
+    }
+
     pub(crate) fn crc(&self) -> RecordCrc {
         RecordCrc::known(self.crc, self.kind(), self.len as usize)
     }

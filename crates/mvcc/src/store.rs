@@ -1,5 +1,6 @@
 //! The store and its transactions.
 
+mod adoption;
 mod builder;
 mod compaction;
 mod eviction;
@@ -7,6 +8,7 @@ mod saving;
 
 use std::fmt;
 
+use self::adoption::Foreign;
 pub(crate) use self::builder::{ByChange, ByKey};
 pub use self::compaction::{CompactError, Progress};
 pub use self::eviction::Footprint;
@@ -34,6 +36,7 @@ pub struct Store {
     /// Number of versions that compactions have dropped since the store was created or loaded.
     dropped: u64,
     memory: Memory,
+    foreign: Foreign,
     /// `None` until the first save begins.
     saving: Option<Saving>,
     /// If this only stands in for a store that is lent: the footprint of that store.
@@ -79,6 +82,7 @@ impl Store {
             released: now.log.start(),
             dropped: 0,
             memory: Memory::new(now.log.start()),
+            foreign: Foreign::default(),
             saving: None,
             lent: None,
             scratch: Vec::new(),
@@ -91,6 +95,7 @@ impl Store {
     #[must_use]
     pub fn lend(&mut self) -> Store {
         self.assert_writable();
+        self.foreign.on_lent(self.now.log.end());
         let (lent, dropped) = (Some(self.footprint()), self.dropped);
         std::mem::replace(self, Store { lent, dropped, ..Store::of(self.view()) })
     }

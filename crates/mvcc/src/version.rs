@@ -3,12 +3,12 @@
 use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::crc::RecordCrc;
 use crate::encoding::{self, KeyValue};
 use crate::hash::hash;
 use crate::meta::{Body, Kind, Meta, Stored, split_word};
+use crate::offers::{Offer, Offers};
 use crate::revision::{Change, Revision};
 use crate::segment::{Segment, Unreadable};
 use crate::slot::Slot;
@@ -34,36 +34,12 @@ struct Cold {
     segment: Arc<Segment>,
     record: usize,
     slot: Slot,
-    kept: Kept,
+    offers: Offers,
 }
-
-/// Counts the bytes that readers have made resident in one store. Its address identifies the store.
-#[derive(Clone, Default)]
-pub(crate) struct Kept(Arc<AtomicUsize>);
 
 /// A version whose value is in memory.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Resident(Version);
-
-impl Kept {
-    pub(crate) fn bytes(&self) -> usize {
-        self.0.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn is_same(&self, other: &Kept) -> bool {
-        Arc::ptr_eq(&self.0, &other.0)
-    }
-
-    /// Puts a value into its slot, if it is the latest one and not there yet.
-    pub(crate) fn keep(&self, slot: &Slot, change: Change, body: &Body, is_used: bool) {
-        let mut latest = slot.lock();
-        if latest.stored.meta.change() == change && latest.stored.body.is_none() {
-            // Counted under the lock, so before the writer can subtract it.
-            self.0.fetch_add(latest.stored.meta.body_bytes(), Ordering::Relaxed);
-            (latest.stored.body, latest.is_used) = (Some(body.clone()), is_used);
-        }
-    }
-}
 
 /// Encodes a version in `scratch`, and returns it with the next digest of the store.
 pub(crate) fn encode(
@@ -102,12 +78,13 @@ impl Version {
         slot: &Slot,
         meta: Meta,
         at: (&Arc<Segment>, usize),
-        kept: &Kept,
+        offers: &Offers,
     ) -> Version {
         let mut head = Vec::with_capacity(slot.key().len() + 32);
         KeyValue { lease: 0, ..meta.fields(slot.key()) }.encode(&mut head);
-        let (head, segment, slot, kept) = (head.into(), at.0.clone(), slot.clone(), kept.clone());
-        Version(Form::Cold(Arc::new(Cold { meta, head, segment, record: at.1, slot, kept })))
+        let (head, segment) = (head.into(), at.0.clone());
+        let (slot, offers) = (slot.clone(), offers.clone());
+        Version(Form::Cold(Arc::new(Cold { meta, head, segment, record: at.1, slot, offers })))
     }
 
     /// Returns the numbers of the version.
@@ -224,28 +201,15 @@ impl Version {
         Ok(Resident(loaded))
     }
 
-    /// Makes the loaded value of this version resident in its store, if it is the latest one. For
-    /// reads of single keys, which are likely to be repeated.
-    ///
-    /// The store gets a copy that the calling thread allocates. Call this on the thread that
-    /// writes, if possible: the allocator gives the space of evicted values only to the thread that
-    /// had them.
-    pub fn keep(&self, loaded: &Resident) {
+    /// Offers the loaded value of this version to its store. If it is still the latest one,
+    /// [`crate::Store::adopt_values`] makes it resident. For reads of single keys, which are likely
+    /// to be repeated. Does nothing while too many offers wait.
+    pub fn offer(&self, loaded: &Resident) {
         if let (Form::Cold(cold), Form::Resident(body)) = (&self.0, &loaded.0.0) {
-            assert!(loaded.change() == self.change(), "the value is that of another version");
-            let copy = Body::from_header_and_slice(body.header.header, &body.slice);
-            cold.kept.keep(&cold.slot, cold.meta.change(), &copy, true);
+            let (slot, change) = (cold.slot.clone(), cold.meta.change());
+            assert!(loaded.change() == change, "the value is that of another version");
+            cold.offers.push(Offer { slot, change, body: body.clone(), is_used: true });
         }
-    }
-
-    /// Calls [`Version::load`], then [`Version::keep`]. For tests and the simulator; the server
-    /// calls the two on different threads.
-    ///
-    /// # Errors
-    ///
-    /// As [`Version::load`].
-    pub fn load_and_keep(&self) -> Result<Resident, Unreadable> {
-        self.load().inspect(|loaded| self.keep(loaded))
     }
 
     /// Replaces all cold versions by resident ones. **Waits for the disk**, which it reads in the

@@ -10,12 +10,13 @@ pub use self::hash_kv::{CompactionHash, HashKv, Other};
 use crate::key_range::KeyRange;
 use crate::log::Log;
 use crate::meta::{Meta, Stored};
+use crate::offers::Offers;
 use crate::retained::is_kept;
 use crate::revision::{Change, Revision};
 use crate::segment::{Segment, Segments, Unreadable};
 use crate::slot::Slot;
 use crate::tree::{Probe, Tree};
-use crate::version::{Kept, Version};
+use crate::version::Version;
 
 /// The store at one moment: all keys and values, and the history that was kept then.
 ///
@@ -30,7 +31,7 @@ pub struct View {
     pub(crate) deleted: Tree<Slot>,
     pub(crate) log: Log,
     pub(crate) segments: Segments,
-    pub(crate) kept: Kept,
+    pub(crate) offers: Offers,
     pub(crate) revision: Revision,
     pub(crate) compacted: Option<Revision>,
     pub(crate) digest: u64,
@@ -93,7 +94,7 @@ impl View {
             deleted: Tree::new(),
             log: Log::new(),
             segments: Segments::default(),
-            kept: Kept::default(),
+            offers: Offers::default(),
             revision: Revision::FIRST,
             compacted: None,
             digest: 0,
@@ -275,7 +276,7 @@ impl View {
             }
             None => {
                 let at = self.segments.find(meta.change());
-                Version::cold(slot, meta, at.expect("only saved values are evicted"), &self.kept)
+                Version::cold(slot, meta, at.expect("only saved values are evicted"), &self.offers)
             }
         }
     }

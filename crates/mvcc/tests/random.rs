@@ -8,7 +8,7 @@ use fastrand::Rng;
 use mvcc::{
     Answer, Change, CompactError, EventFilter, EventLimits, Filter, KeyRange, Kind, Loader,
     Previous, Progress, RangeRequest, ReadError, RecentViews, Revision, Save, Snapshot, SortOrder,
-    SortTarget, Store, View,
+    SortTarget, Store, View, Warming,
 };
 
 use crate::files::{Files, load};
@@ -131,10 +131,15 @@ impl Run {
         };
         if let Some(version) = view.get(self.key()) {
             self.cold += usize::from(version.is_cold());
-            assert_eq!(version.value_len(), version.load_and_keep().unwrap().value().len());
+            let loaded = version.load().unwrap();
+            assert_eq!(version.value_len(), loaded.value().len());
+            version.offer(&loaded);
         }
         if let Some(segment) = self.rng.choice(view.segments()) {
-            view.warm(segment, self.rng.usize(..100));
+            Warming::new(view.clone(), segment.clone(), self.rng.usize(..100)).step();
+        }
+        if self.rng.bool() {
+            self.store.adopt_values(NonZeroUsize::new(1 + self.rng.usize(..10)).unwrap());
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroUsize;
 
-use mvcc::{Changes, KeyRange, LoadError, Progress, Revision, Store, Unreadable};
+use mvcc::{Changes, KeyRange, LoadError, Progress, Revision, Store, Unreadable, Warming};
 
 use crate::contract::{delete, put};
 use crate::files::{Files, load};
@@ -90,6 +90,63 @@ fn value_that_was_read_outlasts_those_that_were_not() {
     assert!(store.now().get(b"0").is_some());
     evict(&mut store, 80_000);
     assert_eq!([b"0", b"1"].map(|key| store.now().get(key).unwrap().is_cold()), [false, true]);
+}
+
+/// Returns a store whose values of 100 KB are all cold.
+fn cold_store(keys: usize) -> Store {
+    let mut store = Store::new();
+    (0..keys).for_each(|number| _ = put(&mut store, &number.to_string(), &"v".repeat(100_000)));
+    load(&Files::default().save(&mut store, 64 << 20)).unwrap()
+}
+
+/// Adopts all values, and returns the megabytes that are resident then.
+fn adopt(store: &mut Store) -> usize {
+    while store.adopt_values(NonZeroUsize::MAX) == Progress::Unfinished {}
+    store.footprint().value_bytes / 1_000_000
+}
+
+#[test]
+fn offers_are_limited_and_never_replace_a_later_value() {
+    let mut store = cold_store(120);
+    for number in 0..120 {
+        let version = store.get(number.to_string().as_bytes()).unwrap();
+        version.offer(&version.load().unwrap());
+    }
+    put(&mut store, "0", "later");
+    assert!(store.get(b"1").unwrap().is_cold());
+    assert_eq!(adopt(&mut store), 8);
+    assert_eq!(store.get(b"0").unwrap().value(), Some(&b"later"[..]));
+    assert_eq!(["1", "119"].map(|key| store.get(key.as_bytes()).unwrap().is_cold()), [false, true]);
+}
+
+#[test]
+fn warming_waits_for_the_writer_and_ends_at_its_limit() {
+    let mut store = cold_store(120);
+    let mut warming = Warming::new(store.view(), store.now().segments()[0].clone(), 10_000_000);
+    assert!(warming.is_for(store.now()) && !warming.is_for(Store::new().now()));
+    assert_eq!([(); 3].map(|()| warming.step()), [Progress::Unfinished; 3]);
+    assert_eq!(adopt(&mut store), 4);
+    while warming.step() == Progress::Unfinished {
+        adopt(&mut store);
+    }
+    assert_eq!(adopt(&mut store), 10);
+}
+
+#[test]
+fn value_that_was_written_while_the_store_was_lent_is_replaced_by_one_copy() {
+    let mut store = Store::new();
+    put(&mut store, "own", "1");
+    store = store.lend();
+    let revision = put(&mut store, "foreign", "2");
+    let address = |version: &mvcc::Version| version.value().unwrap().as_ptr();
+    let get = |store: &Store| ["own", "foreign"].map(|key| store.get(key.as_bytes()).unwrap());
+    let (before, footprint) = (get(&store), store.footprint());
+    adopt(&mut store);
+    let after = get(&store);
+    assert_eq!((&after, store.footprint()), (&before, footprint));
+    assert_eq!([0, 1].map(|at| address(&after[at]) == address(&before[at])), [true, false]);
+    let written = Changes::of(store.view()).iter_from(1).next().unwrap();
+    assert_eq!((written.mod_revision(), address(&written)), (revision, address(&after[1])));
 }
 
 #[test]

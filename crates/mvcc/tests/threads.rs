@@ -50,7 +50,7 @@ fn views_stay_the_same_while_the_writer_changes_compacts_and_evicts() {
                 check(view, rng.u64(first..=view.revision().0));
             }
             if let Some(version) = latest.get(&rng.u64(..KEYS).to_le_bytes()) {
-                version.load_and_keep().unwrap();
+                version.offer(&version.load().unwrap());
             }
             if rng.u64(..100) == 0 {
                 held = latest;
@@ -74,6 +74,7 @@ fn views_stay_the_same_while_the_writer_changes_compacts_and_evicts() {
                 Files::default().save(&mut store, 2000);
             }
             store.compact_step(NonZeroUsize::new(20).unwrap());
+            store.adopt_values(NonZeroUsize::new(5).unwrap());
             store.evict(0, NonZeroUsize::new(40).unwrap());
             *published.lock().unwrap() = store.view();
         }

@@ -35,6 +35,14 @@ impl BlockFile {
         Ok(BlockFile { disk, path, file, pending: Vec::new(), offset: 0 })
     }
 
+    /// Appends bytes, and writes the whole blocks. The buffer does not grow with their number.
+    pub(crate) fn append(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
+        bytes.chunks(WRITE_BYTES).try_for_each(|piece| {
+            self.pending.extend_from_slice(piece);
+            self.write_blocks()
+        })
+    }
+
     /// Writes the whole blocks of the pending data.
     pub(crate) fn write_blocks(&mut self) -> Result<(), DiskError> {
         let blocks = self.pending.chunks_exact(WRITE_BYTES);

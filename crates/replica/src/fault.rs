@@ -26,6 +26,18 @@ pub enum Fault {
     /// A value that is needed cannot be read from its segment.
     #[error("{0}; {advice}", advice = DamagedSnapshot::ADVICE)]
     Unreadable(#[from] mvcc::Unreadable),
+    /// A committed command needs a value that is lost and was not repaired in time.
+    #[error(
+        "entry {at} cannot be executed: {lost}, and no other member has sent it; {advice}, or \
+         restore a backup if no member has the value",
+        advice = DamagedSnapshot::ADVICE
+    )]
+    Unrepaired {
+        /// The entry of the command.
+        at: EntryId,
+        /// The value.
+        lost: mvcc::Unreadable,
+    },
     /// The member is to use snapshots, but has segments.
     #[error(
         "{0} has the storage format `segments`, which cannot be changed back: start this member \
@@ -135,6 +147,7 @@ impl Fault {
             }
             Fault::Wal(_)
             | Fault::Unreadable(_)
+            | Fault::Unrepaired { .. }
             | Fault::Snapshot(_)
             | Fault::HasSegments(_)
             | Fault::NoMember(_)
@@ -166,6 +179,7 @@ impl Fault {
             Fault::Wal(error) => error.disk(),
             Fault::DamagedSnapshot(_)
             | Fault::Unreadable(_)
+            | Fault::Unrepaired { .. }
             | Fault::Snapshot(_)
             | Fault::HasSegments(_)
             | Fault::NoMember(_)

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mvcc::{Change, CompactionHash, Segment, SegmentFiles, Unreadable, View};
+use mvcc::{Change, CompactionHash, Progress, Segment, SegmentFiles, Unreadable, View, Warming};
 use raft::{EntryId, MemberId};
 use store::{Applied, LargeCommand, RequestId, StateMachine};
 
@@ -30,8 +30,8 @@ pub enum Job {
     Removal(RemovalJob),
     /// Reads a whole segment of the store, to find damage.
     Verification(Arc<Segment>),
-    /// Makes the latest values in a segment resident, up to this number of bytes.
-    Warming(Box<View>, Arc<Segment>, usize),
+    /// Reads some of the latest values in a segment, and offers them to the store.
+    Warming(Box<Warming>),
     /// Reads the records of some changes for a member that has lost them.
     Records(Box<View>, MemberId, Vec<Change>),
 }
@@ -51,8 +51,10 @@ pub enum Finished {
     Discard,
     /// The result of a [`Job::Removal`].
     Removal(Result<(), Fault>),
-    /// A [`Job::Verification`] or a [`Job::Warming`] has ended.
-    Reading,
+    /// A [`Job::Verification`] has ended.
+    Verification,
+    /// A [`Job::Warming`] has ended, with the work that is left in its segment.
+    Warming(Option<Box<Warming>>),
     /// The result of a [`Job::Records`].
     Records(MemberId, Vec<(Change, Bytes)>),
 }
@@ -70,11 +72,10 @@ impl Job {
             Job::Removal(job) => Finished::Removal(job.run()),
             Job::Verification(segment) => {
                 segment.verify();
-                Finished::Reading
+                Finished::Verification
             }
-            Job::Warming(view, segment, bytes_max) => {
-                view.warm(&segment, bytes_max);
-                Finished::Reading
+            Job::Warming(mut warming) => {
+                Finished::Warming((warming.step() == Progress::Unfinished).then_some(warming))
             }
             Job::Records(view, to, changes) => {
                 let records = view.records(&changes, RECORDS_BYTES).into_iter();

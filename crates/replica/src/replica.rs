@@ -231,11 +231,12 @@ impl Replica {
         }
     }
 
-    /// Returns whether compacted history is still to be dropped, or values to be evicted. Each
-    /// flush drops only a little, to avoid delays: call it again soon, even without events.
+    /// Returns whether compacted history is still to be dropped, or values to be evicted or
+    /// adopted. Each flush does only a little, to avoid delays: call it again soon, even without
+    /// events.
     #[must_use]
     pub fn is_compacting(&self) -> bool {
-        self.upkeep.is_evicting || self.is_dropping_history()
+        self.upkeep.is_unfinished || self.is_dropping_history()
     }
 
     fn is_dropping_history(&self) -> bool {

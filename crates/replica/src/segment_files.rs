@@ -194,8 +194,7 @@ impl SegmentSink for SegmentWriter {
     fn write(&mut self, bytes: &[u8]) -> Result<(), Fault> {
         self.bytes += bytes.len() as u64;
         let (_, file) = self.current()?;
-        file.pending.extend_from_slice(bytes);
-        Ok(file.write_blocks()?)
+        Ok(file.append(bytes)?)
     }
 
     fn finish(&mut self, checksum: u64) -> Result<Arc<dyn SegmentFile>, Fault> {

@@ -50,7 +50,7 @@ pub struct Footprint {
 #[derive(Default)]
 pub(super) struct Memory {
     pub(super) slot_bytes: usize,
-    /// Bytes of resident values, minus those that readers have added. It wraps around.
+    /// Bytes of resident values.
     value_bytes: usize,
     /// The first row whose bodies may still be evicted.
     next_row: u64,
@@ -62,8 +62,6 @@ pub(super) struct Memory {
     next_key: usize,
     /// Number of keys that the sweep has visited in vain. Reset when a value may be evictable.
     fruitless: usize,
-    /// The bytes that readers had added at the last step.
-    kept_bytes: usize,
 }
 
 impl Memory {
@@ -79,11 +77,17 @@ impl Memory {
     }
 
     pub(super) fn on_resident(&mut self, bytes: usize) {
-        self.value_bytes = self.value_bytes.wrapping_add(bytes);
+        self.value_bytes += bytes;
+    }
+
+    /// Counts a saved value that has become resident again. The sweep may evict it at once.
+    pub(super) fn on_adopted(&mut self, bytes: usize) {
+        self.on_resident(bytes);
+        self.fruitless = 0;
     }
 
     pub(super) fn on_freed(&mut self, bytes: usize) {
-        self.value_bytes = self.value_bytes.wrapping_sub(bytes);
+        self.value_bytes -= bytes;
     }
 
     /// Lets the sweep look at all keys again.
@@ -112,13 +116,9 @@ impl Store {
         let rows_and_tables = self.now.log.len() * ROW_BYTES + records * ENTRY_BYTES;
         Footprint {
             index_bytes: self.memory.slot_bytes + self.hints.bytes() + rows_and_tables,
-            value_bytes: self.value_bytes(),
+            value_bytes: self.memory.value_bytes,
             ..disk
         }
-    }
-
-    fn value_bytes(&self) -> usize {
-        self.memory.value_bytes.wrapping_add(self.now.kept.bytes())
     }
 
     /// Evicts the values of old history, and others until index and values fit into `budget` bytes
@@ -127,14 +127,10 @@ impl Store {
         if self.saving.is_none() {
             return Progress::Finished;
         }
-        let kept_bytes = self.now.kept.bytes();
-        if std::mem::replace(&mut self.memory.kept_bytes, kept_bytes) != kept_bytes {
-            self.memory.fruitless = 0;
-        }
         let values_max = budget.saturating_sub(self.footprint().index_bytes);
         let reserve = (budget / RESERVE_DIVISOR).min(RESERVE_BYTES_MAX);
         for _ in 0..steps_max.get() {
-            let has_moved = if values_max < self.value_bytes() {
+            let has_moved = if values_max < self.memory.value_bytes {
                 (reserve < self.memory.recent_bytes && self.evict_row()) || self.sweep_key()
             } else {
                 self.move_window()

@@ -110,7 +110,7 @@ impl Store {
         let Some((died_before, bytes)) = saving.begun.take() else { return };
         let segments = &mut self.now.segments;
         if let Some(Saved { view, held, added, .. }) =
-            saved.filter(|it| it.view.kept.is_same(&self.now.kept))
+            saved.filter(|it| it.view.offers.is_same(&self.now.offers))
         {
             let compacted = view.compacted.unwrap_or_default();
             if saving.unsaved.is_none() || segments.upto() < compacted {

@@ -178,7 +178,7 @@ impl Replica {
             self.backlog.blocked_until = Some(self.now + BLOCKED_TICKS);
             return Ok(());
         }
-        if let Some((command, applied)) = answer? {
+        if let Some((command, applied)) = answer.map_err(|lost| Fault::Unrepaired { at, lost })? {
             applied.unreadable().map_or(Ok(()), Err)?;
             self.on_executed(command, applied, at);
         }
@@ -188,7 +188,7 @@ impl Replica {
         // The next command may take the store away again.
         self.start_snapshot();
         self.on_snapshot_requests(Vec::new());
-        self.evict(COMPACTED_WHEN_IDLE);
+        self.manage_memory(COMPACTED_WHEN_IDLE);
         self.work_off()?;
         self.answer_ready();
         Ok(())

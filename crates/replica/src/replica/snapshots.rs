@@ -351,8 +351,12 @@ impl Replica {
                 self.snapshots.hash = BackgroundJob::READY;
                 Ok(())
             }
-            Finished::Reading => {
-                self.upkeep.on_read();
+            Finished::Verification => {
+                self.upkeep.on_verified();
+                Ok(())
+            }
+            Finished::Warming(rest) => {
+                self.upkeep.on_warmed(rest);
                 Ok(())
             }
             Finished::Records(to, records) => {

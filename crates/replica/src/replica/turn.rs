@@ -107,7 +107,7 @@ impl Replica {
         let steps_max = compacted_max.saturating_add(executed.saturating_mul(COMPACTED_PER_ENTRY));
         self.compact(steps_max, compacted_max == COMPACTED_WHEN_IDLE);
         self.start_jobs();
-        self.evict(steps_max);
+        self.manage_memory(steps_max);
         self.renew_backlog();
         self.run_state.take_fault()?;
         self.publish();

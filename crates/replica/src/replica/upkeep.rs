@@ -2,7 +2,7 @@
 
 use std::num::NonZeroUsize;
 
-use mvcc::Progress;
+use mvcc::{Progress, Warming};
 use store::SpaceVerdict;
 
 use super::Replica;
@@ -28,12 +28,14 @@ const REREAD_TICKS: u64 = 100;
 /// The progress of eviction, warming and verification.
 #[derive(Debug)]
 pub(super) struct Upkeep {
-    /// Whether more values have to be evicted than the last turn had time for.
-    pub(super) is_evicting: bool,
+    /// Whether more values have to be evicted or adopted than the last turn had time for.
+    pub(super) is_unfinished: bool,
     /// The job that warms or verifies.
     reading: BackgroundJob,
     /// The number of segments that may still be warmed, from the newest of them on.
     unwarmed: usize,
+    /// The warming of a segment, between two of its jobs.
+    warming: Option<Box<Warming>>,
     /// The position of the next segment to verify, and the tick at which the last one was begun.
     verified: (u64, u64),
     /// The tick from which a segment with lost records is read again.
@@ -46,12 +48,23 @@ impl Upkeep {
     pub(super) fn new(seed: u64) -> Upkeep {
         // A member that restarts often must not verify the same segments each time.
         let verified = (spread(seed) >> 1, 0);
-        let (reading, unwarmed) = (BackgroundJob::READY, usize::MAX);
-        Upkeep { is_evicting: false, reading, unwarmed, verified, reread_from: 0, received_at: 0 }
+        Upkeep {
+            is_unfinished: false,
+            reading: BackgroundJob::READY,
+            unwarmed: usize::MAX,
+            warming: None,
+            verified,
+            reread_from: 0,
+            received_at: 0,
+        }
     }
 
-    pub(super) fn on_read(&mut self) {
+    pub(super) fn on_verified(&mut self) {
         self.reading = BackgroundJob::READY;
+    }
+
+    pub(super) fn on_warmed(&mut self, rest: Option<Box<Warming>>) {
+        (self.reading, self.warming) = (BackgroundJob::READY, rest);
     }
 
     /// Records that another store was loaded, whose values may all be cold.
@@ -70,14 +83,20 @@ impl Replica {
             .set_stock(self.snapshots.format != Some(StorageFormat::Snapshots), base);
     }
 
-    /// Evicts some values if the store is above its budget.
-    pub(super) fn evict(&mut self, steps_max: NonZeroUsize) {
-        self.upkeep.is_evicting = false;
-        if self.has_segments() && !self.backlog.is_executing() {
-            let budget = self.budget();
-            let steps_max = steps_max.saturating_mul(EVICTED_FACTOR);
-            let progress = self.state_machine.store_mut().evict(budget, steps_max);
-            self.upkeep.is_evicting = progress == Progress::Unfinished;
+    /// Evicts some values. If no more have to go, adopts some that other threads have allocated.
+    pub(super) fn manage_memory(&mut self, steps_max: NonZeroUsize) {
+        self.upkeep.is_unfinished = false;
+        if self.backlog.is_executing() {
+            return;
+        }
+        let (budget, may_evict) = (self.budget(), self.has_segments());
+        let store = self.state_machine.store_mut();
+        let evicted_max = steps_max.saturating_mul(EVICTED_FACTOR);
+        self.upkeep.is_unfinished = (may_evict
+            && store.evict(budget, evicted_max) == Progress::Unfinished)
+            || store.adopt_values(steps_max) == Progress::Unfinished;
+        if !self.upkeep.is_unfinished && self.upkeep.warming.is_some() {
+            self.start_reading();
         }
     }
 
@@ -149,10 +168,15 @@ impl Replica {
         let (budget, store) = (self.budget(), self.state_machine.store());
         let used = store.footprint().index_bytes + store.footprint().value_bytes;
         let room = (budget - budget / UNWARMED_DIVISOR).saturating_sub(used);
+        let rest = self.upkeep.warming.take();
+        if let Some(rest) = rest.filter(|rest| room > 0 && rest.is_for(store.now())) {
+            return Some(Job::Warming(rest));
+        }
         let segments = store.now().segments();
         let at = self.upkeep.unwarmed.min(segments.len()).checked_sub(1).filter(|_| room > 0);
         self.upkeep.unwarmed = at.unwrap_or(0);
-        Some(Job::Warming(Box::new(store.view()), segments[at?].clone(), room))
+        let segment = segments[at?].clone();
+        Some(Job::Warming(Box::new(Warming::new(store.view(), segment, room))))
     }
 
     fn verify(&mut self) -> Option<Job> {

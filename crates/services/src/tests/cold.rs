@@ -64,9 +64,10 @@ async fn list_is_loaded_while_it_is_read_and_leaves_its_values_cold() {
 
 #[tokio::test]
 async fn get_makes_its_value_resident() {
-    let ((store, _segments), key) = (cold_store(), key(7));
+    let ((mut store, _segments), key) = (cold_store(), key(7));
     let loaded = Readers::default().load_one(store.get(&key).unwrap()).await.unwrap();
     assert_eq!(loaded.value(), value(7));
+    store.adopt_values(std::num::NonZeroUsize::MAX);
     assert_eq!(store.get(&key).unwrap().value(), Some(&*value(7)));
 }
 

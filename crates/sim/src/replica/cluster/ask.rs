@@ -169,7 +169,9 @@ impl Cluster {
         self.probes.hit(if leads { Probe::ReadAtLeader } else { Probe::ReadAtFollower });
         let Some(version) = published.view.get(key_of(key).as_bytes()) else { return Ok(None) };
         self.probes.hit_if(Probe::ColdValueRead, version.is_cold());
-        let text = String::from_utf8_lossy(version.load_and_keep()?.value()).into_owned();
+        let loaded = version.load()?;
+        version.offer(&loaded);
+        let text = String::from_utf8_lossy(loaded.value());
         Ok(Some(operation_of(&text).expect("only operations write")))
     }
 

@@ -362,7 +362,9 @@ impl Cluster {
             return Ok(());
         }
         let (id, has_errors) = (member.id, member.has_errors);
-        if member.is_rotten && matches!(fault, ReplicaFault::Unreadable(_)) {
+        if member.is_rotten
+            && matches!(fault, ReplicaFault::Unreadable(_) | ReplicaFault::Unrepaired { .. })
+        {
             // Nobody could send the value in time.
             self.note(|_| format!("m{id} is damaged: {}", chain(fault)));
             self.die(at);
