@@ -12,6 +12,7 @@ use tests::{Cluster, Options, Server};
 
 mod admission;
 mod backups;
+mod budget;
 mod clock;
 mod cold;
 mod copied_disks;

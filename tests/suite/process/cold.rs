@@ -49,7 +49,7 @@ fn is_round<'k>(found: impl IntoIterator<Item = &'k KeyValue>, round: i64) -> bo
 }
 
 /// Returns the value of a metric without labels.
-fn metric(cluster: &Cluster, name: &str) -> Result<f64> {
+pub(super) fn metric(cluster: &Cluster, name: &str) -> Result<f64> {
     let page = gateway::get(&cluster.client_url(0), "/metrics")?;
     let line = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     Ok(line.with_context(|| format!("there is no metric {name}"))?.parse()?)
