@@ -295,14 +295,12 @@ impl Handle {
     /// If no leader answers in time.
     pub async fn read_index(&self) -> Result<Arc<Published>, Unavailable> {
         let asked_at = Instant::now();
-        let answer = self.ask(0, Event::Read).await;
-        self.request_metrics()
-            .on_read(answer.as_ref().map(|_| ()).map_err(|why| *why), asked_at.elapsed());
+        let answer = self.shared.inbox.read().await;
+        self.request_metrics().on_read(answer, asked_at.elapsed());
         // As in etcd, a read reports a timeout if there is no leader.
         let in_etcds_words =
             |why| if why == Unavailable::NoLeader { Unavailable::Timeout } else { why };
-        let reply = answer.map_err(in_etcds_words)?;
-        let Reply::ReadReady = reply else { return unexpected(&reply) };
+        answer.map_err(in_etcds_words)?;
         Ok(self.published())
     }
 

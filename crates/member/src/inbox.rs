@@ -2,10 +2,11 @@
 
 use std::collections::HashMap;
 use std::fmt;
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use replica::{Event, Replica, Reply, Ticket, Unavailable};
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{Notify, SetOnce, oneshot};
 
 /// Maximum number of client requests that wait for the driver or for a reply.
 const WAITING_MAX: usize = 200_000;
@@ -26,12 +27,19 @@ pub(crate) struct Inbox {
 /// A function that reads the replica on the driver's thread, between two turns.
 pub(crate) type Inspection = Box<dyn FnOnce(&Replica) + Send>;
 
+/// The reply for all reads of one batch.
+type SharedRead = Arc<SetOnce<Result<(), Unavailable>>>;
+
 #[derive(Default)]
 struct State {
     events: Vec<Event>,
     inspections: Vec<Inspection>,
     bytes: usize,
     waiters: HashMap<Ticket, oneshot::Sender<Reply>>,
+    /// The read among `events`, which later reads join.
+    read: Option<SharedRead>,
+    /// The reads that wait for a reply.
+    reads: HashMap<Ticket, SharedRead>,
     tickets_len: u64,
     stopping: bool,
     stopped: bool,
@@ -93,6 +101,33 @@ impl Inbox {
         Ok(Waiting { inbox: self, ticket, answer, answered: false })
     }
 
+    /// Waits until the state includes all that was acknowledged before this call.
+    ///
+    /// The reads of a batch are one request. That is safe, because the driver asks the leader only
+    /// after it has taken the batch, and no read joins it after that.
+    pub(crate) async fn read(&self) -> Result<(), Unavailable> {
+        let read = self.join_read()?;
+        *read.wait().await
+    }
+
+    fn join_read(&self) -> Result<SharedRead, Unavailable> {
+        let mut state = self.state.lock();
+        if state.stopped {
+            return Err(Unavailable::Stopped);
+        }
+        if let Some(read) = &state.read {
+            return Ok(Arc::clone(read));
+        }
+        state.tickets_len += 1;
+        let (ticket, read) = (Ticket(state.tickets_len), SharedRead::default());
+        state.events.push(Event::Read(ticket));
+        state.reads.insert(ticket, Arc::clone(&read));
+        state.read = Some(Arc::clone(&read));
+        drop(state);
+        self.woken.notify_one();
+        Ok(read)
+    }
+
     /// Has the driver run a function on its replica.
     pub(crate) fn inspect(&self, inspection: Inspection) {
         let mut state = self.state.lock();
@@ -109,7 +144,7 @@ impl Inbox {
         assert!(events.is_empty(), "the previous batch was not processed");
         let mut state = self.state.lock();
         std::mem::swap(&mut state.events, events);
-        state.bytes = 0;
+        (state.bytes, state.read) = (0, None);
         std::mem::take(&mut state.inspections)
     }
 
@@ -123,6 +158,9 @@ impl Inbox {
             if let Some(waiter) = state.waiters.remove(&ticket) {
                 // The client may have stopped waiting.
                 drop(waiter.send(reply));
+            } else if let Some(read) = state.reads.remove(&ticket) {
+                let result = if let Reply::Unavailable(why) = reply { Err(why) } else { Ok(()) };
+                read.set(result).expect("a ticket has one reply");
             }
         }
     }
@@ -150,11 +188,16 @@ impl Inbox {
         state.events.clear();
         state.inspections.clear();
         state.waiters.clear();
+        for (_, read) in state.reads.drain() {
+            read.set(Err(Unavailable::Stopped)).expect("it has had no reply");
+        }
     }
 
     /// Returns how many clients wait for a reply.
     pub(crate) fn waiting_len(&self) -> usize {
-        self.state.lock().waiters.len()
+        let state = self.state.lock();
+        let readers = state.reads.values().map(|read| Arc::strong_count(read) - 1);
+        state.waiters.len() + readers.sum::<usize>() - usize::from(state.read.is_some())
     }
 
     /// Waits until something was added since this last returned.
@@ -194,5 +237,36 @@ impl fmt::Debug for State {
             .field("events", &self.events.len())
             .field("waiters", &self.waiters.len())
             .finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Poll, Waker};
+
+    use super::*;
+
+    #[test]
+    fn reads_share_a_request_only_until_the_driver_takes_it() {
+        let (inbox, mut cx) = (Inbox::default(), Context::from_waker(Waker::noop()));
+        let take = || {
+            let mut events = Vec::new();
+            inbox.take(&mut events);
+            let [Event::Read(ticket)] = events[..] else { panic!("not one read: {events:?}") };
+            ticket
+        };
+        let mut reads = [pin!(inbox.read()), pin!(inbox.read()), pin!(inbox.read())];
+        let mut poll = |at: usize| reads[at].as_mut().poll(&mut cx);
+        assert!(poll(0).is_pending() && poll(1).is_pending());
+        let first = take();
+        assert!(poll(2).is_pending());
+        assert_eq!(inbox.waiting_len(), 3);
+        inbox.answer(vec![(first, Reply::ReadReady)]);
+        assert_eq!([poll(0), poll(1)], [Poll::Ready(Ok(())); 2]);
+        assert!(poll(2).is_pending(), "it began after the leader may have been asked");
+        assert_ne!(take(), first);
+        inbox.stop();
+        assert_eq!(poll(2), Poll::Ready(Err(Unavailable::Stopped)));
     }
 }
