@@ -127,6 +127,16 @@ pub fn helm() -> Result<PathBuf> {
     tool("helm")
 }
 
+/// Returns the path of `h2spec`, which tests servers of HTTP/2: the one in `H2SPEC_BIN`, or the one
+/// in the cache of `cargo xtask tools`.
+///
+/// # Errors
+///
+/// If there is none.
+pub fn h2spec() -> Result<PathBuf> {
+    tool("h2spec")
+}
+
 /// Returns the path of `versitygw`, which speaks S3: the one in `VERSITYGW_BIN`, or the one in the
 /// cache.
 ///

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use etcd_api::Refusal;
 use follow::Mirror;
+use http::HeaderName;
 use member::{Executed, Handle, refused, weight};
 use mvcc::Revision;
 use prost::Message;
@@ -17,18 +18,18 @@ use tokio::sync::Notify;
 use tokio::sync::futures::OwnedNotified;
 use tokio::time::timeout;
 use tokio_stream::Stream;
-use tonic::metadata::MetadataMap;
 use tonic::{Request, Status};
 
 use crate::audit;
 use crate::authentication::{Authenticator, Sender};
+use crate::call::Metadata;
 use crate::convert::{Header, wire};
 
 /// The header of clients that prefer a refusal to an answer from a member without a leader.
-const HAS_LEADER: &str = "hasleader";
+static HAS_LEADER: HeaderName = HeaderName::from_static("hasleader");
 
 /// The header with the client's version.
-const CLIENT_VERSION: &str = "client-api-version";
+static CLIENT_VERSION: HeaderName = HeaderName::from_static("client-api-version");
 
 /// How long a call waits for a member that does not serve clients yet, in addition to two election
 /// timeouts.
@@ -90,7 +91,7 @@ impl Admission {
     /// or the cluster waits for the first copy of another one.
     pub async fn admit(
         &self,
-        metadata: &MetadataMap,
+        metadata: &impl Metadata,
         learner: Learner,
     ) -> Result<Arc<Published>, Status> {
         let published = self.admit_own(metadata, learner).await?;
@@ -113,7 +114,7 @@ impl Admission {
     /// Like [`Admission::admit`], for calls about this cluster itself, which need no copy.
     pub(crate) async fn admit_own(
         &self,
-        metadata: &MetadataMap,
+        metadata: &impl Metadata,
         learner: Learner,
     ) -> Result<Arc<Published>, Status> {
         if !self.serves(&self.handle.published(), metadata) {
@@ -245,7 +246,7 @@ impl Admission {
     pub async fn admit_admin(
         &self,
         sender: &Sender,
-        metadata: &MetadataMap,
+        metadata: &impl Metadata,
         learner: Learner,
     ) -> Result<Arc<Published>, Status> {
         let published = self.admit_own(metadata, learner).await?;
@@ -257,7 +258,7 @@ impl Admission {
     /// was added as a voter, has become one. Before that, its state is missing or outdated. A
     /// removed member also counts, because it is about to stop. While its users and roles may be
     /// outdated, it serves only the operator, whose rights do not depend on them.
-    fn serves(&self, published: &Published, metadata: &MetadataMap) -> bool {
+    fn serves(&self, published: &Published, metadata: &impl Metadata) -> bool {
         let member = self.handle.identity().member_id;
         let has_state = match published.members.get(&member) {
             Some(known) => !known.becomes_voter,
@@ -267,7 +268,7 @@ impl Admission {
         has_state && (!published.has_old_rights || is_operator())
     }
 
-    async fn await_service(&self, metadata: &MetadataMap) -> Result<(), Status> {
+    async fn await_service(&self, metadata: &impl Metadata) -> Result<(), Status> {
         let mut changes = self.handle.changes();
         let patience = SERVICE_PATIENCE + 2 * self.handle.identity().election_timeout;
         let serves = async {
@@ -279,12 +280,12 @@ impl Admission {
         timeout(patience, serves).await.unwrap_or(Err(Refusal::Timeout)).map_err(Status::from)
     }
 
-    fn check(&self, metadata: &MetadataMap, learner: Learner) -> Result<Arc<Published>, Status> {
+    fn check(&self, metadata: &impl Metadata, learner: Learner) -> Result<Arc<Published>, Status> {
         let published = self.handle.published();
         if learner == Learner::Refuses && self.is_learner(&published) {
             return Err(Refusal::NotSupportedForLearner.into());
         }
-        if let Some(version) = metadata.get(CLIENT_VERSION)
+        if let Some(version) = metadata.as_ref().get(&CLIENT_VERSION)
             && std::str::from_utf8(version.as_bytes()).is_err()
         {
             return Err(Refusal::InvalidClientVersion.into());
@@ -297,7 +298,7 @@ impl Admission {
 
     /// Makes a stream end if its client requires a leader and there has been none for some time.
     /// Call this when the call begins.
-    pub fn until_leader_lost<S>(&self, metadata: &MetadataMap, answers: S) -> UntilLeaderLost<S> {
+    pub fn until_leader_lost<S>(&self, metadata: &impl Metadata, answers: S) -> UntilLeaderLost<S> {
         let lost = wants_leader(metadata)
             .then(|| Box::pin(Arc::clone(&self.leader_lost).notified_owned()));
         UntilLeaderLost { answers: Some(Box::pin(answers)), lost }
@@ -355,8 +356,8 @@ impl Admission {
     }
 }
 
-fn wants_leader(metadata: &MetadataMap) -> bool {
-    metadata.get(HAS_LEADER).is_some_and(|value| value.as_bytes() == b"true")
+fn wants_leader(metadata: &impl Metadata) -> bool {
+    metadata.as_ref().get(&HAS_LEADER).is_some_and(|value| value.as_bytes() == b"true")
 }
 
 /// Panics: the state machine must answer each command with a response of its kind.

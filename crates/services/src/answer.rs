@@ -25,8 +25,8 @@ use member::{Bulk, Handle, Reuse, refused};
 use mvcc::{RecentViews, Revision, Version, View};
 use store::{Operation, Order, Range, Target, Txn};
 use tokio_stream::Stream;
-use tonic::{Response, Status};
-use transport::Piecewise;
+use tonic::Status;
+use transport::{Piecewise, Reply};
 
 use crate::ANSWER_BYTES_MAX;
 use crate::convert::{Loaded, Parts, Pieces};
@@ -44,29 +44,12 @@ pub(crate) const WHOLE_BYTES_MAX: usize = 256 * 1024;
 /// Memory of the reference to a cold value besides its key, in bytes.
 const COLD_VERSION_BYTES: usize = 160;
 
-/// A response with one message.
-pub(crate) enum Answer {
-    /// One buffer.
-    Whole(Encoded),
-    /// Encoded while the client reads.
-    InPieces(Piecewise),
-}
-
-impl Answer {
-    pub(crate) fn into_response(self) -> Response<Encoded> {
-        match self {
-            Answer::Whole(encoded) => Response::new(encoded),
-            Answer::InPieces(message) => message.into_response(),
-        }
-    }
-}
-
 /// Creates a response, for which about `versions_len` versions are read.
 pub(crate) async fn make(
     handle: &Handle,
     (versions_len, reuse): (usize, Reuse),
     parts: impl FnOnce() -> Result<Parts, Status> + Send + 'static,
-) -> Result<Answer, Status> {
+) -> Result<Reply, Status> {
     let mut parts = if versions_len <= VERSIONS_AT_ONCE {
         parts()?
     } else {
@@ -74,7 +57,7 @@ pub(crate) async fn make(
     };
     if parts.encoded_len() <= WHOLE_BYTES_MAX {
         parts = match Loaded::check(parts) {
-            Ok(loaded) => return Ok(Answer::Whole(Encoded::new(loaded))),
+            Ok(loaded) => return Ok(Reply::Whole(Encoded::new(loaded))),
             Err(cold) => cold,
         };
     }
@@ -82,14 +65,10 @@ pub(crate) async fn make(
 }
 
 /// Creates a response that may be long or have cold values.
-pub(crate) async fn of_parts(
-    handle: &Handle,
-    parts: Parts,
-    reuse: Reuse,
-) -> Result<Answer, Status> {
+pub(crate) async fn of_parts(handle: &Handle, parts: Parts, reuse: Reuse) -> Result<Reply, Status> {
     if parts.encoded_len() <= WHOLE_BYTES_MAX {
         let loaded = Loaded::load(parts, handle.readers(), reuse).await?;
-        return Ok(Answer::Whole(Encoded::new(loaded)));
+        return Ok(Reply::Whole(Encoded::new(loaded)));
     }
     Long::of(parts, reuse).answer(handle).await
 }
@@ -112,7 +91,7 @@ impl Long {
     }
 
     /// Waits for memory and for the first values.
-    pub(crate) async fn answer(self, handle: &Handle) -> Result<Answer, Status> {
+    pub(crate) async fn answer(self, handle: &Handle) -> Result<Reply, Status> {
         let Long { len, pieces, source } = self;
         if len > ANSWER_BYTES_MAX {
             return Err(Status::resource_exhausted(format!(
@@ -121,7 +100,7 @@ impl Long {
         }
         let end = outgrown(handle);
         let versions = Ahead::open(handle.bulk(), handle.readers(), source).await?;
-        Ok(Answer::InPieces(Piecewise::new(len, Encoding { pieces, versions }, end)))
+        Ok(Reply::InPieces(Piecewise::new(len, Encoding { pieces, versions }, end)))
     }
 }
 

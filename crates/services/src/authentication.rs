@@ -31,6 +31,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use etcd_api::Refusal;
+use http::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 use jwt::Jwt;
 use member::{Clocks, Handle, TokenUses};
 use parking_lot::Mutex;
@@ -41,11 +42,10 @@ use settings::{AuthConfig, TokenKind};
 use store::{Auth, Caller};
 use tokens::Tokens;
 use tonic::Request;
-use tonic::metadata::{AsciiMetadataValue, MetadataMap};
-use transport::{Peer, Remote};
+use transport::{Peer, Remote, UnaryRequest};
 
 /// The headers with a token, in the order in which they count.
-const TOKEN_HEADERS: [&str; 2] = ["token", "authorization"];
+static TOKEN_HEADERS: [HeaderName; 2] = [HeaderName::from_static("token"), AUTHORIZATION];
 
 /// Minimum length of the operator's token in bytes.
 const OPERATOR_TOKEN_BYTES_MIN: usize = 16;
@@ -116,7 +116,7 @@ struct OperatorToken {
 /// What a request has to prove its sender.
 #[derive(Clone, Debug, Default)]
 pub struct Sender {
-    token: Option<AsciiMetadataValue>,
+    token: Option<HeaderValue>,
     peer: Option<Arc<Peer>>,
     /// What the token said when a stream was opened. It counts as long as the stream, unless the
     /// user is deleted.
@@ -131,9 +131,14 @@ impl Sender {
         Sender { peer, ..Sender::with_token(request.metadata()) }
     }
 
+    /// Returns the sender of a call that is answered without tonic.
+    pub(crate) fn of_unary(request: &UnaryRequest) -> Sender {
+        Sender { peer: Some(Arc::clone(&request.peer)), ..Sender::with_token(request) }
+    }
+
     /// Returns a sender that has only the token from these headers.
-    pub(crate) fn with_token(metadata: &MetadataMap) -> Sender {
-        let token = TOKEN_HEADERS.iter().find_map(|name| metadata.get(*name));
+    pub(crate) fn with_token(metadata: &impl AsRef<HeaderMap>) -> Sender {
+        let token = TOKEN_HEADERS.iter().find_map(|name| metadata.as_ref().get(name));
         Sender { token: token.cloned(), peer: None, proven: None }
     }
 
@@ -222,7 +227,7 @@ impl Authenticator {
 
     /// Returns whether a request has the operator's token.
     pub(crate) fn is_operator(&self, sender: &Sender) -> bool {
-        let token = sender.token.as_ref().map(AsciiMetadataValue::as_bytes);
+        let token = sender.token.as_ref().map(HeaderValue::as_bytes);
         self.operator.as_ref().zip(token).is_some_and(|(operator, token)| operator.is(bare(token)))
     }
 

@@ -6,11 +6,17 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Instant;
 
+use http::HeaderMap;
 use tokio_stream::Stream;
 use tonic::{Code, Response, Status};
 
 use crate::audit;
 use crate::counters::{MethodMetrics, Metrics, RequestKind, Timed};
+
+/// The headers of a call, as tonic or [`transport::UnaryRequest`] has them.
+pub trait Metadata: AsRef<HeaderMap> + Sync {}
+
+impl<M: AsRef<HeaderMap> + Sync> Metadata for M {}
 
 /// A method of a service, with its metrics.
 #[derive(Clone, Debug)]

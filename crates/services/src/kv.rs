@@ -7,8 +7,8 @@ mod fetch;
 mod forward;
 mod pages;
 mod read;
+mod unary;
 
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -21,15 +21,17 @@ use read::PageStream;
 use replica::Published;
 use store::{Caller, Command, DeletedRange, Response as Executed, TXN_DEPTH_FIRST_RELEASE, Txn};
 use tonic::{Request, Response, Status};
+use transport::Reply;
 
+use self::unary::Origin;
 use crate::Limits;
 use crate::admission::{Admission, Learner, unexpected};
-use crate::answer::{self, Answer};
+use crate::answer;
 use crate::audit;
 use crate::authentication::Sender;
-use crate::call::{Counted, Method};
+use crate::call::{Counted, Metadata, Method};
 use crate::convert::{self, TxnRequest, delete_range_answer, put_answer, txn_answer};
-use crate::counters::{Metrics, RequestKind, Timed};
+use crate::counters::{Metrics, RequestKind};
 
 const NAME: &str = "etcdserverpb.KV";
 
@@ -57,14 +59,12 @@ impl KvService {
         KvService { admission, limits, metrics, methods }
     }
 
-    fn time(&self, kind: RequestKind, key: &Bytes, range_end: &Bytes) -> Timed<'_> {
-        self.metrics.requests.time(kind, Instant::now()).of_keys(key, range_end)
-    }
-
-    async fn put_key(&self, request: Request<api::PutRequest>) -> Result<Answer, Status> {
-        let sender = Sender::of(&request);
-        self.admission.admit(request.metadata(), Learner::Refuses).await?;
-        let request = request.into_inner();
+    async fn put_key(
+        &self,
+        Origin { sender, metadata }: &Origin<impl Metadata>,
+        request: api::PutRequest,
+    ) -> Result<Reply, Status> {
+        self.admission.admit(metadata, Learner::Refuses).await?;
         audit::note_key(&request.key);
         if let Some(mirror) = self.admission.forwarder()
             && let Some(done) = Box::pin(forward::put(mirror, &request)).await?
@@ -75,7 +75,7 @@ impl KvService {
         let put = convert::put(request);
         store::check_put(&put).map_err(refused)?;
         self.admission.check_size(len)?;
-        let done = self.admission.propose(&sender, Command::Put(put)).await?;
+        let done = self.admission.propose(sender, Command::Put(put)).await?;
         let header = self.admission.header_of(&done);
         let Executed::Put(previous) = done.applied.result.map_err(refused)? else { unexpected() };
         let parts = move || Ok(put_answer(header, previous));
@@ -84,11 +84,10 @@ impl KvService {
 
     async fn delete_keys(
         &self,
-        request: Request<api::DeleteRangeRequest>,
-    ) -> Result<Answer, Status> {
-        let sender = Sender::of(&request);
-        self.admission.admit(request.metadata(), Learner::Refuses).await?;
-        let request = request.into_inner();
+        Origin { sender, metadata }: &Origin<impl Metadata>,
+        request: api::DeleteRangeRequest,
+    ) -> Result<Reply, Status> {
+        self.admission.admit(metadata, Learner::Refuses).await?;
         audit::note_key(&request.key);
         if let Some(mirror) = self.admission.forwarder()
             && let Some(done) = Box::pin(forward::delete_range(mirror, &request)).await?
@@ -99,7 +98,7 @@ impl KvService {
         let delete = convert::delete_range(request);
         store::check_delete_range(&delete).map_err(refused)?;
         self.admission.check_size(len)?;
-        let done = self.admission.propose(&sender, Command::DeleteRange(delete)).await?;
+        let done = self.admission.propose(sender, Command::DeleteRange(delete)).await?;
         let header = self.admission.header_of(&done);
         let Executed::DeleteRange(answer) = done.applied.result.map_err(refused)? else {
             unexpected()
@@ -110,11 +109,13 @@ impl KvService {
         answer::make(self.admission.handle(), (previous_len, Reuse::Unlikely), parts).await
     }
 
-    async fn transact(&self, request: Request<Undecoded>) -> Result<Answer, Status> {
+    async fn transact(
+        &self,
+        Origin { sender, metadata }: &Origin<impl Metadata>,
+        request: Bytes,
+    ) -> Result<Reply, Status> {
         let begun = Instant::now();
-        let sender = Sender::of(&request);
-        let published = self.admission.admit(request.metadata(), Learner::Refuses).await?;
-        let Undecoded(request) = request.into_inner();
+        let published = self.admission.admit(metadata, Learner::Refuses).await?;
         let len = request.len();
         let forwarded = self.admission.forwarder().map(|mirror| (mirror, request.clone()));
         let TxnRequest { txn, is_serializable } = match len {
@@ -130,7 +131,7 @@ impl KvService {
             timed = timed.of_keys(key, &Bytes::new());
         }
         let result = if kind == RequestKind::ReadonlyTxn {
-            self.read_txn(&sender, published, consistency, txn).await
+            self.read_txn(sender, published, consistency, txn).await
         } else {
             // Otherwise it would keep old tree nodes until they have left the processor's cache.
             drop(published);
@@ -140,7 +141,7 @@ impl KvService {
             };
             match done {
                 Ok(Some(done)) => Ok(done),
-                Ok(None) => self.write_txn(&sender, len, txn).await,
+                Ok(None) => self.write_txn(sender, len, txn).await,
                 Err(status) => Err(status),
             }
         };
@@ -154,7 +155,7 @@ impl KvService {
         published: Arc<Published>,
         consistency: Consistency,
         txn: Txn,
-    ) -> Result<Answer, Status> {
+    ) -> Result<Reply, Status> {
         let published = self.state(published, consistency).await?;
         let caller = self.admission.caller(&published.auth, sender)?;
         let caller = caller.as_ref().map(Caller::as_ref);
@@ -178,7 +179,7 @@ impl KvService {
         published: Arc<Published>,
         txn: Txn,
         effort: usize,
-    ) -> Result<Answer, Status> {
+    ) -> Result<Reply, Status> {
         let (handle, header) = (self.admission.handle(), self.admission.header(&published));
         let reuse = answer::txn_reuse(&txn);
         let sorts =
@@ -206,7 +207,7 @@ impl KvService {
         sender: &Sender,
         request_len: usize,
         txn: Txn,
-    ) -> Result<Answer, Status> {
+    ) -> Result<Reply, Status> {
         self.admission.check_size(request_len)?;
         if txn.depth() > TXN_DEPTH_FIRST_RELEASE
             && !self.admission.handle().all_support(Feature::DeepTransactions)
@@ -311,10 +312,6 @@ impl Methods {
     }
 }
 
-fn respond(answer: Response<Answer>) -> Response<Encoded> {
-    answer.into_inner().into_response()
-}
-
 #[tonic::async_trait]
 impl Kv for KvService {
     type RangeStreamStream = Counted<PageStream>;
@@ -323,10 +320,8 @@ impl Kv for KvService {
         &self,
         request: Request<api::RangeRequest>,
     ) -> Result<Response<Encoded>, Status> {
-        let api::RangeRequest { key, range_end, .. } = request.get_ref();
-        let timed = self.time(RequestKind::Range, key, range_end);
-        let work = pin!(self.read(request));
-        self.methods.range.answer_timed(timed, work).await.map(respond)
+        let (origin, request) = Origin::split(request);
+        self.serve_range(&origin, request).await.map(Reply::into_response)
     }
 
     async fn range_stream(
@@ -337,23 +332,21 @@ impl Kv for KvService {
     }
 
     async fn put(&self, request: Request<api::PutRequest>) -> Result<Response<Encoded>, Status> {
-        let timed = self.time(RequestKind::Put, &request.get_ref().key, &Bytes::new());
-        let work = pin!(self.put_key(request));
-        self.methods.put.answer_timed(timed, work).await.map(respond)
+        let (origin, request) = Origin::split(request);
+        self.serve_put(&origin, request).await.map(Reply::into_response)
     }
 
     async fn delete_range(
         &self,
         request: Request<api::DeleteRangeRequest>,
     ) -> Result<Response<Encoded>, Status> {
-        let api::DeleteRangeRequest { key, range_end, .. } = request.get_ref();
-        let timed = self.time(RequestKind::DeleteRange, key, range_end);
-        let work = pin!(self.delete_keys(request));
-        self.methods.delete_range.answer_timed(timed, work).await.map(respond)
+        let (origin, request) = Origin::split(request);
+        self.serve_delete(&origin, request).await.map(Reply::into_response)
     }
 
     async fn txn(&self, request: Request<Undecoded>) -> Result<Response<Encoded>, Status> {
-        self.methods.txn.answer(pin!(self.transact(request))).await.map(respond)
+        let (origin, Undecoded(request)) = Origin::split(request);
+        self.serve_txn(&origin, request).await.map(Reply::into_response)
     }
 
     async fn compact(

@@ -140,7 +140,9 @@ pub fn routes(
     let backups = BackupsServer::new(BackupsService::new(admission.clone(), backup, metrics));
     let following = FollowingServer::new(FollowingService::new(admission.clone(), metrics));
     let usage = UsageServer::new(UsageService::new(admission.clone(), metrics));
-    let kv = KvServer::new(KvService::new(admission.clone(), limits, Arc::clone(metrics)))
+    let kv = Arc::new(KvService::new(admission.clone(), limits, Arc::clone(metrics)));
+    let routes = kv.add_unary(Routes::new());
+    let kv = KvServer::from_arc(kv)
         .max_decoding_message_size(request_bytes_max)
         .max_encoding_message_size(ANSWER_BYTES_MAX);
     let lease = LeaseServer::new(LeaseService::new(admission.clone(), metrics))
@@ -153,7 +155,7 @@ pub fn routes(
             .max_decoding_message_size(request_bytes_max)
             .max_encoding_message_size(ANSWER_BYTES_MAX);
     let health = HealthServer::new(HealthService::new(metrics));
-    Routes::new()
+    routes
         .add_service(kv)
         .add_service(watch.into_server(request_bytes_max))
         .add_service(lease)

@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use hyper::server::conn::{http1, http2};
+use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tls::{Identity, ServerTls, handshake_failure};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -14,13 +14,9 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use crate::authority::Authorities;
-use crate::clock::TurnClock;
-use crate::coalesce::{Coalesce, coalesce};
 use crate::counters::ClientMetrics;
 use crate::dispatch::Dispatch;
-use crate::driver::{Closable, Driver};
-use crate::executor::Eager;
+use crate::driver::{DriverError, drive};
 use crate::listener::{Address, Security, Serves};
 use crate::memory::Memory;
 use crate::opening::{Opening, recognize};
@@ -28,7 +24,6 @@ use crate::options::Options;
 use crate::pages::{Channel, Pages};
 use crate::peer::{Peer, Remote};
 use crate::refusals::Refusals;
-use crate::request::STREAM_WINDOW_BYTES;
 use crate::routes::Routes;
 use crate::socket::{Counted, DetachedSocket, Prefixed, Socket};
 use crate::spans::Spans;
@@ -44,24 +39,8 @@ pub(crate) enum Phase {
     Closed,
 }
 
-/// Number of calls that a client may cancel before the server has looked at them. A client that
-/// opens and cancels one stream per call, as etcd's lease benchmark does, reaches some hundreds per
-/// turn. An attacker would send far more (CVE-2023-44487).
-const PENDING_RESETS_MAX: usize = 4096;
-
-/// Number of streams that the server resets because of the client's errors before it disconnects
-/// the client.
-const ERROR_RESETS_MAX: usize = 1024;
-
-/// By how much the flow-control window of a connection exceeds its memory, in bytes. If waiting
-/// requests could fill the window, those that have their turn could never be completed.
-const WINDOW_SPARE_BYTES: usize = 16 << 20;
-
 /// Maximum number of headers in a request over HTTP/1.
 const HTTP1_HEADERS_MAX: usize = 1000;
-
-/// Maximum size of a request's headers in bytes, as in Go's HTTP server.
-const HEADERS_BYTES_MAX: u32 = 1024 * 1024;
 
 /// State shared by the connections of one listener on one shard.
 pub(crate) struct Common {
@@ -130,19 +109,24 @@ pub(crate) enum ConnectionError {
     /// An error of HTTP/1.
     #[error("HTTP/1 error")]
     Http1(#[from] hyper::Error),
+    /// An error of HTTP/2.
+    #[error(transparent)]
+    Http2(#[from] DriverError),
 }
 
 impl ConnectionError {
-    /// Returns whether the client and the server could not agree on TLS.
+    /// Returns whether the client and the server could not agree on TLS or on HTTP/2.
     pub(crate) fn is_refusal(&self) -> bool {
         match self {
             ConnectionError::TlsOnPlain
             | ConnectionError::PlainOnTls
-            | ConnectionError::Handshake(_) => true,
+            | ConnectionError::Handshake(_)
+            | ConnectionError::Http2(DriverError::Protocol(_)) => true,
             ConnectionError::Silent(_)
             | ConnectionError::Stalled
             | ConnectionError::Io(_)
-            | ConnectionError::Http1(_) => false,
+            | ConnectionError::Http1(_)
+            | ConnectionError::Http2(DriverError::Silent | DriverError::Io(_)) => false,
         }
     }
 }
@@ -181,7 +165,10 @@ pub(crate) async fn serve(
             spans: common.spans.clone(),
         };
         match opened.protocol {
-            Protocol::Http2 => Ok(http2(opened.stream, dispatch, common).await?),
+            Protocol::Http2 => {
+                let closing = closing(common.phase.clone());
+                Ok(drive(opened.stream, dispatch, &common.options, closing).await?)
+            }
             Protocol::Http1 => Box::pin(http1(opened.stream, dispatch, common)).await,
         }
     };
@@ -275,41 +262,10 @@ async fn http1(stream: Stream, dispatch: Dispatch, common: &Common) -> Result<()
     Ok(())
 }
 
-type Http2<S> = http2::Connection<TokioIo<Coalesce<S>>, Dispatch, Eager>;
-
-async fn http2(stream: Stream, dispatch: Dispatch, common: &Common) -> io::Result<()> {
-    let options = &common.options;
-    let (written, pump) = coalesce(Authorities::new(stream));
-    let window =
-        i32::try_from(options.connection_bytes_max + WINDOW_SPARE_BYTES).unwrap_or(i32::MAX);
-    let connection: Http2<Authorities<Stream>> = http2::Builder::new(Eager)
-        .timer(TurnClock::new())
-        .auto_date_header(false)
-        .initial_stream_window_size(STREAM_WINDOW_BYTES)
-        .initial_connection_window_size(window.cast_unsigned())
-        .max_concurrent_streams(options.concurrent_streams_max)
-        .max_header_list_size(HEADERS_BYTES_MAX)
-        .max_pending_accept_reset_streams(PENDING_RESETS_MAX)
-        .max_local_error_reset_streams(ERROR_RESETS_MAX)
-        .keep_alive_interval(options.keepalive_interval)
-        .keep_alive_timeout(options.keepalive_timeout)
-        .serve_connection(TokioIo::new(written), dispatch);
-    Driver::new(connection, pump, closing(common.phase.clone())).await
-}
-
 /// Waits until the server starts to close.
 async fn closing(mut phase: watch::Receiver<Phase>) {
     // An error means that the server was dropped, so it has closed too.
     let _ = phase.wait_for(|phase| *phase != Phase::Serving).await;
-}
-
-impl<S> Closable for Http2<S>
-where
-    S: AsyncRead + AsyncWrite + Unpin + 'static,
-{
-    fn close(self: Pin<&mut Self>) {
-        self.graceful_shutdown();
-    }
 }
 
 impl AsyncRead for Layer {

@@ -9,13 +9,18 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use bytes::Bytes;
+use etcd_api::Refusal;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, Request, Response, Uri, Version};
+use http2::Head;
 use hyper::body::Incoming;
 use parking_lot::Mutex;
 use tonic::Status;
+use tonic::body::Body;
 
-use self::body::{AnswerBody, Content};
+pub(crate) use self::body::AnswerBody;
+use self::body::Content;
 use self::traced::TracedCall;
 use crate::gateway::{self, Gateway, websocket};
 use crate::listener::Serves;
@@ -25,6 +30,7 @@ use crate::peer::Peer;
 use crate::request::{Held, MessageSource, RequestBody, take_held};
 use crate::routes::{Call, Routes};
 use crate::spans::{CallSpan, Spans};
+use crate::unary::{UnaryCall, UnaryId, UnaryRequest};
 use crate::{gzip, oversize, piecewise};
 
 /// Memory that a call counts as, without its headers and messages, in bytes.
@@ -83,15 +89,20 @@ impl hyper::service::Service<Request<Incoming>> for Dispatch {
     type Future = Answer;
 
     fn call(&self, request: Request<Incoming>) -> Answer {
-        let header_bytes: usize = (request.headers().iter())
-            .map(|(name, value)| HEADER_BYTES + name.as_str().len() + value.len())
-            .sum();
-        let path_bytes = request.uri().path_and_query().map_or(0, |path| path.as_str().len());
-        let mut call = self.account.charge();
-        match call.grow(CALL_BYTES + header_bytes + path_bytes) {
-            Ok(()) => Answer { pending: self.begin(request), call: Some(call), held: None },
+        self.answer(request.map(Body::new))
+    }
+}
+
+impl Dispatch {
+    /// Begins to answer a request.
+    pub(crate) fn answer(&self, request: Request<Body>) -> Answer {
+        let is_call = request.version() == Version::HTTP_2 && is_grpc(request.headers());
+        match self.charge(request.uri(), request.headers()) {
+            Ok(call) => {
+                Answer { pending: self.begin(request, is_call), call: Some(call), held: None }
+            }
             Err(refusal) => {
-                let pending = match is_grpc(&request) {
+                let pending = match is_call {
                     true => refuse(refusal.into()),
                     false => known(gateway::refusal(&refusal.into())),
                 };
@@ -99,11 +110,32 @@ impl hyper::service::Service<Request<Incoming>> for Dispatch {
             }
         }
     }
-}
 
-impl Dispatch {
-    fn begin(&self, mut request: Request<Incoming>) -> Pending {
-        let is_call = is_grpc(&request);
+    /// Counts the memory of a call, unless that exceeds a limit.
+    pub(crate) fn charge(&self, uri: &Uri, headers: &HeaderMap) -> Result<Charge, Refusal> {
+        let header_bytes: usize = (headers.iter())
+            .map(|(name, value)| HEADER_BYTES + name.as_str().len() + value.len())
+            .sum();
+        let path_bytes = uri.path_and_query().map_or(0, |path| path.as_str().len());
+        let mut call = self.account.charge();
+        call.grow(CALL_BYTES + header_bytes + path_bytes).map(|()| call)
+    }
+
+    /// Returns the method and the memory of a call that may be answered without tonic.
+    pub(crate) fn unary(&self, head: &Head) -> Option<(UnaryId, Charge)> {
+        let is_served = matches!(self.serves, Serves::All | Serves::Calls);
+        let is_plain = self.spans.is_none() && !gzip::may_be_compressed(&head.headers);
+        let method = self.routes.find_unary(head.uri.path());
+        let method = method.filter(|_| is_served && is_plain && is_grpc(&head.headers))?;
+        Some((method, self.charge(&head.uri, &head.headers).ok()?))
+    }
+
+    /// Begins such a call.
+    pub(crate) fn call_unary(&self, method: UnaryId, head: Arc<Head>, message: Bytes) -> UnaryCall {
+        self.routes.call_unary(method, UnaryRequest { head, peer: Arc::clone(&self.peer), message })
+    }
+
+    fn begin(&self, mut request: Request<Body>, is_call: bool) -> Pending {
         match self.serves {
             Serves::Calls if !is_call => return Pending::Page(Pages::nothing()),
             Serves::Metrics if !is_call => return Pending::Page(self.pages.answer(&request)),
@@ -135,21 +167,21 @@ impl Dispatch {
     }
 
     /// Wraps the body of a request, so that it is counted, and expanded if it is compressed.
-    fn metered(&self, request: Request<Incoming>) -> Request<RequestBody> {
+    fn metered(&self, request: Request<Body>) -> Request<RequestBody> {
         let (mut parts, body) = request.into_parts();
         let counted =
             |source| RequestBody::new(source, parts.uri.path(), Arc::clone(&self.account));
         let mut body = counted(MessageSource::Client(body));
         if gzip::take_encoding(&mut parts.headers) {
             let expanded = gzip::Expanded::new(body, self.message_bytes_max);
-            body = counted(MessageSource::Converted(tonic::body::Body::new(expanded)));
+            body = counted(MessageSource::Converted(Body::new(expanded)));
         }
         Request::from_parts(parts, body)
     }
 
     /// Answers a request to the JSON gateway.
     #[cold]
-    fn answer_json(&self, request: Request<Incoming>, gateway: Gateway) -> Pending {
+    fn answer_json(&self, request: Request<Body>, gateway: Gateway) -> Pending {
         let session = self.session.as_ref().filter(|_| websocket::is_wanted(request.headers()));
         let foreign = || session.and_then(|_| self.pages.refuse_origin(&request));
         if let Some(answer) = self.pages.refuse(&request, self.channel).or_else(foreign) {
@@ -167,7 +199,7 @@ impl Dispatch {
 
     /// Answers a request for a file or a call of the live page.
     #[cold]
-    fn answer_site(&self, request: Request<Incoming>) -> Pending {
+    fn answer_site(&self, request: Request<Body>) -> Pending {
         match self.pages.answer_site(&request, self.channel) {
             Some(answer) => Pending::Page(Box::pin(std::future::ready(answer))),
             None => self.call_gateway(request, PAGE_GATEWAY, site::headers()),
@@ -175,7 +207,7 @@ impl Dispatch {
     }
 
     /// Returns the function with which the gateway calls a service.
-    fn service(&self) -> impl FnOnce(Request<tonic::body::Body>) -> gateway::Pending + use<> {
+    fn service(&self) -> impl FnOnce(Request<Body>) -> gateway::Pending + use<> {
         let (routes, peer) = (Arc::clone(&self.routes), Arc::clone(&self.peer));
         let account = Arc::clone(&self.account);
         move |request| {
@@ -198,11 +230,10 @@ impl Dispatch {
     /// Passes a request to the gateway, and adds `headers` to the response.
     fn call_gateway(
         &self,
-        request: Request<Incoming>,
+        request: Request<Body>,
         gateway: Gateway,
         headers: HeaderMap,
     ) -> Pending {
-        let request = request.map(tonic::body::Body::new);
         let answer = gateway.answer(request, &self.account, self.service());
         Pending::Json(Box::pin(async move {
             let mut response = answer.await;
@@ -213,7 +244,7 @@ impl Dispatch {
 
     /// Starts a call that has a span.
     #[cold]
-    fn trace(&self, request: Request<Incoming>, span: CallSpan) -> Pending {
+    fn trace(&self, request: Request<Body>, span: CallSpan) -> Pending {
         match self.routes.answer(self.metered(request)) {
             Ok(call) => Pending::Traced(Box::new(TracedCall::new(call, span))),
             Err(status) => {
@@ -225,7 +256,7 @@ impl Dispatch {
 }
 
 /// Returns the response of a service as clients receive it.
-fn completed(mut response: Response<tonic::body::Body>) -> Response<tonic::body::Body> {
+fn completed(mut response: Response<Body>) -> Response<Body> {
     oversize::reword(response.headers_mut());
     piecewise::unwrap(response)
 }
@@ -234,7 +265,7 @@ fn refuse(status: Status) -> Pending {
     Pending::Known(Some(Response::new(status)))
 }
 
-fn known(response: Response<tonic::body::Body>) -> Pending {
+fn known(response: Response<Body>) -> Pending {
     Pending::Json(Box::pin(std::future::ready(response)))
 }
 
@@ -253,13 +284,9 @@ fn clean_path(uri: &mut Uri) {
     }
 }
 
-/// Returns whether a request is a gRPC call.
-fn is_grpc(request: &Request<Incoming>) -> bool {
-    request.version() == Version::HTTP_2
-        && request
-            .headers()
-            .get(CONTENT_TYPE)
-            .is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
+/// Returns whether a request over HTTP/2 with these headers is a gRPC call.
+pub(crate) fn is_grpc(headers: &HeaderMap) -> bool {
+    headers.get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
 impl Pending {

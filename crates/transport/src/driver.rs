@@ -1,20 +1,148 @@
-//! Drives one HTTP/2 connection: polls hyper, then sends what hyper has written to the socket.
+//! Drives one HTTP/2 connection in turns: reads, runs its calls, and sends what they have written.
+//!
+//! Buffers belong to the thread and are lent for a turn, so an idle connection holds none.
 
-use std::future::Future;
+use std::cell::Cell;
+use std::future::poll_fn;
 use std::io;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
-use tokio::io::AsyncWrite;
+use http2::{Connection, FRAME_BYTES_MAX, Limits};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::sync::Mutex;
+use tokio::task::coop::unconstrained;
+use tokio::time::{Instant, Sleep, sleep, timeout};
 
-use crate::clock::TurnClock;
-use crate::coalesce::Pump;
+use crate::calls::Calls;
+use crate::dispatch::Dispatch;
+use crate::options::Options;
+use crate::request::STREAM_WINDOW_BYTES;
+
+/// Number of bytes that are read in one turn. This many, read or written, make a turn long.
+const LONG_TURN_BYTES: usize = 64 << 10;
+
+/// Number of written bytes after which a turn ends. Otherwise a client that reads a large response
+/// quickly would delay all others.
+const TURN_BYTES_MAX: usize = 256 << 10;
+
+/// Number of unsent bytes from which on nothing is read. Otherwise the answers without a body,
+/// which flow control does not hold back, would fill the memory.
+const UNSENT_BYTES_MAX: usize = 1 << 20;
+
+/// By how much the flow-control window of a connection exceeds its memory, in bytes. If waiting
+/// requests could fill the window, those that have their turn could never be completed.
+const WINDOW_SPARE_BYTES: usize = 16 << 20;
+
+/// Maximum size of a request's headers in bytes, as in Go's HTTP server.
+const HEADERS_BYTES_MAX: u32 = 1 << 20;
+
+/// Longest time that the connection itself waits for the end of a request.
+const REQUEST_PATIENCE: Duration = Duration::from_secs(1);
 
 thread_local! {
+    static INPUT: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+    static OUTPUT: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
     /// The queue of this thread's connections that have had a long turn.
     static LONG_TURNS: Arc<Mutex<()>> = Arc::default();
+}
+
+/// Why an HTTP/2 connection ended, unless one side closed it regularly.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum DriverError {
+    /// The client has violated the protocol.
+    #[error("the client has violated HTTP/2: {0}")]
+    Protocol(#[from] http2::Error),
+    /// The client has not begun HTTP/2, or not answered a ping.
+    #[error("the client is silent")]
+    Silent,
+    /// The connection broke.
+    #[error("connection broke")]
+    Io(#[from] io::Error),
+}
+
+/// How a turn has ended.
+enum Turn {
+    /// The connection has moved much data, and gives way to all others.
+    Long,
+    /// There are no more requests to serve.
+    Last,
+}
+
+struct Driver<'o, S> {
+    stream: S,
+    options: &'o Options,
+    connection: Connection,
+    calls: Calls,
+    /// The beginning of a frame whose rest has not arrived.
+    partial: Vec<u8>,
+    /// Whether the stream may hold back bytes until it is flushed.
+    is_unflushed: bool,
+    /// Number of bytes that were read and written in this turn.
+    moved: usize,
+    /// When the client last sent something.
+    heard_at: Instant,
+    /// Whether the client has been silent since a ping was sent.
+    is_pinged: bool,
+    /// The next time to check whether the client is silent.
+    silence: Option<Pin<Box<Sleep>>>,
+    /// The time to stop waiting for the ends of requests.
+    patience: Option<Pin<Box<Sleep>>>,
+}
+
+/// Serves a connection until it ends. When `closing` is ready, the client is asked to leave.
+pub(crate) async fn drive<S: AsyncRead + AsyncWrite + Unpin>(
+    stream: S,
+    dispatch: Dispatch,
+    options: &Options,
+    closing: impl Future<Output = ()>,
+) -> Result<(), DriverError> {
+    let window = options.connection_bytes_max + WINDOW_SPARE_BYTES;
+    let mut driver = Driver {
+        stream,
+        options,
+        connection: Connection::new(Limits {
+            streams_max: options.concurrent_streams_max,
+            stream_window: STREAM_WINDOW_BYTES,
+            connection_window: i32::try_from(window).unwrap_or(i32::MAX).cast_unsigned(),
+            header_bytes_max: HEADERS_BYTES_MAX,
+        }),
+        calls: Calls::new(dispatch),
+        partial: Vec::new(),
+        is_unflushed: false,
+        moved: 0,
+        heard_at: Instant::now(),
+        is_pinged: false,
+        silence: Some(Box::pin(sleep(options.opening_timeout))),
+        patience: None,
+    };
+    let (mut closing, mut is_closing) = (pin!(closing), false);
+    let ended = loop {
+        let turn = poll_fn(|cx| {
+            if !is_closing && closing.as_mut().poll(cx).is_ready() {
+                is_closing = true;
+                driver.connection.close();
+            }
+            driver.turn(cx)
+        });
+        // A turn has limits of its own. Tokio's would end it after 128 calls.
+        match unconstrained(turn).await {
+            Ok(Turn::Long) => Box::pin(give_way()).await,
+            Ok(Turn::Last) => break Ok(()),
+            Err(DriverError::Protocol(error)) => break Err(error.into()),
+            Err(error @ (DriverError::Silent | DriverError::Io(_))) => return Err(error),
+        }
+    };
+    let Driver { mut stream, mut connection, calls, .. } = driver;
+    drop(calls);
+    let goodbye = async {
+        stream.write_all(connection.output()).await?;
+        stream.shutdown().await
+    };
+    let said = Box::pin(timeout(options.keepalive_timeout, goodbye)).await;
+    ended.and_then(|()| Ok(said.map_err(|_| DriverError::Silent)??))
 }
 
 /// Waits after a long turn. Such connections continue one at a time, and all other tasks run in
@@ -24,156 +152,127 @@ async fn give_way() {
     tokio::task::yield_now().await;
 }
 
-/// A connection that can finish its calls and then end.
-pub(crate) trait Closable: Future<Output = Result<(), hyper::Error>> {
-    /// Refuses new calls, and ends the connection once the calls in flight are answered.
-    fn close(self: Pin<&mut Self>);
-}
-
-/// Drives a connection until it ends.
-///
-/// Each turn ends by sending what hyper has written, so no response waits for another event.
-pub(crate) struct Driver<C, S, Q> {
-    connection: Pin<Box<C>>,
-    pump: Pump<S>,
-    /// Ready when the server closes. `None` after that.
-    closing: Option<Pin<Box<Q>>>,
-    state: State,
-    /// The wait after a long turn.
-    giving_way: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
-}
-
-enum State {
-    Serving,
-    /// hyper has finished, but some of its output may not be sent yet, above all the GOAWAY frame
-    /// with the reason.
-    Draining(Option<hyper::Error>),
-}
-
-impl<C, S, Q> Driver<C, S, Q> {
-    /// Creates a driver for `connection`, which writes to the other end of `pump`.
-    pub(crate) fn new(connection: C, pump: Pump<S>, closing: Q) -> Driver<C, S, Q> {
-        Driver {
-            connection: Box::pin(connection),
-            pump,
-            closing: Some(Box::pin(closing)),
-            state: State::Serving,
-            giving_way: None,
+impl<S: AsyncRead + AsyncWrite + Unpin> Driver<'_, S> {
+    fn turn(&mut self, cx: &mut Context<'_>) -> Poll<Result<Turn, DriverError>> {
+        self.moved = 0;
+        if self.connection.output().capacity() == 0 {
+            *self.connection.output() = OUTPUT.take();
         }
-    }
-}
-
-impl<C, S, Q> Future for Driver<C, S, Q>
-where
-    C: Closable,
-    S: AsyncWrite + Unpin,
-    Q: Future<Output = ()>,
-{
-    type Output = Result<(), io::Error>;
-
-    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        TurnClock::on_turn();
-        let me = self.get_mut();
-        if let Some(giving_way) = &mut me.giving_way {
-            ready!(giving_way.as_mut().poll(cx));
-            me.giving_way = None;
-        }
-        if let Some(closing) = &mut me.closing
-            && closing.as_mut().poll(cx).is_ready()
-        {
-            me.closing = None;
-            me.connection.as_mut().close();
-        }
-        if let State::Serving = me.state
-            && let Poll::Ready(result) = me.connection.as_mut().poll(cx)
-        {
-            me.state = State::Draining(result.err());
-        }
-        if me.pump.is_turn_long() {
-            me.giving_way = Some(Box::pin(give_way()));
-        }
-        match &mut me.state {
-            State::Serving => match me.pump.poll(cx) {
-                Poll::Ready(Err(error)) => Poll::Ready(Err(error)),
-                Poll::Ready(Ok(())) | Poll::Pending => Poll::Pending,
-            },
-            State::Draining(error) => {
-                let drained = ready!(me.pump.poll_shutdown(cx));
-                Poll::Ready(error.take().map_or(drained, |error| Err(io::Error::other(error))))
+        let mut can_send = self.send(cx)?.is_ready();
+        let is_backed_up = UNSENT_BYTES_MAX <= self.connection.output().len();
+        let has_left = !is_backed_up && self.receive(cx)?;
+        self.check_silence(cx)?;
+        self.calls.take_woken();
+        let read = std::mem::take(&mut self.moved);
+        loop {
+            let has_more = self.calls.run(&mut self.connection, can_send);
+            can_send = can_send && self.send(cx)?.is_ready();
+            if !has_more || TURN_BYTES_MAX <= self.moved {
+                break;
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
-
-    use super::*;
-    use crate::coalesce::{Coalesce, coalesce};
-
-    /// Writes a text at the first poll, and ends when it is closed.
-    struct Talkative {
-        written: Coalesce<DuplexStream>,
-        text: Vec<u8>,
-        is_closed: bool,
-    }
-
-    impl Future for Talkative {
-        type Output = Result<(), hyper::Error>;
-
-        fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-            let me = &mut *self;
-            while !me.text.is_empty() {
-                let len = ready!(Pin::new(&mut me.written).poll_write(cx, &me.text)).unwrap();
-                me.text.drain(..len);
+        self.check_patience(cx);
+        if can_send {
+            let output = std::mem::take(self.connection.output());
+            if output.capacity() <= TURN_BYTES_MAX {
+                OUTPUT.set(output);
             }
-            if me.is_closed { Poll::Ready(Ok(())) } else { Poll::Pending }
         }
-    }
-
-    impl Closable for Talkative {
-        fn close(mut self: Pin<&mut Self>) {
-            self.text.extend(b"goodbye");
-            self.is_closed = true;
+        if has_left || (can_send && self.connection.is_closed() && self.calls.are_answered()) {
+            return Poll::Ready(Ok(Turn::Last));
         }
-    }
-
-    #[tokio::test]
-    async fn all_that_was_written_arrives_before_the_end() {
-        let (near, mut far) = tokio::io::duplex(16);
-        let (written, pump) = coalesce(near);
-        let text = vec![b'x'; 100_000];
-        let connection = Talkative { written, text: text.clone(), is_closed: false };
-        let driver = tokio::spawn(Driver::new(connection, pump, std::future::ready(())));
-        let mut read = Vec::new();
-        far.read_to_end(&mut read).await.unwrap();
-        assert!(read == [&text[..], b"goodbye"].concat(), "{} bytes were read", read.len());
-        driver.await.unwrap().unwrap();
-    }
-
-    #[tokio::test]
-    async fn connection_that_cannot_be_written_to_ends() {
-        let (near, far) = tokio::io::duplex(16);
-        let (written, pump) = coalesce(near);
-        let connection = Talkative { written, text: vec![b'x'; 100], is_closed: false };
-        let driver = Driver::new(connection, pump, std::future::pending());
-        drop(far);
-        assert_eq!(driver.await.unwrap_err().kind(), io::ErrorKind::BrokenPipe);
-    }
-
-    #[tokio::test]
-    async fn nothing_of_a_turn_is_sent_before_its_end() {
-        let (near, mut far) = tokio::io::duplex(1 << 20);
-        let (mut written, pump) = coalesce(near);
-        for _ in 0..3 {
-            written.write_all(b"part ").await.unwrap();
-            written.flush().await.unwrap();
+        if LONG_TURN_BYTES <= read.max(self.moved) {
+            return Poll::Ready(Ok(Turn::Long));
         }
-        let mut buffer = [0; 100];
-        let early = tokio::time::timeout(std::time::Duration::ZERO, far.read(&mut buffer)).await;
-        early.unwrap_err();
-        std::future::poll_fn(|cx| pump.poll(cx)).await.unwrap();
-        assert_eq!(far.read(&mut buffer).await.unwrap(), 15);
+        self.calls.wait(cx);
+        Poll::Pending
+    }
+
+    /// Reads and handles what has arrived. Returns whether the client has disconnected.
+    fn receive(&mut self, cx: &mut Context<'_>) -> Result<bool, DriverError> {
+        let mut input = INPUT.take();
+        input.resize(FRAME_BYTES_MAX + LONG_TURN_BYTES, 0);
+        let has_left = self.receive_in(&mut input, cx);
+        INPUT.set(input);
+        has_left
+    }
+
+    fn receive_in(&mut self, input: &mut [u8], cx: &mut Context<'_>) -> Result<bool, DriverError> {
+        let (mut buffer, mut has_left) = (ReadBuf::new(&mut input[FRAME_BYTES_MAX..]), false);
+        while !has_left && buffer.remaining() != 0 {
+            let before = buffer.remaining();
+            match Pin::new(&mut self.stream).poll_read(cx, &mut buffer) {
+                Poll::Pending => break,
+                // Few clients end TLS before they disconnect.
+                Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {}
+                Poll::Ready(result) => result?,
+            }
+            has_left = buffer.remaining() == before;
+        }
+        let len = buffer.filled().len();
+        if len == 0 {
+            return Ok(has_left);
+        }
+        let now = Instant::now();
+        self.connection.on_time(now - self.heard_at);
+        (self.heard_at, self.is_pinged, self.moved) = (now, false, self.moved + len);
+        let start = FRAME_BYTES_MAX - self.partial.len();
+        input[start..FRAME_BYTES_MAX].copy_from_slice(&self.partial);
+        let mut rest = &input[start..FRAME_BYTES_MAX + len];
+        let was_opened = self.connection.is_opened();
+        while let Some(event) = self.connection.receive(&mut rest)? {
+            self.calls.on_event(&mut self.connection, event);
+        }
+        self.partial = rest.to_vec();
+        if !was_opened && self.connection.is_opened() {
+            self.silence = self.options.keepalive_interval.map(|it| Box::pin(sleep(it)));
+        }
+        Ok(has_left)
+    }
+
+    /// Sends the output. Ready when nothing is left.
+    fn send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let output = self.connection.output();
+        while !output.is_empty() {
+            let len = ready!(Pin::new(&mut self.stream).poll_write(cx, output))?;
+            if len == 0 {
+                return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
+            }
+            output.drain(..len);
+            (self.moved, self.is_unflushed) = (self.moved + len, true);
+        }
+        if self.is_unflushed {
+            ready!(Pin::new(&mut self.stream).poll_flush(cx))?;
+            self.is_unflushed = false;
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    /// Pings a client that has been silent for long, and fails if it stays so.
+    fn check_silence(&mut self, cx: &mut Context<'_>) -> Result<(), DriverError> {
+        while let Some(timer) = &mut self.silence
+            && timer.as_mut().poll(cx).is_ready()
+        {
+            let interval = self.options.keepalive_interval.filter(|_| self.connection.is_opened());
+            let interval = interval.filter(|_| !self.is_pinged).ok_or(DriverError::Silent)?;
+            let mut wait = interval.saturating_sub(self.heard_at.elapsed());
+            if wait.is_zero() {
+                self.connection.ping();
+                (self.is_pinged, wait) = (true, self.options.keepalive_timeout);
+            }
+            timer.set(sleep(wait));
+        }
+        Ok(())
+    }
+
+    /// Limits the time for which the calls wait for the ends of requests.
+    fn check_patience(&mut self, cx: &mut Context<'_>) {
+        if self.patience.is_none() && self.calls.waits_for_requests() {
+            self.patience = Some(Box::pin(sleep(REQUEST_PATIENCE)));
+        }
+        if self.patience.take_if(|timer| timer.as_mut().poll(cx).is_ready()).is_some() {
+            self.calls.stop_waiting(&mut self.connection);
+            cx.waker().wake_by_ref();
+        }
     }
 }

@@ -6,7 +6,7 @@ use std::task::{Context, Poll, ready};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use flate2::bufread::MultiGzDecoder;
-use http::HeaderMap;
+use http::{HeaderMap, HeaderName};
 use http_body::{Body, Frame};
 use tonic::Status;
 
@@ -15,12 +15,17 @@ use crate::memory::Charge;
 use crate::oversize::too_large;
 use crate::request::{HEAD_BYTES, RequestBody, message_len, take_held};
 
-const ENCODING: &str = "grpc-encoding";
+static ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
+
+/// Returns whether a call names any compression.
+pub(crate) fn may_be_compressed(headers: &HeaderMap) -> bool {
+    headers.get(&ENCODING).is_some_and(|name| name != "identity")
+}
 
 /// Returns whether a call's messages may be compressed with gzip, and removes the header that says
 /// so.
 pub(crate) fn take_encoding(headers: &mut HeaderMap) -> bool {
-    headers.get(ENCODING).is_some_and(|name| name == "gzip") && headers.remove(ENCODING).is_some()
+    headers.get(&ENCODING).is_some_and(|name| name == "gzip") && headers.remove(&ENCODING).is_some()
 }
 
 type Expansion = Pin<Box<dyn Future<Output = Result<Bytes, Status>> + Send>>;

@@ -17,14 +17,14 @@
 //! - A connection belongs to one shard until it ends, and all work for it runs on that shard's
 //!   thread ([`Shards`]).
 //! - A turn is one poll of a connection's task. All responses that become ready in one turn are
-//!   sent with one system call (`coalesce`, `driver`).
+//!   sent with one system call (`driver`).
 //! - A large response is encoded while its client reads it (`piecewise`), and no connection sends
 //!   more than a few hundred kilobytes in one turn. After a long turn it gives way to all others.
 //! - The memory of calls is limited for each connection and for all (`memory`). Long requests are
 //!   read a few at a time (`request`), and one that stalls is ended (`arrival`).
-//! - What etcd's libraries forgive is forgiven here too (`authority`, `gzip`).
-//! - A call is polled at once, in the turn that read it. It becomes a task only if it must wait
-//!   (`executor`).
+//! - What etcd's libraries forgive is forgiven here too (`gzip`).
+//! - The calls of a connection run in its task, and begin in the turn that read them (`calls`).
+//!   The most frequent ones are answered without tonic (`unary`).
 //!
 //! The crate knows nothing about keys. It also has the client side of a connection to a member
 //! ([`channel`]), for commands and for following another cluster.
@@ -39,7 +39,7 @@
 //!
 //! # Decisions
 //!
-//! - **hyper's connection, not tonic's server.** The services that tonic generates are used
+//! - **The crate `http2`, not tonic's server.** The services that tonic generates are used
 //!   unchanged. The work of tonic's server around them is done here, because each of its layers
 //!   costs one or two allocations per call.
 //! - **[`Routes`] instead of tonic's.** tonic's go through a router for web pages, which adds four
@@ -48,27 +48,21 @@
 //!
 //! # Left out
 //!
-//! - *Refusing clients that ping too often.* hyper answers pings before this code sees them. Each
-//!   ping costs the client as much as the server.
-//! - *Our own HTTP/2 implementation for unary calls.* It would save about half of the remaining
-//!   time per call, but needs thousands of lines that parse untrusted input.
+//! *Refusing clients that ping more often than etcd allows.* Only floods of pings are refused.
 //!
 //! References: RFC 9113 (HTTP/2), gRPC over HTTP/2, and `embed/serve.go` of etcd 3.7 for the
 //! protocols that share an address.
 
 pub mod addresses;
 mod arrival;
-mod authority;
+mod calls;
 pub mod channel;
-mod clock;
-mod coalesce;
 mod connection;
 mod counters;
 pub mod descriptors;
 mod dispatch;
 mod driver;
 pub mod elsewhere;
-mod executor;
 pub mod expiring;
 pub mod fuzz;
 mod gateway;
@@ -93,6 +87,7 @@ pub mod spans;
 mod tcp;
 #[cfg(test)]
 mod tests;
+mod unary;
 
 pub use counters::ClientMetrics;
 pub use gateway::Gateway;
@@ -108,3 +103,4 @@ pub use routes::Routes;
 pub use server::{Bound, Plan, Server, Shutdown, serve};
 pub use shards::{ShardId, Shards};
 pub use tcp::{Sharing, canonical, listen, resolve};
+pub use unary::{Reply, UnaryRequest};

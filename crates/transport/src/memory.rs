@@ -201,6 +201,12 @@ impl Charge {
         Ok(())
     }
 
+    /// Moves all that is counted to a new charge.
+    pub(crate) fn take(&mut self) -> Charge {
+        let (account, bytes) = (Arc::clone(&self.account), std::mem::take(&mut self.bytes));
+        Charge { account, bytes, is_answer: self.is_answer }
+    }
+
     pub(crate) fn account(&self) -> &Arc<Account> {
         &self.account
     }
@@ -213,6 +219,9 @@ impl Charge {
 
 impl Drop for Charge {
     fn drop(&mut self) {
+        if self.bytes == 0 {
+            return;
+        }
         let mut state = self.account.state.lock();
         let held = state.held - self.bytes;
         self.account.hold(&mut state, held);

@@ -58,6 +58,11 @@ impl Piecewise {
         response
     }
 
+    /// Returns the body of a response with this message.
+    pub(crate) fn into_body(self) -> tonic::body::Body {
+        tonic::body::Body::new(PiecewiseBody { left: self.len, message: self, state: State::Head })
+    }
+
     fn poll_piece(&self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
         self.pieces.poll_next(cx, |pieces, cx| pieces.as_mut().poll_next(cx))
     }
@@ -81,9 +86,7 @@ impl Encode for Piecewise {
 pub(crate) fn unwrap(mut response: Response<tonic::body::Body>) -> Response<tonic::body::Body> {
     match response.extensions_mut().remove::<Piecewise>() {
         None => response,
-        Some(message) => response.map(|_| {
-            tonic::body::Body::new(PiecewiseBody { left: message.len, message, state: State::Head })
-        }),
+        Some(message) => response.map(|_| message.into_body()),
     }
 }
 

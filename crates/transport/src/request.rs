@@ -20,7 +20,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use etcd_api::Refusal;
 use http_body::{Body, Frame, SizeHint};
-use hyper::body::Incoming;
 use tokio::time::{Sleep, sleep};
 use tonic::Status;
 
@@ -29,7 +28,7 @@ use crate::memory::{Account, Charge};
 use crate::queue::Turn;
 
 /// Maximum length of a message that is counted as part of its call, in bytes.
-const TINY_BYTES_MAX: usize = 2 * 1024;
+pub(crate) const TINY_BYTES_MAX: usize = 2 * 1024;
 
 /// Maximum length of messages that need no turn, in bytes.
 const SMALL_BYTES_MAX: usize = 32 * 1024;
@@ -73,7 +72,7 @@ pub struct RequestBody {
 /// Where the messages of a request come from.
 pub(crate) enum MessageSource {
     /// The client.
-    Client(Incoming),
+    Client(tonic::body::Body),
     /// Code that has made them from what the client sent, and that notices if the client stalls.
     Converted(tonic::body::Body),
 }
@@ -218,17 +217,6 @@ impl Framing {
     }
 }
 
-impl MessageSource {
-    fn poll_frame(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        match self {
-            MessageSource::Client(body) => {
-                Pin::new(body).poll_frame(cx).map_err(|error| Status::from_error(Box::new(error)))
-            }
-            MessageSource::Converted(body) => Pin::new(body).poll_frame(cx),
-        }
-    }
-}
-
 /// Returns the length of the message that begins with these bytes. `None` if there are too few.
 pub(crate) fn message_len(bytes: &[u8]) -> Option<usize> {
     let (_, len) = bytes.get(..HEAD_BYTES)?.split_first()?;
@@ -254,7 +242,8 @@ impl Body for RequestBody {
                 me.hold_if_complete();
                 return Poll::Ready(Some(Ok(Frame::data(data))));
             }
-            let Poll::Ready(frame) = me.body.poll_frame(cx) else {
+            let (MessageSource::Client(body) | MessageSource::Converted(body)) = &mut me.body;
+            let Poll::Ready(frame) = Pin::new(body).poll_frame(cx) else {
                 return me.poll_stalled(cx).map(|status| Some(Err(status)));
             };
             let Some(frame) = frame.transpose()? else { return Poll::Ready(None) };
@@ -270,12 +259,9 @@ impl Body for RequestBody {
     }
 
     fn is_end_stream(&self) -> bool {
+        let (MessageSource::Client(body) | MessageSource::Converted(body)) = &self.body;
         let waits = self.reading.as_ref().is_some_and(|reading| reading.waiting.is_some());
-        !waits
-            && match &self.body {
-                MessageSource::Client(body) => body.is_end_stream(),
-                MessageSource::Converted(body) => body.is_end_stream(),
-            }
+        !waits && body.is_end_stream()
     }
 
     fn size_hint(&self) -> SizeHint {

@@ -1,6 +1,7 @@
 //! Routes gRPC calls to services by name.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 
 use http::{Request, Response};
 use tonic::Status;
@@ -10,6 +11,7 @@ use tonic::server::NamedService;
 use tower_service::Service;
 
 use crate::request::RequestBody;
+use crate::unary::{Reply, UnaryCall, UnaryId, UnaryRequest};
 
 /// The pending response of a service.
 pub(crate) type Call = BoxFuture<Response<Body>, Infallible>;
@@ -18,7 +20,11 @@ pub(crate) type Call = BoxFuture<Response<Body>, Infallible>;
 #[derive(Default)]
 pub struct Routes {
     services: Vec<(&'static str, Box<dyn Answers>)>,
+    /// Methods by path.
+    unary: Vec<(&'static str, UnaryMethod)>,
 }
+
+type UnaryMethod = Box<dyn Fn(UnaryRequest) -> UnaryCall + Send + Sync>;
 
 /// A service of any type.
 trait Answers: Send + Sync {
@@ -68,6 +74,32 @@ impl Routes {
         assert!(self.find(name).is_none(), "service {name} was added twice");
         self.services.push((name, Box::new(service)));
         self
+    }
+
+    /// Adds a faster form of the unary method at `path`, which must answer like that of its service.
+    #[must_use]
+    pub fn add_unary<S, F>(
+        mut self,
+        path: &'static str,
+        service: &Arc<S>,
+        method: impl Fn(Arc<S>, UnaryRequest) -> F + Send + Sync + 'static,
+    ) -> Routes
+    where
+        S: Send + Sync + 'static,
+        F: Future<Output = Result<Reply, Status>> + Send + 'static,
+    {
+        let service = Arc::clone(service);
+        let call = move |request| Box::pin(method(Arc::clone(&service), request)) as UnaryCall;
+        self.unary.push((path, Box::new(call)));
+        self
+    }
+
+    pub(crate) fn find_unary(&self, path: &str) -> Option<UnaryId> {
+        self.unary.iter().position(|(known, _)| *known == path).map(UnaryId)
+    }
+
+    pub(crate) fn call_unary(&self, UnaryId(at): UnaryId, request: UnaryRequest) -> UnaryCall {
+        self.unary[at].1(request)
     }
 
     fn find(&self, name: &str) -> Option<&dyn Answers> {

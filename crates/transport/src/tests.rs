@@ -7,6 +7,7 @@ mod limits;
 mod listening;
 mod security;
 mod spans;
+mod unary;
 mod waiting;
 
 use etcd_api::etcdserverpb::RangeRequest;

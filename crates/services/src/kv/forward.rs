@@ -6,13 +6,12 @@ use etcd_api::{Encoded, etcdserverpb as api};
 use follow::{Mirror, Repeat, Upstream};
 use prost::Message;
 use tonic::Status;
-
-use crate::answer::Answer;
+use transport::Reply;
 
 pub(super) async fn put(
     mirror: &Mirror,
     request: &api::PutRequest,
-) -> Result<Option<Answer>, Status> {
+) -> Result<Option<Reply>, Status> {
     let call = |source: Upstream| {
         let request = request.clone();
         async move { source.kv().put(request).await }
@@ -23,7 +22,7 @@ pub(super) async fn put(
 pub(super) async fn delete_range(
     mirror: &Mirror,
     request: &api::DeleteRangeRequest,
-) -> Result<Option<Answer>, Status> {
+) -> Result<Option<Reply>, Status> {
     let call = |source: Upstream| {
         let request = request.clone();
         async move { source.kv().delete_range(request).await }
@@ -31,7 +30,7 @@ pub(super) async fn delete_range(
     Ok(mirror.forward(Repeat::Never, call).await?.map(whole))
 }
 
-pub(super) async fn txn(mirror: &Mirror, request: &Bytes) -> Result<Option<Answer>, Status> {
+pub(super) async fn txn(mirror: &Mirror, request: &Bytes) -> Result<Option<Reply>, Status> {
     let request = api::TxnRequest::decode(request.clone())
         .map_err(|error| Status::invalid_argument(format!("malformed transaction: {error}")))?;
     let call = |source: Upstream| {
@@ -52,6 +51,6 @@ pub(super) async fn compact(
     Ok(mirror.forward(Repeat::Never, call).await?.map(Encoded::of))
 }
 
-fn whole(answer: impl Message + 'static) -> Answer {
-    Answer::Whole(Encoded::of(answer))
+fn whole(answer: impl Message + 'static) -> Reply {
+    Reply::Whole(Encoded::of(answer))
 }

@@ -8,16 +8,19 @@ use mvcc::{RecentViews, View};
 use replica::Published;
 use store::Range;
 use tonic::{Request, Status};
+use transport::Reply;
 
 use super::fetch::Fetch;
 use super::pages::{self, Pages, Parts};
+use super::unary::Origin;
 use super::{Consistency, KvService};
 use crate::admission::{Learner, UntilLeaderLost};
 use crate::answer::{
-    self, Ahead, Answer, Long, VERSIONS_AT_ONCE, WHOLE_BYTES_MAX, check_sorting, is_in_key_order,
-    outgrown, past_revision, range_effort, range_reuse, sorts_cold,
+    self, Ahead, Long, VERSIONS_AT_ONCE, WHOLE_BYTES_MAX, check_sorting, is_in_key_order, outgrown,
+    past_revision, range_effort, range_reuse, sorts_cold,
 };
 use crate::authentication::Sender;
+use crate::call::Metadata;
 use crate::convert::{self, Header, KeyForm, Loaded, RangeAnswer, fields_len};
 
 /// The stream of responses of `RangeStream`.
@@ -42,13 +45,17 @@ impl KvService {
         }
     }
 
-    pub(super) async fn read(&self, request: Request<api::RangeRequest>) -> Result<Answer, Status> {
-        let sender = Sender::of(&request);
-        let (published, request) = self.admit_range(request).await?;
+    pub(super) async fn read(
+        &self,
+        Origin { sender, metadata }: &Origin<impl Metadata>,
+        request: api::RangeRequest,
+    ) -> Result<Reply, Status> {
+        let learner = if request.serializable { Learner::Serves } else { Learner::Refuses };
+        let published = self.admission.admit(metadata, learner).await?;
         let consistency = Consistency::of(request.serializable);
         let range = convert::range(request)?;
         let published = self.state(published, consistency).await?;
-        self.admission.check_read(&published, &sender, &range.key, &range.range_end)?;
+        self.admission.check_read(&published, sender, &range.key, &range.range_end)?;
         let view = &published.view;
         let recent = self.recent(view, &range);
         let answer = if is_slow(view, recent.as_ref(), &range) {
@@ -60,7 +67,7 @@ impl KvService {
             drop(published);
             let is_short = answer.encoded_len() <= WHOLE_BYTES_MAX;
             match if is_short { Loaded::check(answer) } else { Err(answer) } {
-                Ok(loaded) => Answer::Whole(Encoded::new(loaded)),
+                Ok(loaded) => Reply::Whole(Encoded::new(loaded)),
                 Err(answer) => {
                     let handle = self.admission.handle();
                     Box::pin(answer::of_parts(handle, answer.into(), range_reuse(&range))).await?
@@ -69,16 +76,6 @@ impl KvService {
         };
         self.metrics.member.mvcc.ranges.increment();
         Ok(answer)
-    }
-
-    async fn admit_range(
-        &self,
-        request: Request<api::RangeRequest>,
-    ) -> Result<(Arc<Published>, api::RangeRequest), Status> {
-        let is_served = request.get_ref().serializable;
-        let learner = if is_served { Learner::Serves } else { Learner::Refuses };
-        let published = self.admission.admit(request.metadata(), learner).await?;
-        Ok((published, request.into_inner()))
     }
 
     /// Returns the remembered views for the revision of a range if it is in the past. They make
@@ -100,7 +97,7 @@ impl KvService {
         published: Arc<Published>,
         recent: Option<RecentViews>,
         range: Range,
-    ) -> Result<Answer, Status> {
+    ) -> Result<Reply, Status> {
         let (is_past, header) = (recent.is_some(), self.admission.header(&published));
         let view = published.view.clone();
         let work = move || prepare(view, recent.as_ref(), range, header);

@@ -33,6 +33,11 @@ pub(crate) enum Content {
 }
 
 impl AnswerBody {
+    /// Wraps the body of a gRPC call.
+    pub(crate) fn of_call(body: tonic::body::Body, call: Option<Charge>) -> AnswerBody {
+        AnswerBody::new(Content::Call(body), call)
+    }
+
     pub(super) fn new(content: Content, call: Option<Charge>) -> AnswerBody {
         let mut body = AnswerBody { content, call, whole: None };
         let len = body.size_hint().exact().and_then(|len| usize::try_from(len).ok());

@@ -17,7 +17,6 @@ use http::header::{
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
-use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
@@ -49,7 +48,7 @@ impl Gateway {
     /// Answers a request for a WebSocket. Also returns its session, unless it is refused.
     pub(crate) fn upgrade(
         self,
-        mut request: Request<Incoming>,
+        mut request: Request<Body>,
         account: Arc<Account>,
         call: impl FnOnce(Request<Body>) -> Pending + Send + 'static,
     ) -> (Response<Body>, Option<Session>) {

@@ -34,8 +34,8 @@ use crate::pages::Pages;
 use crate::pages::tests::Fake;
 use crate::spans::Spans;
 use crate::{
-    Address, Listen, Options, Peer, Piecewise, Plan, Routes, Security, Server, Serves, ShardId,
-    Shards, Sharing, bind, serve,
+    Address, Listen, Options, Peer, Piecewise, Plan, Reply, Routes, Security, Server, Serves,
+    ShardId, Shards, Sharing, bind, serve,
 };
 
 /// The largest request that the stub accepts, in bytes.
@@ -111,17 +111,9 @@ impl Stub {
 /// The stub on one shard.
 struct OnShard(Arc<Stub>, ShardId);
 
-#[tonic::async_trait]
-impl Kv for OnShard {
-    type RangeStreamStream = ReceiverStream<Result<Encoded, Status>>;
-
+impl OnShard {
     /// Returns the key. Some keys have a special meaning.
-    async fn range(
-        &self,
-        request: tonic::Request<RangeRequest>,
-    ) -> Result<Response<Encoded>, Status> {
-        let peer = request.extensions().get::<Arc<Peer>>().cloned().expect("every call has a peer");
-        let request = request.into_inner();
+    async fn read(&self, peer: &Peer, request: RangeRequest) -> Result<Reply, Status> {
         let value: Bytes = match &request.key[..] {
             b"who" => match &peer.identity {
                 Some(identity) => identity.to_string().into(),
@@ -137,14 +129,27 @@ impl Kv for OnShard {
             }
             b"pieces" => {
                 let pieces_len = usize::try_from(request.limit).unwrap();
-                return Ok(self.0.in_pieces(pieces_len).into_response());
+                return Ok(Reply::InPieces(self.0.in_pieces(pieces_len)));
             }
             b"large" => (0..usize::try_from(request.limit).unwrap()).map(byte_at).collect(),
             _ => Bytes::new(),
         };
         let kv = KeyValue { key: request.key, value, ..KeyValue::default() };
         let answer = RangeResponse { header: None, kvs: vec![kv], more: false, count: 1 };
-        Ok(Response::new(Encoded::of(answer)))
+        Ok(Reply::Whole(Encoded::of(answer)))
+    }
+}
+
+#[tonic::async_trait]
+impl Kv for OnShard {
+    type RangeStreamStream = ReceiverStream<Result<Encoded, Status>>;
+
+    async fn range(
+        &self,
+        request: tonic::Request<RangeRequest>,
+    ) -> Result<Response<Encoded>, Status> {
+        let peer = request.extensions().get::<Arc<Peer>>().cloned().expect("every call has a peer");
+        self.read(&peer, request.into_inner()).await.map(Reply::into_response)
     }
 
     async fn put(&self, _: tonic::Request<PutRequest>) -> Result<Response<Encoded>, Status> {
@@ -240,7 +245,11 @@ impl Harness {
         let shards = Arc::new(shards.unwrap_or_else(Shards::here));
         let routes = |id| {
             let kv = KvServer::new(OnShard(Arc::clone(&stub), id));
-            Routes::new().add_service(kv.max_decoding_message_size(REQUEST_BYTES_MAX))
+            let routes = Routes::new().add_service(kv.max_decoding_message_size(REQUEST_BYTES_MAX));
+            let shard = Arc::new(OnShard(Arc::clone(&stub), id));
+            routes.add_unary("/etcdserverpb.KV/Range", &shard, |shard, request| async move {
+                shard.read(&request.peer, RangeRequest::decode(request.message).unwrap()).await
+            })
         };
         let pages = Arc::new(Pages::new(Arc::new(Fake::default()), Duration::from_secs(5)));
         let metrics = Arc::<ClientMetrics>::default();

@@ -61,6 +61,7 @@ const TEST_TOOLS: &[Need] = &[
     Need::Tool("kubectl"),
     Need::Tool("helm"),
     Need::Tool("versitygw"),
+    Need::Tool("h2spec"),
     Need::Tool("gcs"),
     Need::Tool("crdcheck-1.30"),
     Need::GoClients,

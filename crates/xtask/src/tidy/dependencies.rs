@@ -64,10 +64,11 @@ const ALLOWED: &[Allowed] = &[
     Allowed { name: "etcd-api", workspace: &[], outside: Outside::Any },
     Allowed { name: "metrics", workspace: &[], outside: Outside::Blocking },
     Allowed { name: "settings", workspace: &[], outside: Outside::Blocking },
+    Allowed { name: "http2", workspace: &[], outside: Outside::Blocking },
     Allowed { name: "tls", workspace: &["settings"], outside: Outside::Any },
     Allowed {
         name: "transport",
-        workspace: &["etcd-api", "metrics", "settings", "tls"],
+        workspace: &["etcd-api", "http2", "metrics", "settings", "tls"],
         outside: Outside::Any,
     },
     Allowed {
@@ -205,6 +206,7 @@ const ALLOWED: &[Allowed] = &[
     Allowed {
         name: "fuzz",
         workspace: &[
+            "http2",
             "member",
             "settings",
             "tls",

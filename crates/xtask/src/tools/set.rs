@@ -249,6 +249,14 @@ pub(super) const SETS: &[Set] = &[
         ..PLAIN
     },
     Set {
+        name: "h2spec",
+        version: "2.2.1+incompatible",
+        modules: &["github.com/summerwind/h2spec"],
+        makes: Makes::Helper,
+        tools: &[tool("h2spec", "github.com/summerwind/h2spec/cmd/h2spec", "H2SPEC_BIN", 15)],
+        ..PLAIN
+    },
+    Set {
         name: "nfpm",
         version: "2.48.0",
         modules: &["github.com/goreleaser/nfpm/v2"],

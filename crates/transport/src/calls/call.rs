@@ -1,0 +1,188 @@
+//! One request of an HTTP/2 connection, from its head to the end of its response.
+//!
+//! ```text
+//!  Arriving ─► Unary ─► the response fits into the output
+//!     │          └───────────┐
+//!     ▼                      ▼
+//!  Answering ───────────► Sending ─► Draining
+//! ```
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+
+use bytes::Bytes;
+use etcd_api::Encode;
+use http::{Method, Response};
+use http2::{Connection, Head, StreamId};
+use tonic::Status;
+
+use super::inflow::{Inflow, inflow};
+use super::outflow::{Outflow, Progress, has_room};
+use super::ready::CallWaker;
+use crate::dispatch::{Answer, AnswerBody, Dispatch, is_grpc};
+use crate::memory::Charge;
+use crate::request::{HEAD_BYTES, TINY_BYTES_MAX, message_len};
+use crate::unary::{self, Reply, UnaryCall, UnaryId};
+
+/// A request and its response.
+pub(super) struct Call {
+    pub(super) waker: Arc<CallWaker>,
+    head: Arc<Head>,
+    state: State,
+    /// The body of the request, unless it is a unary call.
+    inflow: Option<Inflow>,
+}
+
+enum State {
+    /// A unary call whose request may still turn out to be one short message.
+    Arriving {
+        method: UnaryId,
+        charge: Charge,
+        message: Option<Bytes>,
+    },
+    /// A unary call that runs. Only a call that is being polled has no memory.
+    Unary(UnaryCall, Option<Charge>),
+    /// Any other request that waits for its response.
+    Answering(Box<Answer>),
+    Sending(Box<Outflow>),
+    /// The response is complete, and the request is not.
+    Draining {
+        _charge: Charge,
+    },
+}
+
+impl Call {
+    pub(super) fn new(dispatch: &Dispatch, head: Arc<Head>, waker: Arc<CallWaker>) -> Call {
+        match dispatch.unary(&head) {
+            Some((method, charge)) => {
+                let state = State::Arriving { method, charge, message: None };
+                Call { waker, head, state, inflow: None }
+            }
+            None => {
+                let (state, inflow) = answering(dispatch, &head, &waker);
+                Call { waker, head, state, inflow: Some(inflow) }
+            }
+        }
+    }
+
+    pub(super) fn is_arriving(&self) -> bool {
+        matches!(self.state, State::Arriving { .. })
+    }
+
+    pub(super) fn is_draining(&self) -> bool {
+        matches!(self.state, State::Draining { .. })
+    }
+
+    /// Takes a part of the request. Returns how many bytes to release.
+    pub(super) fn on_data(&mut self, dispatch: &Dispatch, bytes: &[u8], is_end: bool) -> usize {
+        let State::Arriving { method, charge, message } = &mut self.state else {
+            return self.inflow.as_ref().map_or(0, |inflow| inflow.push(bytes, is_end));
+        };
+        let is_whole = message.is_none()
+            && bytes.first() == Some(&0)
+            && message_len(bytes).is_some_and(|len| HEAD_BYTES + len == bytes.len())
+            && (bytes.len() <= TINY_BYTES_MAX || charge.grow(bytes.len()).is_ok());
+        if is_whole {
+            *message = Some(Bytes::copy_from_slice(&bytes[HEAD_BYTES..]));
+        }
+        if !is_whole && (message.is_none() || !bytes.is_empty()) {
+            let released = self.leave_to_service(dispatch);
+            return released + self.on_data(dispatch, bytes, is_end);
+        }
+        if let Some(message) = message.take_if(|_| is_end) {
+            let call = dispatch.call_unary(*method, Arc::clone(&self.head), message);
+            self.state = State::Unary(call, Some(charge.take()));
+        }
+        // The bytes are released when the stream closes.
+        0
+    }
+
+    /// Lets the service read the request itself, if it is still arriving. Returns how many bytes to
+    /// release.
+    pub(super) fn leave_to_service(&mut self, dispatch: &Dispatch) -> usize {
+        let State::Arriving { message, .. } = &mut self.state else { return 0 };
+        let framed = message.take().map(|message| unary::framed(&etcd_api::Encoded::from(message)));
+        let (state, inflow) = answering(dispatch, &self.head, &self.waker);
+        let released = inflow.push(&framed.unwrap_or_default(), false);
+        (self.state, self.inflow) = (state, Some(inflow));
+        released
+    }
+
+    /// Waits for the rest of a request that is answered, because clients of plain HTTP may take a
+    /// reset for a failure. Returns false if the stream must be reset at once.
+    pub(super) fn drain(&mut self, dispatch: &Dispatch) -> bool {
+        let is_plain = !is_grpc(&self.head.headers);
+        let charge = dispatch.charge(&self.head.uri, &self.head.headers).ok().filter(|_| is_plain);
+        self.inflow = None;
+        charge.map(|_charge| self.state = State::Draining { _charge }).is_some()
+    }
+
+    /// Lets the call do what it can.
+    pub(super) fn poll(
+        &mut self,
+        connection: &mut Connection,
+        stream: StreamId,
+        waker: &Waker,
+    ) -> Progress {
+        let progress = self.advance(connection, stream, &mut Context::from_waker(waker));
+        if let Some(read @ 1..) = self.inflow.as_ref().map(Inflow::take_read) {
+            connection.release(stream, read);
+        }
+        progress
+    }
+
+    fn advance(
+        &mut self,
+        connection: &mut Connection,
+        stream: StreamId,
+        cx: &mut Context<'_>,
+    ) -> Progress {
+        let response = match &mut self.state {
+            State::Arriving { .. } | State::Draining { .. } => return Progress::Waiting,
+            State::Sending(outflow) => return outflow.poll(connection, stream, cx),
+            State::Unary(call, charge) => {
+                let Poll::Ready(result) = call.as_mut().poll(cx) else { return Progress::Waiting };
+                match send_at_once(connection, stream, result, charge.take()) {
+                    Some(response) => response,
+                    None => return Progress::Done,
+                }
+            }
+            State::Answering(answer) => match Pin::new(answer.as_mut()).poll(cx) {
+                Poll::Ready(Ok(response)) => response,
+                Poll::Pending => return Progress::Waiting,
+            },
+        };
+        let wants_body = self.head.method != Method::HEAD;
+        let Some(outflow) = Outflow::begin(connection, stream, response, wants_body) else {
+            return Progress::Done;
+        };
+        self.state = State::Sending(Box::new(outflow));
+        self.advance(connection, stream, cx)
+    }
+}
+
+/// Passes a request to its service or page.
+fn answering(dispatch: &Dispatch, head: &Head, waker: &Arc<CallWaker>) -> (State, Inflow) {
+    let (inflow, body) = inflow(Waker::from(Arc::clone(waker)));
+    let answer = dispatch.answer(head.request(tonic::body::Body::new(body)));
+    (State::Answering(Box::new(answer)), inflow)
+}
+
+/// Encodes the reply of a unary call straight into the output. Returns it as a response if that is
+/// not possible.
+fn send_at_once(
+    connection: &mut Connection,
+    stream: StreamId,
+    result: Result<Reply, Status>,
+    charge: Option<Charge>,
+) -> Option<Response<AnswerBody>> {
+    if let Ok(Reply::Whole(message)) = &result {
+        let len = message.encoded_len();
+        let write = |out: &mut Vec<u8>| unary::put_framed(message, len, out);
+        if has_room(connection) && connection.send_call(stream, HEAD_BYTES + len, write) {
+            return None;
+        }
+    }
+    Some(unary::response(result).map(|body| AnswerBody::of_call(body, charge)))
+}
