@@ -98,7 +98,7 @@ impl Active {
         Ok(Active { path, file, sectors: header.sectors, at, contents, is_ended: false })
     }
 
-    /// Continues in the last segment that was read, because there is no space for another one.
+    /// Continues in the last segment that was read, instead of beginning another one.
     ///
     /// First overwrites the data after the last complete unit, a torn write or a footer, with
     /// zeros, because next to a later unit it would look like damage. Then writes the last unit

@@ -118,9 +118,11 @@
 //! - **The last unit is written again after a restart**, into a new segment, before the log can be
 //!   used. If its sync had failed, the page cache would still show it, but the disk would not have
 //!   it (*Can Applications Recover from fsync Failures?*, ATC 2020). Everything before it was
-//!   synced earlier. Therefore every start begins a new segment. If there is no space for one, the
+//!   synced earlier. Therefore a start begins a new segment. If there is no space for one, the
 //!   same bytes are written to the same place again, and the log continues after them: a member
-//!   must be able to start on a full disk, so that clients can delete keys.
+//!   must be able to start on a full disk, so that clients can delete keys. The same is done if
+//!   six segments, the last among them, are less than half used, so that restarts cannot fill the
+//!   disk.
 //! - **Each commit begins in a new sector.** Otherwise a write could tear data that an earlier one
 //!   had made durable, and rule 2 would not hold. It costs 256 bytes for each commit on average.
 //! - **Entries are compressed within a batch, but not across batches.** They have consecutive

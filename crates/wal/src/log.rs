@@ -61,8 +61,8 @@ enum Health {
 impl Wal {
     /// Opens the log, or creates it, and returns its contents.
     ///
-    /// The last unit is written again, into a new segment, before this returns: it could be read,
-    /// but that does not prove that it is on the disk.
+    /// The last unit is written again, usually into a new segment, before this returns: it could be
+    /// read, but that does not prove that it is on the disk.
     pub fn open(disk: Arc<dyn Disk>, options: Options) -> Result<(Wal, Recovered), WalError> {
         disk.create_dir(&options.dir)?;
         disk.sync_dir(parent_of(&options.dir))?;
@@ -73,12 +73,18 @@ impl Wal {
             None => Replay::of_nothing(options.new_id),
         };
         let (mut spares, next_spare) = usable_spares(&disk, &options, &names, replayed.start)?;
-        let active = match take_spare(&disk, &options, &replayed, &mut spares, next_spare) {
-            Ok(spare) => begin_behind(&*disk, &options, spare, &replayed)?,
-            Err(error) if error.is_full() && !replayed.segments.is_empty() => {
-                Active::resume(&*disk, &replayed)?
+        let active = if replayed.has_room_to_use() {
+            // The last run may have named or removed a segment without a sync.
+            disk.sync_dir(&options.dir)?;
+            Active::resume(&*disk, &replayed)?
+        } else {
+            match take_spare(&disk, &options, &replayed, &mut spares, next_spare) {
+                Ok(spare) => begin_behind(&*disk, &options, spare, &replayed)?,
+                Err(error) if error.is_full() && !replayed.segments.is_empty() => {
+                    Active::resume(&*disk, &replayed)?
+                }
+                Err(error) => return Err(error),
             }
-            Err(error) => return Err(error),
         };
         let wal = Wal::continued(disk, options, lock, &replayed, active, spares, next_spare + 1);
         let Replay { outline, entries, start, .. } = replayed;

@@ -11,6 +11,9 @@ use crate::record::{self, Ending, Record};
 use crate::sector::Position;
 use crate::segment::{End, Flaw, Scan, Segment, Unit, number_of};
 
+/// The number of segments that may be less than half used before a start begins no further one.
+const SPARSE_SEGMENTS_MAX: usize = 6;
+
 /// The contents of a log that was opened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovered {
@@ -57,6 +60,8 @@ pub(crate) struct Contents {
 pub(crate) struct Summary {
     pub(crate) path: PathBuf,
     pub(crate) contents: Contents,
+    /// Whether less than half of the file is used.
+    is_sparse: bool,
 }
 
 /// The whole log, as it was read.
@@ -79,6 +84,15 @@ pub(crate) struct Replay {
     /// The payload of the last unit if it may be only in the page cache, and not on the disk;
     /// otherwise `None`.
     pub(crate) rewrite: Option<Vec<u8>>,
+}
+
+impl Replay {
+    /// Returns whether restarts have left so many mostly empty segments that the log should
+    /// continue in the last one.
+    pub(crate) fn has_room_to_use(&self) -> bool {
+        let sparse = self.segments.iter().filter(|segment| segment.is_sparse).count();
+        SPARSE_SEGMENTS_MAX <= sparse && self.segments.last().is_some_and(|last| last.is_sparse)
+    }
 }
 
 impl Contents {
@@ -143,7 +157,8 @@ pub(crate) fn replay(
                 contents = before;
             }
         }
-        summaries.push(Summary { path: segment.path.clone(), contents });
+        let is_sparse = scan.end.sector < segment.header.sectors / 2;
+        summaries.push(Summary { path: segment.path.clone(), contents, is_sparse });
         tail = Some((scan, ending));
     }
     let (scan, ending) = tail.expect("the last segment was read");

@@ -8,5 +8,6 @@ mod forged;
 mod format;
 mod full;
 mod model;
+mod restarts;
 mod threads;
 mod workload;

@@ -1,0 +1,89 @@
+//! A log that is opened again and again takes no more space, and loses nothing.
+
+use disk::{Call, Fault, SimDisk, Survivors};
+use raft::{Entry, Payload, Term};
+use wal::{Wal, WalError};
+
+use crate::workload::{Model, Op, Run, disk, open};
+
+/// Opens the log, checks it, and appends an entry, as a member does that elects itself.
+fn start(disk: &SimDisk, run: &mut Run, what: &str) -> Result<Wal, WalError> {
+    let (mut wal, recovered) = match open(disk) {
+        Err(error @ WalError::Corruption(_)) => panic!("{what}: {error}"),
+        other => other?,
+    };
+    run.check(&recovered, what);
+    *run = Run::of(Model::of(&recovered));
+    let index = run.newest().last().index.next();
+    // Two sectors, so that the write can be torn.
+    let entry = Entry { index, term: Term(1), payload: Payload::Command(vec![7; 600].into()) };
+    let op = Op::Write { installed: None, entries: vec![entry], hard_state: None, mark: None };
+    run.queue(&mut wal, &op)?;
+    run.commit(&mut wal)?;
+    Ok(wal)
+}
+
+#[test]
+fn restarts_of_an_idle_log_add_no_files() {
+    for is_closed in [false, true] {
+        let (disk, mut run) = (disk(1), Run::of(Model::default()));
+        drop(start(&disk, &mut run, "first start").unwrap());
+        for _ in 0..50 {
+            let (wal, recovered) = open(&disk).unwrap();
+            run.check(&recovered, "restart");
+            if is_closed {
+                wal.close().unwrap();
+            }
+        }
+        let is_segment =
+            |path: &&std::path::PathBuf| path.extension().is_some_and(|it| it == "wal");
+        assert_eq!(disk.paths().iter().filter(is_segment).count(), 6);
+    }
+}
+
+/// Plans one fault.
+type Plan = Box<dyn Fn(&SimDisk)>;
+
+/// Returns a fault for each call of a start.
+fn faults() -> Vec<Plan> {
+    let mut faults: Vec<Plan> = Vec::new();
+    for k in 1..80 {
+        faults.push(Box::new(move |disk| disk.cut_power_at(disk.calls() + k)));
+    }
+    for call in [Call::Write, Call::SyncData, Call::SyncDir] {
+        for nth in 1..5 {
+            faults.push(Box::new(move |disk| disk.plan(call, nth, Fault::Full)));
+        }
+    }
+    faults
+}
+
+#[test]
+fn faults_lose_nothing_while_starts_share_a_segment() {
+    let (old, mut old_run) = (disk(2), Run::of(Model::default()));
+    // Enough starts to use half of the sixth segment, and to begin the seventh.
+    for round in 0..16 {
+        for (number, plan) in faults().iter().enumerate() {
+            for survivors in Survivors::EACH {
+                let what = format!("start {round}, fault {number}, {survivors:?}");
+                let (disk, mut run) = (old.fork(), old_run.clone());
+                plan(&disk);
+                // Any call may fail here, also in the second start, which follows without a reboot.
+                for _ in 0..2 {
+                    drop(start(&disk, &mut run, &what));
+                }
+                disk.crash(survivors);
+                for _ in 0..2 {
+                    // The one planned fault may be still to come.
+                    let first = start(&disk, &mut run, &what);
+                    drop(first.or_else(|_| start(&disk, &mut run, &what)).unwrap());
+                    disk.crash(Survivors::None);
+                }
+            }
+        }
+        let wal = start(&old, &mut old_run, "no fault").unwrap();
+        if round % 2 == 0 {
+            wal.close().unwrap();
+        }
+    }
+}
