@@ -10,12 +10,13 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, symlink};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use disk::RealDisk;
 use replica::Replica;
 use settings::{Config, ConfigError, LogOutput};
 
 pub(crate) mod foreign;
+pub(crate) mod restoring;
 
 /// Beginning of the names of directories with old data, beside that of the member.
 pub(crate) const OLD: &str = "member.old-";
@@ -26,11 +27,11 @@ pub(crate) fn member_dir(data_dir: &Path) -> PathBuf {
     data_dir.join("member")
 }
 
-/// Refuses to create a new member in a directory with other data.
+/// Refuses to create a new member in a directory with other data, or with an unfinished restore.
 ///
 /// # Errors
 ///
-/// If there is other data, or a directory cannot be read.
+/// If there is such data, or a directory cannot be read.
 pub(crate) fn refuse_foreign_data(config: &Config) -> Result<()> {
     let data_dir = &config.data_dir;
     let member = member_dir(data_dir);
@@ -40,6 +41,12 @@ pub(crate) fn refuse_foreign_data(config: &Config) -> Result<()> {
     if holds_member(&member)? || holds_member(&data_dir.join("member.new"))? {
         return Ok(());
     }
+    ensure!(
+        !restoring::is_unfinished(&member)?,
+        "--data-dir {} holds a restore or import that has not finished: repeat that command, or \
+         remove the directory to start without its data",
+        data_dir.display()
+    );
     let named: Vec<PathBuf> =
         paths_of(config).into_iter().filter_map(|path| fs::canonicalize(path).ok()).collect();
     let is_named = |path: &Path| {

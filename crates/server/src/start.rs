@@ -68,6 +68,7 @@ pub(crate) async fn open(
         );
         let incarnations = Incarnations::resume(disk.clone(), &dir)?;
         let replica = Replica::open(disk, options)?;
+        layout::restoring::end(&dir)?;
         if let Some(damage) = replica.damage() {
             warn!(damage, "newest snapshot is damaged, recovered from an older one and the log");
         }

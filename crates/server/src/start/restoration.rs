@@ -5,7 +5,7 @@
 //! the hash of the snapshot. It differs from the ID of the old cluster, even if the members have
 //! the same names and addresses.
 
-use std::fs;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use crate::bootstrap::{Founders, founding_of, resolve, restored_cluster_id};
 use crate::cleanup::Cleanup;
 use crate::import::Snapshot;
-use crate::layout::{self, foreign::first_entry};
+use crate::layout::{self, foreign::first_entry, restoring};
 use crate::metered_disk::MeteredDisk;
 use crate::progress::Progress;
 
@@ -93,7 +93,7 @@ impl Restoration {
     }
 
     /// Restores the member. An error or Ctrl-C leaves nothing behind. If the process is killed, the
-    /// directory has no member and must be removed.
+    /// directory is marked: no member starts with it, and the restore can be repeated.
     pub(crate) fn carry_out(&self, mut snapshot: Snapshot) -> Result<Restored> {
         let founding = founding_of(&self.founders, &mut resolve)?;
         check_empty(&self.data_dir)?;
@@ -106,7 +106,7 @@ impl Restoration {
         snapshot.state_machine.forget_source();
         snapshot.state_machine.reset_for_new_cluster(self.passed_over, self.history);
         let cluster_id = restored_cluster_id(founding.cluster_id, &snapshot.hash);
-        let (dir, cleanup) = Cleanup::guard(|| self.prepare())?;
+        let ((dir, _lock), cleanup) = Cleanup::guard(|| self.prepare())?;
         let view = snapshot.state_machine.view();
         let bytes = view.sizes().live_bytes + view.sizes().past_bytes;
         let disk = MeteredDisk::new(Progress::new("Writing", bytes as u64), Some(cleanup.gate()));
@@ -126,12 +126,14 @@ impl Restoration {
         };
         let options = options(&dir, founding.member_id, self.format);
         Replica::create(Arc::new(disk), options, bootstrap).and_then(Replica::close)?;
+        restoring::end(&dir)?;
         cleanup.keep();
         Ok(restored)
     }
 
-    /// Creates the directories. Returns that of the member, and how to remove all that is new.
-    fn prepare(&self) -> Result<(PathBuf, impl FnOnce() + Send + use<>)> {
+    /// Creates the directories. Returns that of the member with the lock of its mark, and how to
+    /// remove all that is new.
+    fn prepare(&self) -> Result<((PathBuf, File), impl FnOnce() + Send + use<>)> {
         let entries = |dir: Option<&Path>| -> Vec<PathBuf> {
             let entries = dir.and_then(|dir| fs::read_dir(dir).ok()).into_iter().flatten();
             entries.flatten().map(|entry| entry.path()).collect()
@@ -140,6 +142,7 @@ impl Restoration {
         let missing = roots.flat_map(|dir| dir.ancestors().take_while(|dir| !dir.exists()));
         let missing: Vec<PathBuf> = missing.map(Path::to_owned).collect();
         let dir = layout::prepare(&self.data_dir, self.wal_dir.as_deref())?;
+        let lock = restoring::begin(&dir)?;
         let (member, log) = (dir.clone(), self.wal_dir.clone());
         let earlier = entries(log.as_deref());
         // Nothing can be done about errors here. Directories that others have filled stay.
@@ -151,7 +154,7 @@ impl Restoration {
             // Twice, because the log may be inside the data directory.
             missing.iter().chain(&missing).for_each(|dir| drop(fs::remove_dir(dir)));
         };
-        Ok((dir, undo))
+        Ok(((dir, lock), undo))
     }
 }
 
@@ -173,7 +176,12 @@ fn options(dir: &Path, member_id: u64, format: StorageFormat) -> replica::Option
     }
 }
 
+/// Refuses a directory with contents, except for an unfinished restore, whose files
+/// [`Replica::create`] replaces.
 fn check_empty(dir: &Path) -> Result<()> {
+    if restoring::is_unfinished(&layout::member_dir(dir))? {
+        return Ok(());
+    }
     let entry =
         first_entry(dir).with_context(|| format!("--data-dir {} cannot be read", dir.display()))?;
     if let Some(entry) = entry {
@@ -184,4 +192,50 @@ fn check_empty(dir: &Path) -> Result<()> {
         );
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use settings::{InitialCluster, Url};
+
+    use super::*;
+
+    fn refusal_of_start(data_dir: &Path) -> Option<String> {
+        let flag = format!("--data-dir={}", data_dir.display());
+        let loaded = settings::load(&[flag.into()], &settings::Environment::new()).unwrap();
+        let settings::Loaded::Member(config, _) = loaded else { panic!("{loaded:?}") };
+        layout::refuse_foreign_data(&config).err().map(|error| error.to_string())
+    }
+
+    #[test]
+    fn killed_restore_stops_a_start_and_can_be_repeated() {
+        let root = tempfile::tempdir().unwrap();
+        let advertised = Url::parse_list("http://127.0.0.1:2380").unwrap();
+        let initial = InitialCluster::alone("m", &advertised);
+        let restoration = Restoration {
+            data_dir: root.path().join("data"),
+            wal_dir: Some(root.path().join("log")),
+            founders: Founders { name: "m".to_owned(), initial, advertised, token: String::new() },
+            passed_over: 0,
+            history: History::Kept,
+            format: StorageFormat::Segments,
+        };
+        let ((dir, lock), _undo) = restoration.prepare().unwrap();
+        fs::write(dir.join("checkpoint-0000000000000001.tmp"), "x").unwrap();
+        let second = restoration.prepare().err().unwrap().to_string();
+        assert!(second.starts_with("another process is restoring"), "{second}");
+        drop(lock);
+        let refusal = refusal_of_start(&restoration.data_dir).unwrap();
+        assert!(refusal.contains("has not finished: repeat that command"), "{refusal}");
+
+        let state_machine = StateMachine::new();
+        restoration.check().unwrap();
+        let snapshot = Snapshot { state_machine, hash: [0; 32], bytes: 0, detached: 0 };
+        restoration.carry_out(snapshot).unwrap();
+        assert_eq!(refusal_of_start(&restoration.data_dir), None);
+        // A mark that a late kill has left does not let a restore replace the member.
+        drop(restoring::begin(&dir).unwrap());
+        assert_eq!(refusal_of_start(&restoration.data_dir), None);
+        assert!(restoration.check().unwrap_err().to_string().contains("contains member"));
+    }
 }
