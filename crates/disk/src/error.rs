@@ -188,7 +188,7 @@ impl fmt::Display for DiskError {
         }
         match &self.cause {
             Cause::Full => {
-                write!(f, ": no space left on the disk; free some space or raise the quota")
+                write!(f, ": no space left on the disk; free some space or enlarge the volume")
             }
             Cause::Locked => write!(
                 f,

@@ -97,7 +97,7 @@ pub enum Fault {
 /// A snapshot file that does not contain what was written.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
-    "the snapshot file {} is damaged at offset {offset}: expected {expected}, found {found}",
+    "the file {} is damaged at offset {offset}: expected {expected}, found {found}",
     file.display()
 )]
 pub struct DamagedSnapshot {

@@ -42,6 +42,10 @@ fn verify(dir: &Path, out: &mut Printer<'_>) -> Result<u8> {
     let report = replica::verify(Arc::new(MeteredDisk::new(progress, None)), dir)
         .with_context(|| format!("cannot verify {}", dir.display()))?;
     let mut findings = report.to_string();
+    if !report.is_sound() && report.wal.verdict.is_ok() && report.gap.is_none() {
+        findings += "the log and a checkpoint that fits it are sound: try to start the member \
+                     before you replace it\n";
+    }
     let incarnations = peer::Incarnations::verify(&RealDisk::new(), dir);
     if let Err(error) = &incarnations {
         findings += &format!("{error}\n");
