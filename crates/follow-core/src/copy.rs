@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use replica::Unavailable;
 use sha2::{Digest, Sha256};
 use store::{FollowChange, FollowStage};
 use tracing::info;
@@ -60,6 +61,7 @@ impl Download {
 impl<W: World> Follower<W> {
     /// Copies the source. Returns the changes since then, and perhaps some before.
     pub(crate) async fn copy(&self, link: &Link<W>) -> Result<Box<dyn Feed>, Error> {
+        self.check_disk()?;
         let revision = link.position().await?.revision;
         let feed = link.call("watching", || link.source.watch(revision + 1)).await?;
         info!(source = link.url, revision, "copying the source");
@@ -71,6 +73,7 @@ impl<W: World> Follower<W> {
                     "the source sends snapshots in format 1: upgrade it to Holdfast 0.2.0 first";
                 return Err(Error::NotNow(why.to_owned()));
             }
+            self.check_disk()?;
             let behind = at + bytes.len() as u64;
             self.propose(FollowChange::Piece { at, bytes }).await??;
             at = behind;
@@ -84,10 +87,37 @@ impl<W: World> Follower<W> {
             true => FollowChange::Reload { bytes: at },
             false => FollowChange::Load { bytes: at },
         };
-        self.propose(load).await??;
+        match self.propose(load).await {
+            Err(Error::Member(Unavailable::Timeout)) => self.await_load(revision).await?,
+            loaded => loaded??,
+        }
         let state = self.world.state();
         let (revision, stage) = (state.view.revision().0, state.follow.stage());
         info!(bytes = at, revision, ?stage, "copied the source");
         Ok(feed)
+    }
+
+    /// Waits for a copy whose loading takes longer than a command may. Beginning anew would lose
+    /// the watch that began after `revision`, and a busy source would be too far ahead by then.
+    async fn await_load(&self, revision: u64) -> Result<(), Error> {
+        let state = loop {
+            match self.world.latest().await {
+                Err(Unavailable::Timeout) => {}
+                state => break state?,
+            }
+        };
+        let is_loaded = *state.follow.stage() == FollowStage::Following
+            && state.follow.copied_bytes() == 0
+            && revision <= state.view.revision().0;
+        if is_loaded { Ok(()) } else { Err(Unavailable::Timeout.into()) }
+    }
+
+    /// Checks that more pieces can be saved. Otherwise they would pile up in memory.
+    fn check_disk(&self) -> Result<(), Error> {
+        let Some(shortage) = self.world.shortage() else { return Ok(()) };
+        Err(Error::NotNow(format!(
+            "the copy cannot be stored: {shortage}; each member needs free space of twice the \
+             size of the source's database; the copy begins again once files can be written"
+        )))
     }
 }

@@ -79,10 +79,14 @@ impl<W: World> Follower<W> {
         let must_copy = self.must_copy(&link).await?;
         let ours = self.revision();
         info!(source = link.url, ours, must_copy, "following");
-        let mut feed = match link.call("watching", || link.source.watch(ours)).await {
-            Ok(feed) if !must_copy => feed,
-            Ok(_) | Err(Error::Behind(_)) => self.copy(&link).await?,
-            Err(error) => return Err(error),
+        // Beside a copy, this watch would fill memory with the source's whole history.
+        let watched = match must_copy {
+            true => None,
+            false => Some(link.call("watching", || link.source.watch(ours)).await),
+        };
+        let mut feed = match watched {
+            None | Some(Err(Error::Behind(_))) => self.copy(&link).await?,
+            Some(watched) => watched?,
         };
         self.set_fault(None);
         let polling = race(self.poll_source(&link), self.compare_regularly(&link));
@@ -121,7 +125,9 @@ impl<W: World> Follower<W> {
         }
         // A copy takes long, and the old keys are served meanwhile.
         match self.take_users(link, Care::Roles, Replay::Waits).await {
-            Ok(()) => Ok(BEHIND_MAX < revision - ours),
+            Ok(()) if BEHIND_MAX < revision - ours => Ok(true),
+            // A watch is created first, and reports a compaction only afterwards.
+            Ok(()) => Ok(!link.call("reading", || link.source.can_read_at(ours)).await?),
             Err(Error::Behind(_)) => Ok(true),
             Err(error) => Err(error),
         }

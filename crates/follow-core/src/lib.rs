@@ -28,7 +28,7 @@
 //! # Decisions
 //!
 //! - **A copy through the log.** All members get the source's database file in pieces, as commands.
-//!   It costs its size in memory and in the log for a moment, and in return nothing about a copy
+//!   It costs its size on their disks until it is loaded, and in return nothing about a copy
 //!   depends on which member leads.
 //! - **The watch begins before the copy**, because the source may compact its history meanwhile.
 //! - **Copying again instead of catching up** from far behind: for each 1000 revisions that it

@@ -14,8 +14,10 @@
 //! when they differ, and from time to time.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::time::Duration;
 
+use mvcc::{Blob, ScratchError};
 use store::{Auth, EtcdDatabase, FollowChange, Listing, Permission};
 use tracing::info;
 
@@ -132,18 +134,29 @@ impl<W: World> Follower<W> {
     async fn take_users_from_file(&self, link: &Link<W>, replay: Replay) -> Result<(), Error> {
         let before = self.world.state().auth;
         self.check_support()?;
-        let (mut download, mut file) = (Download::begin(link).await?, Vec::new());
-        while let Some(piece) = download.next(link).await? {
-            file.extend_from_slice(&piece);
-        }
-        let theirs = self.world.compute(Box::new(move || EtcdDatabase::open(&file)?.users())).await;
-        let theirs = theirs.map_err(|error| {
-            Error::NotNow(format!("the source's users cannot be read: {error}"))
-        })?;
+        let file = self.download(link).await?.reader();
+        let read = move || {
+            let users = EtcdDatabase::open(&file).and_then(|database| database.users());
+            file.check().map_err(|lost| users_unreadable(ScratchError::from(lost)))?;
+            users.map_err(users_unreadable)
+        };
+        let theirs = self.world.compute(Box::new(read)).await?;
         // Another member may have taken over a listing meanwhile, which keeps the revision.
         let ours = self.world.state().auth.at(before.revision(), before.is_enabled());
         let is_enabled = theirs.is_enabled() || (replay == Replay::GoesOn && ours.is_enabled());
         self.update(&ours, &theirs.at(theirs.revision(), is_enabled)).await
+    }
+
+    /// Downloads the source's database file into temporary files.
+    async fn download(&self, link: &Link<W>) -> Result<Blob, Error> {
+        let (mut download, mut file) = (Download::begin(link).await?, Blob::default());
+        while let Some(piece) = download.next(link).await? {
+            file.push(&piece);
+            let spill = self.world.spill();
+            let relieve = move || spill.relieve_blob(&mut file).map(|()| file);
+            file = self.world.compute(Box::new(relieve)).await.map_err(users_unreadable)?;
+        }
+        Ok(file)
     }
 
     /// Turns authentication on, because it is on at the source. Its users may be unknown yet.
@@ -183,6 +196,10 @@ impl<W: World> Follower<W> {
             Err(Error::Behind(why.to_owned()))
         }
     }
+}
+
+fn users_unreadable(cause: impl Display) -> Error {
+    Error::NotNow(format!("the source's users cannot be read: {cause}"))
 }
 
 async fn listing<W: World>(link: &Link<W>) -> Result<Listing, Error> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::future::{Either, select};
-use mvcc::View;
+use mvcc::{Spill, View};
 use replica::Unavailable;
 use store::{Auth, Command, Follow, LeaseTable, Listing, Record, Rejection};
 
@@ -63,6 +63,11 @@ pub trait World: Send + Sync + 'static {
     fn support(&self) -> Support;
     /// Returns how full this cluster is.
     fn space(&self) -> Space;
+    /// Returns why this member cannot write its files, if that is so.
+    fn shortage(&self) -> Option<String>;
+    /// Returns the place for a download that only this member needs. It is only used in
+    /// [`World::compute`].
+    fn spill(&self) -> Spill;
     /// Returns the time since some moment.
     fn now(&self) -> Duration;
     /// Returns the URLs of the source's members. There is at least one.

@@ -124,6 +124,9 @@ impl Mirror {
                 lag.explanation = format!("the source does not answer{why}");
             }
             FollowState::Following if !fault.is_empty() => lag.explanation = fault,
+            FollowState::CopyingAgain if !fault.is_empty() => {
+                lag.explanation += &format!("; the last error was: {fault}");
+            }
             FollowState::Copying
             | FollowState::Following
             | FollowState::CutOff

@@ -20,6 +20,7 @@ use std::sync::Arc;
 use follow_core::Follower;
 pub use follow_core::{Error, Repeat};
 use member::Handle;
+use mvcc::Spill;
 use parking_lot::Mutex;
 use settings::FollowConfig;
 
@@ -36,9 +37,10 @@ pub struct Mirror {
 }
 
 impl Mirror {
-    /// Starts to follow the source. Ends when this cluster is promoted.
-    pub fn start(config: &FollowConfig, handle: &Handle) -> Arc<Mirror> {
-        let follower = Follower::new(Local::new(config.clone(), handle.clone()));
+    /// Starts to follow the source. Ends when this cluster is promoted. `spill` takes the source's
+    /// database file while its users are read.
+    pub fn start(config: &FollowConfig, handle: &Handle, spill: Spill) -> Arc<Mirror> {
+        let follower = Follower::new(Local::new(config.clone(), handle.clone(), spill));
         let mirror = Arc::new(Mirror { follower, observed: Mutex::default() });
         tokio::spawn(Arc::clone(&mirror).observe());
         let leader = Arc::clone(&mirror);

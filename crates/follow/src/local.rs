@@ -4,7 +4,8 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use follow_core::{CallError, Condition, Space, State, Support, World};
-use member::{Feature, Handle};
+use member::{Feature, Handle, describe_shortage};
+use mvcc::Spill;
 use raft::RoleKind;
 use replica::{Published, Unavailable};
 use settings::FollowConfig;
@@ -17,12 +18,13 @@ use crate::source::SourceClient;
 pub struct Local {
     pub(crate) config: FollowConfig,
     pub(crate) handle: Handle,
+    spill: Spill,
     started: Instant,
 }
 
 impl Local {
-    pub(crate) fn new(config: FollowConfig, handle: Handle) -> Local {
-        Local { config, handle, started: Instant::now() }
+    pub(crate) fn new(config: FollowConfig, handle: Handle, spill: Spill) -> Local {
+        Local { config, handle, spill, started: Instant::now() }
     }
 }
 
@@ -59,6 +61,14 @@ impl World for Local {
             quota: Some(self.handle.identity().quota_bytes).filter(|bytes| *bytes != 0),
             has_alarm: !self.handle.published().alarms.is_empty(),
         }
+    }
+
+    fn shortage(&self) -> Option<String> {
+        self.handle.status().shortage.as_ref().map(describe_shortage)
+    }
+
+    fn spill(&self) -> Spill {
+        self.spill.clone()
     }
 
     fn now(&self) -> Duration {

@@ -93,6 +93,7 @@
 //!
 //! References: etcd's documentation of its API guarantees; `mvccpb/kv.proto` for the message.
 
+mod blob;
 mod changes;
 mod crc;
 mod encoding;
@@ -122,6 +123,7 @@ mod view;
 mod warming;
 mod watch;
 
+pub use blob::{Blob, BlobReader};
 pub use changes::Changes;
 pub use hash::hash;
 pub use key_range::{KeyRange, prefix_end};

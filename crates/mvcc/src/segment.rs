@@ -50,8 +50,16 @@ pub trait SegmentFile: fmt::Debug + Send + Sync {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unreadable(pub Change);
 
+impl Unreadable {
+    /// The error for a piece of a [`crate::Blob`]. No version has this change.
+    pub(crate) const PIECE: Unreadable = Unreadable(Change::MIN);
+}
+
 impl fmt::Display for Unreadable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if *self == Unreadable::PIECE {
+            return f.write_str("a piece of a copied database file cannot be read from the disk");
+        }
         write!(f, "a value of revision {} cannot be read from the disk", self.0.revision)
     }
 }

@@ -13,6 +13,7 @@ use std::io;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
+use crate::blob::Blob;
 use crate::encoding::split_key;
 use crate::meta::Meta;
 use crate::retained::is_kept;
@@ -49,6 +50,9 @@ impl std::error::Error for ScratchError {}
 
 impl From<Unreadable> for ScratchError {
     fn from(Unreadable(change): Unreadable) -> ScratchError {
+        if Unreadable(change) == Unreadable::PIECE {
+            return ScratchError("a piece of a database is lost in a temporary file".to_owned());
+        }
         let revision = change.revision;
         ScratchError(format!("a value of revision {revision} is lost in a temporary file"))
     }
@@ -105,6 +109,21 @@ impl Spill {
         store.end_save(saved.as_ref().ok());
         store.evict(0, NonZeroUsize::MAX);
         saved.map(drop)
+    }
+
+    /// Moves the pieces of a blob out of memory, if they are worth a file. **Waits for the disk.**
+    ///
+    /// # Errors
+    ///
+    /// A temporary file fails.
+    pub fn relieve_blob(&self, blob: &mut Blob) -> Result<(), ScratchError> {
+        if blob.save_bytes(self.run_bytes_min as u64) <= blob.unsaved_bytes() {
+            // With room for the index, so that the buffer is not doubled.
+            let unsaved = usize::try_from(blob.unsaved_bytes()).expect("they are in memory");
+            let bytes = Vec::with_capacity(unsaved + unsaved / 64);
+            blob.end_save(&blob.save(&mut Sink { spill: self, bytes })?);
+        }
+        Ok(())
     }
 
     fn run_bytes(&self, all_bytes: usize) -> usize {

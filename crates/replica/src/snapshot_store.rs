@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
 use disk::{Cause, Disk, DiskError};
-use mvcc::{Base, Save, SegmentFiles};
+use mvcc::{Base, SegmentFiles};
 use raft::{Body, MemberId, Message, SnapshotMeta};
-use store::StateMachine;
+use store::{Save, StateMachine};
 
 pub use self::receiver::SnapshotReceiver;
 use crate::fault::Fault;

@@ -77,7 +77,7 @@ fn check(
 ) -> Result<VerifiedSnapshot, Fault> {
     let loaded = load(disk, dir, segments, index)?;
     let view = loaded.state_machine.view();
-    for segment in view.segments() {
+    for segment in loaded.state_machine.segments() {
         if !sound.contains(&segment.checksum())
             && let Some(finding) = segment.verify()
         {
@@ -88,7 +88,8 @@ fn check(
     Ok(VerifiedSnapshot {
         identity: Identity { cluster_id: loaded.head.cluster_id, member_id: loaded.head.member_id },
         at: loaded.head.meta.id,
-        bytes: loaded.bytes + view.segments().iter().map(|it| it.file().size()).sum::<u64>(),
+        bytes: loaded.bytes
+            + loaded.state_machine.segments().map(|it| it.file().size()).sum::<u64>(),
         revision: view.revision(),
         keys: view.sizes().keys,
         digest: loaded.state_machine.digest(),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use backup::Backup;
+use backup::scratch::TemporaryFiles;
 use follow::Mirror;
 use member::Handle;
 use settings::Config;
@@ -23,7 +24,10 @@ impl Parts {
     /// Starts the tasks that the settings ask for.
     pub(crate) fn start(config: &Config, handle: Handle) -> Result<Parts> {
         member::background::start(config, &handle);
-        let mirror = config.follow.as_ref().map(|follow| Mirror::start(follow, &handle));
+        let mirror = config.follow.as_ref().map(|follow| {
+            let remedy = "the leader needs free space of the size of the source's database there";
+            Mirror::start(follow, &handle, TemporaryFiles::new(&config.data_dir, remedy).spill())
+        });
         let backup = config.backup.as_ref().map(|backup| Backup::start(backup, &handle));
         Ok(Parts { handle, mirror, backup: backup.transpose()? })
     }

@@ -13,6 +13,9 @@
 //! reads. Until that moment, the old contents stay. Afterwards each revision of the source is
 //! replayed exactly ([`FollowChange::Replay`]).
 //!
+//! Saves write the pieces to segments. A store that is loaded from such pieces reads its values
+//! there, until its own first save has written them again.
+//!
 //! # Rules
 //!
 //! - While a cluster follows, clients cannot write, and no lease expires: the source decides that.
@@ -34,7 +37,7 @@ mod tests;
 
 use std::sync::Arc;
 
-use mvcc::Revision;
+use mvcc::{Blob, Revision};
 
 pub(crate) use self::encoding::Incomplete;
 pub(crate) use self::pieces::Pieces;
@@ -89,6 +92,11 @@ impl Follow {
     /// Returns how many bytes of a new copy of the source have arrived.
     pub fn copied_bytes(&self) -> u64 {
         self.pieces.len()
+    }
+
+    /// Returns these bytes, to decide when they should be saved.
+    pub fn file(&self) -> &Blob {
+        &self.pieces.blob
     }
 
     /// Returns the revisions at which a restore of the source skipped others, for comparing hashes.

@@ -108,6 +108,7 @@ mod members;
 mod range;
 mod record;
 mod response;
+mod saving;
 mod snapshot;
 mod space;
 mod state_machine;
@@ -138,7 +139,11 @@ pub use record::Record;
 pub use response::{
     Applied, DeletedRange, OperationResponse, RangeAnswer, Rejection, Response, TxnResponse,
 };
-pub use snapshot::{CHUNK_HEADER_BYTES, Chunks, LoadError, Snapshot, SnapshotLoader, chunk_bytes};
+pub use saving::{Save, Saved};
+pub use snapshot::{
+    CHUNK_HEADER_BYTES, Chunks, LoadError, Snapshot, SnapshotLoader, chunk_bytes,
+    segments_of_pieces,
+};
 pub use space::{SpaceVerdict, counted_bytes};
 pub use state_machine::StateMachine;
 pub use tally::Tally;

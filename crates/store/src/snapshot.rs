@@ -17,6 +17,9 @@
 //!
 //! kind 3   a piece of the file with which this cluster copies another one
 //!
+//! kind 4   instead of all of kind 3, in a stream that names segments: the checksums (each u64) of
+//!          the segments with the pieces, in order
+//!
 //! cluster  list of: member (u64), name, list of: peer URL, list of: client URL, whether it
 //!                   becomes a voter (u8)
 //!          list of: removed member (u64)
@@ -42,7 +45,7 @@ mod load;
 #[cfg(test)]
 mod tests;
 
-use mvcc::{Revision, Saved, Unreadable, View, hash};
+use mvcc::{Revision, Unreadable, View, hash};
 
 pub use self::load::{LoadError, SnapshotLoader};
 use crate::auth::Auth;
@@ -51,6 +54,7 @@ use crate::codec::length;
 use crate::follow::Follow;
 use crate::leases::LeaseTable;
 use crate::lineage::Lineage;
+use crate::saving::Saved;
 use crate::state_machine::{StateMachine, digest_of};
 
 const MAGIC: [u8; 4] = *b"HFIM";
@@ -66,6 +70,7 @@ const FORMAT: u32 = 3;
 const HEAD: u32 = 1;
 const LEASES: u32 = 2;
 const PIECE: u32 = 3;
+const PIECE_SEGMENTS: u32 = 4;
 /// Size of an encoded lease in bytes.
 const LEASE_BYTES: usize = 24;
 
@@ -94,6 +99,8 @@ pub struct Chunks {
     snapshot: Snapshot,
     /// The chunks that name the segments with the keys, if the stream is not to contain them.
     saved: Option<Vec<Vec<u8>>>,
+    /// The checksums of the segments with the pieces, if the stream is not to contain them.
+    piece_segments: Vec<u8>,
     stage: Stage,
     checksum: u64,
 }
@@ -171,13 +178,16 @@ impl Snapshot {
 
     /// Starts encoding the snapshot.
     pub fn chunks(self) -> Chunks {
-        Chunks { snapshot: self, saved: None, stage: Stage::Head, checksum: 0 }
+        let (saved, piece_segments) = Default::default();
+        Chunks { snapshot: self, saved, piece_segments, stage: Stage::Head, checksum: 0 }
     }
 
-    /// Starts encoding the snapshot without its keys. `saved` has these, and the stream names its
-    /// segments.
+    /// Starts encoding the snapshot without its keys and pieces. `saved` has these, and the stream
+    /// names its segments.
     pub fn chunks_with(self, saved: &Saved) -> Chunks {
-        Chunks { saved: Some(saved.chunks()), ..self.chunks() }
+        let checksums = saved.pieces.segments().iter().map(|segment| segment.checksum());
+        let piece_segments = checksums.flat_map(u64::to_le_bytes).collect();
+        Chunks { saved: Some(saved.keys.chunks()), piece_segments, ..self.chunks() }
     }
 }
 
@@ -187,6 +197,14 @@ pub fn chunk_bytes(header: &[u8; CHUNK_HEADER_BYTES]) -> Option<u64> {
     let is_ours = header[..4] == MAGIC || header[..4] == KEYS_MAGIC;
     let payload = u64::from_le_bytes(header[8..16].try_into().expect("a header has 24 bytes"));
     if is_ours { payload.checked_add(CHUNK_HEADER_BYTES as u64) } else { None }
+}
+
+/// Returns the checksums of the segments with pieces that a chunk names, without verifying it. Most
+/// chunks name none.
+pub fn segments_of_pieces(chunk: &[u8]) -> Vec<u64> {
+    let is_list = chunk.starts_with(&[MAGIC, PIECE_SEGMENTS.to_le_bytes()].concat());
+    let payload = chunk.get(CHUNK_HEADER_BYTES..).filter(|_| is_list).unwrap_or_default();
+    payload.as_chunks().0.iter().copied().map(u64::from_le_bytes).collect()
 }
 
 impl Chunks {
@@ -258,9 +276,21 @@ impl Iterator for Chunks {
                 self.stage = Stage::Leases(last);
                 Some(Ok(self.chunk(LEASES, &payload)))
             }
+            Stage::Pieces(_) if !self.piece_segments.is_empty() => {
+                self.stage = Stage::Pieces(self.snapshot.follow.copied_bytes());
+                let payload = std::mem::take(&mut self.piece_segments);
+                Some(Ok(self.chunk(PIECE_SEGMENTS, &payload)))
+            }
             Stage::Pieces(at) => {
                 let at = *at;
-                let Some(piece) = self.snapshot.follow.piece_at(at).cloned() else {
+                let piece = match self.snapshot.follow.file().piece_at(at) {
+                    Ok(piece) => piece,
+                    Err(lost) => {
+                        self.stage = Stage::Saved(Vec::new().into_iter());
+                        return Some(Err(lost));
+                    }
+                };
+                let Some(piece) = piece else {
                     let keys = || mvcc::Snapshot::new(self.snapshot.view.clone(), CHUNK_BYTES);
                     self.stage = match self.saved.take() {
                         Some(chunks) => Stage::Saved(chunks.into_iter()),

@@ -27,17 +27,17 @@ const FREE_MAX: std::time::Duration = std::time::Duration::from_secs(60);
 const FULL_MAX: std::time::Duration = std::time::Duration::from_secs(30);
 
 /// A small disk, mounted at a member's directory. It is unmounted on drop.
-struct SmallDisk {
+pub(super) struct SmallDisk {
     at: PathBuf,
 }
 
 impl SmallDisk {
-    fn check() -> Result<()> {
+    pub(super) fn check() -> Result<()> {
         ensure!(rustix::process::geteuid().is_root(), "mounting a small disk needs root");
         tests::programs::on_path("mount").map(|_| ())
     }
 
-    fn mount(at: &Path, mebibytes: u32) -> Result<SmallDisk> {
+    pub(super) fn mount(at: &Path, mebibytes: u32) -> Result<SmallDisk> {
         fs::create_dir_all(at)?;
         let status = Command::new("mount")
             .args(["-t", "tmpfs", "-o", &format!("size={mebibytes}m"), "holdfast"])
@@ -48,7 +48,7 @@ impl SmallDisk {
         Ok(SmallDisk { at: at.to_path_buf() })
     }
 
-    fn ballast(&self) -> PathBuf {
+    pub(super) fn ballast(&self) -> PathBuf {
         self.at.join("ballast")
     }
 
@@ -62,7 +62,7 @@ impl SmallDisk {
     }
 
     /// Frees the space that `fill` used.
-    fn free(&self) -> Result<()> {
+    pub(super) fn free(&self) -> Result<()> {
         Ok(fs::remove_file(self.ballast())?)
     }
 }

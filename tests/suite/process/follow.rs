@@ -41,7 +41,7 @@ pub(crate) fn await_state(cluster: &Cluster, state: &str) -> Result<Value> {
 }
 
 /// Waits until a cluster has everything that the other one has, and compares the hashes.
-async fn assert_same(source: &Client, copy: &Client) -> Result<()> {
+pub(super) async fn assert_same(source: &Client, copy: &Client) -> Result<()> {
     let revision = tests::client::revision(source.range("x").await?.header.as_ref());
     until_async(format!("revision {revision}"), PATIENCE, async || {
         let there = copy.status().await.ok()?.header?.revision;

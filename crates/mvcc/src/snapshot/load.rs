@@ -1,5 +1,6 @@
 //! Loading snapshots. Streams are untrusted input, so everything in them is checked.
 
+mod pieces;
 mod records;
 
 use std::collections::BTreeMap;

@@ -262,7 +262,7 @@ impl Replica {
         self.snapshots.on_installed(
             meta.id.index,
             received.bytes,
-            files_of(store.now().segments()),
+            files_of(self.state_machine.segments()),
         );
         self.snapshots.format.get_or_insert(StorageFormat::of(store));
         self.snapshot_store.release_spare();

@@ -1,9 +1,12 @@
 //! Decides when snapshots are written, and which files are kept.
 
+mod space;
+
 use std::collections::BTreeMap;
 
-use mvcc::{Saved, SegmentFiles};
+use mvcc::SegmentFiles;
 use raft::{Entry, Index, Input, SnapshotMeta};
+use store::Saved;
 
 use super::Replica;
 use crate::fault::Fault;
@@ -12,7 +15,7 @@ use crate::options::{SEGMENT_BYTES_MAX, StorageFormat};
 use crate::proposals::spread;
 use crate::segment_files::files_of;
 use crate::snapshot_file::{Head, SnapshotJob, SnapshotOutcome, Written, name_of};
-use crate::status::{Resource, Shortage};
+use crate::status::Shortage;
 
 /// The time until the next attempt after the disk was full, in ticks.
 const RETRY_TICKS: u64 = 20;
@@ -171,37 +174,6 @@ impl Snapshots {
 }
 
 impl Replica {
-    // === Space ===
-
-    /// Returns the most urgent resource that this member lacks to write its files.
-    pub(super) fn shortage(&self) -> Option<&Shortage> {
-        let [snapshot, segment] = &self.snapshots.shortages;
-        self.journal.shortage().or(segment.as_ref()).or(snapshot.as_ref())
-    }
-
-    /// Returns whether the disk has no space for the log, in this segment or for the next one.
-    pub(super) fn is_log_short_of_space(&self) -> bool {
-        let [_, segment] = &self.snapshots.shortages;
-        let shortages = self.journal.shortage().into_iter().chain(segment);
-        shortages.into_iter().any(|shortage| shortage.of == Resource::Space)
-    }
-
-    /// Drops the part of the log that is needed neither by the core nor for a start from the oldest
-    /// snapshot. While the disk is full, keeps only the log after the newest snapshot, so that
-    /// members that lag behind get a snapshot.
-    pub(super) fn trim_log(&mut self) -> Result<(), Fault> {
-        if self.is_log_short_of_space() {
-            return self.journal.trim_now(self.snapshots.durable_index());
-        }
-        let oldest = self.snapshots.files.first().copied().unwrap_or(Index::ZERO);
-        // The core counts the entries that it keeps for members that lag. If they are large, it has
-        // dropped most of them from memory. A start would read them all.
-        let unneeded = self.snapshots.trimmable.max(self.core.status().evicted.index);
-        self.journal.trim(unneeded.min(oldest))
-    }
-
-    // === Making them ===
-
     /// Starts the background jobs that are due.
     pub(super) fn start_jobs(&mut self) {
         if self.snapshots.segment.may_begin(self.now)
@@ -226,7 +198,10 @@ impl Replica {
             return;
         }
         if let Some(EndedSave(saved)) = self.snapshots.ended_save.take() {
-            self.state_machine.store_mut().end_save(saved.as_deref());
+            if self.lacks_first_save() {
+                self.upkeep.on_loaded();
+            }
+            self.state_machine.end_save(saved.as_deref());
             self.out.jobs.extend(saved.map(|saved| Job::Discard(saved)));
             // The published view holds the old segments.
             self.publication.is_stale |= self.has_segments();
@@ -239,7 +214,7 @@ impl Replica {
         assert!(meta.id == self.applied, "a snapshot at {} of {}", meta.id, self.applied);
         let save = self.has_segments().then(|| {
             let segment_bytes = self.file_bytes();
-            let mut save = self.state_machine.store_mut().begin_save(segment_bytes);
+            let mut save = self.state_machine.begin_save(segment_bytes);
             if self.snapshots.shortages[0].is_some() {
                 save.skip_cleaning();
             }
@@ -265,6 +240,12 @@ impl Replica {
         self.snapshots.format == Some(StorageFormat::Segments)
     }
 
+    /// Returns whether the store should have segments of its own and has none yet, after a switch
+    /// of the format or a copy of another cluster. Also true while the store is lent.
+    pub(super) fn lacks_first_save(&self) -> bool {
+        self.has_segments() && self.state_machine.store().saved_upto().is_none()
+    }
+
     fn is_snapshot_due(&self) -> bool {
         let snapshots = &self.snapshots;
         // One at a time, so that the log names each snapshot before the next is begun.
@@ -275,8 +256,9 @@ impl Replica {
             return false;
         }
         let store = self.state_machine.store();
-        let is_switch = self.has_segments() && store.saved_upto().is_none();
-        if (is_switch || snapshots.is_cleaning_due) && Index::ZERO < self.applied.index {
+        if (self.lacks_first_save() || snapshots.is_cleaning_due)
+            && Index::ZERO < self.applied.index
+        {
             // If nothing was applied, the newest snapshot is replaced by an equivalent one.
             return true;
         }
@@ -298,8 +280,12 @@ impl Replica {
         let file_bytes = snapshots.durable_bytes();
         let least = if self.has_segments() { 2 * file_bytes } else { file_bytes / 2 };
         let limit = |bytes: u64| self.stagger(bytes.max(least));
+        let (file, segment_bytes) =
+            (self.state_machine.follow().file(), self.options.storage.segment_bytes);
         limit(self.options.snapshot_log_bytes_min) <= snapshots.log_bytes
-            || limit(self.options.storage.segment_bytes) <= unsaved
+            || limit(segment_bytes) <= unsaved
+            || (self.has_segments()
+                && limit(file.save_bytes(segment_bytes)) <= file.unsaved_bytes())
     }
 
     fn stagger(&self, bytes: u64) -> u64 {
@@ -313,10 +299,12 @@ impl Replica {
     /// come.
     pub(super) fn is_checkpoint_late(&self) -> bool {
         let bytes_max = UNSAVED_SEGMENTS_MAX.saturating_mul(self.options.storage.segment_bytes);
-        let store = self.state_machine.store();
+        let (store, file) = (self.state_machine.store(), self.state_machine.follow().file());
+        // A save of pieces may be large, and as many again may come meanwhile.
+        let pieces = file.unsaved_bytes().saturating_sub(file.save_bytes(0));
         self.snapshots.is_under_way()
             && store.saved_upto().is_some()
-            && bytes_max.max(UNSAVED_BYTES_MIN) <= store.footprint().unsaved_bytes
+            && bytes_max.max(UNSAVED_BYTES_MIN) <= store.footprint().unsaved_bytes + pieces
     }
 
     /// Finds out whether a snapshot would free space, even without new entries.
@@ -334,7 +322,10 @@ impl Replica {
         // Halfway through a compaction, a segment would be written again that is about to die.
         let is_wasteful =
             !self.state_machine.is_compacting() && store.is_cleaning_due(segment_bytes);
-        self.snapshots.is_cleaning_due = is_wasteful || (is_oldest_costly && has_applied);
+        let newest = snapshots.named.values().next_back().map_or(0, SegmentFiles::len);
+        let has_dropped_pieces = self.state_machine.segments().count() < newest;
+        self.snapshots.is_cleaning_due =
+            is_wasteful || has_dropped_pieces || (is_oldest_costly && has_applied);
         if is_oldest_costly && !has_applied {
             self.remove_oldest(1)?;
         }
@@ -393,7 +384,7 @@ impl Replica {
     /// Handles a written snapshot: the log names it next.
     fn on_written(&mut self, outcome: SnapshotOutcome) -> Result<(), Fault> {
         self.snapshots.job = BackgroundJob::READY;
-        let SnapshotOutcome { meta, written } = outcome;
+        let SnapshotOutcome { meta, written, is_incremental } = outcome;
         self.snapshots.shortages[0] = None;
         self.snapshots.ended_save = Some(EndedSave(None));
         match written {
@@ -403,7 +394,10 @@ impl Replica {
                 self.keep_written(meta, bytes, named)?;
             }
             // Cleaning has found a record damaged, and will leave it alone until it is repaired.
-            Err(Fault::Unreadable(_)) => self.snapshots.log_bytes += self.snapshots.begun_bytes,
+            // Nobody can repair the pieces from which a first save reads a copy of another cluster.
+            Err(Fault::Unreadable(_)) if is_incremental => {
+                self.snapshots.log_bytes += self.snapshots.begun_bytes;
+            }
             Err(fault) if fault.is_temporary() => {
                 self.snapshots.job = BackgroundJob::Idle { from: self.now + RETRY_TICKS };
                 self.snapshots.log_bytes += self.snapshots.begun_bytes;

@@ -89,13 +89,12 @@ pub(super) fn create(
     segments.take_unused().iter().try_for_each(|name| disk.remove(&dir.join(name)))?;
     let is_joining = meta.id == EntryId::ZERO;
     let format = options.storage.format.or((!is_joining).then_some(StorageFormat::Segments));
-    let save = (format == Some(StorageFormat::Segments) && !is_joining).then(|| {
-        (state_machine.store_mut().begin_save(options.storage.segment_bytes), segments.writer())
-    });
+    let save = (format == Some(StorageFormat::Segments) && !is_joining)
+        .then(|| (state_machine.begin_save(options.storage.segment_bytes), segments.writer()));
     let head = Head { cluster_id, member_id: options.core.id.0, meta: meta.clone() };
     let job = SnapshotJob::new(disk.clone(), dir.clone(), head, state_machine.snapshot(), save);
     let (unfinished, written) = job.write_unfinished()?;
-    state_machine.store_mut().end_save(written.saved.as_deref());
+    state_machine.end_save(written.saved.as_deref());
     let id = meta.id;
     let hard_state = HardState { term: id.term, vote: None, commit: id.index };
     let hard_state = hard_state_of(&recovered, hard_state);
@@ -110,7 +109,7 @@ pub(super) fn create(
         entries: Vec::new(),
     };
     let identity = Identity { cluster_id, member_id: options.core.id.0 };
-    let kept = BTreeMap::from([(id.index, files_of(state_machine.view_now().segments()))]);
+    let kept = BTreeMap::from([(id.index, files_of(state_machine.segments()))]);
     let snapshots = Snapshots::new(meta, written.bytes, kept, format, 0);
     assemble(Parts { disk, segments, options, identity, wal, state_machine, durable, snapshots })
 }

@@ -48,12 +48,15 @@ impl Replica {
         }
         while let Some(to) = self.transfers.waiting.pop_first() {
             let meta = self.core.snapshot_meta(self.applied.index);
-            let Some(meta) = meta.filter(|_| !self.transfers.overtaken.contains(&to)) else {
+            // Without segments, the peer would have to take all versions into memory.
+            let must_wait = self.transfers.overtaken.contains(&to)
+                || (self.lacks_first_save() && self.shortage().is_none());
+            let Some(meta) = meta.filter(|_| !must_wait) else {
                 self.core.feed(Input::SnapshotFailed { to });
                 continue;
             };
             assert!(meta.id == self.applied, "a snapshot at {} of {}", meta.id, self.applied);
-            let save = self.state_machine.store().save_for_peer(self.options.storage.segment_bytes);
+            let save = self.state_machine.save_for_peer(self.options.storage.segment_bytes);
             self.snapshot_store.offer(to, meta.clone(), self.state_machine.snapshot(), save);
             self.transfers.offered_at.insert(to, self.transfers.applied_bytes);
             let snapshot = Snapshot { meta, data: Bytes::new() };

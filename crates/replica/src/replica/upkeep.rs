@@ -143,7 +143,7 @@ impl Replica {
 
     /// Starts the job that warms or verifies a segment, if one is due.
     fn start_reading(&mut self) {
-        if !self.upkeep.reading.may_begin(self.now) {
+        if !self.upkeep.reading.may_begin(self.now) || self.lacks_first_save() {
             return;
         }
         let job = self.reread().or_else(|| self.warm()).or_else(|| self.verify());

@@ -11,8 +11,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::sync::Arc;
 
-use mvcc::{Base, Save, SegmentBytes, SegmentFile, SegmentSink, Unreadable};
-use store::Snapshot;
+use mvcc::{Base, SegmentBytes, SegmentFile, SegmentSink, Unreadable};
+use store::{Save, Snapshot};
 
 const MAGIC: &[u8; 4] = b"HFSG";
 

@@ -4,9 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use disk::Disk;
-use mvcc::{Save, Saved};
 use raft::SnapshotMeta;
-use store::{Chunks, Snapshot};
+use store::{Chunks, Save, Saved, Snapshot};
 
 use super::{Head, SnapshotReader, name_of};
 use crate::block_file::BlockFile;
@@ -30,6 +29,8 @@ pub struct SnapshotOutcome {
     /// The last entry that the snapshot includes, and the configuration there.
     pub(crate) meta: SnapshotMeta,
     pub(crate) written: Result<Written, Fault>,
+    /// Whether only new versions were to be written, and perhaps segments cleaned.
+    pub(crate) is_incremental: bool,
 }
 
 /// A durable snapshot file.
@@ -71,8 +72,8 @@ impl SnapshotJob {
 
     /// Runs the job. If there is no space, no incomplete file is left behind.
     pub(crate) fn run(self) -> SnapshotOutcome {
-        let meta = self.head.meta.clone();
-        SnapshotOutcome { meta, written: self.write() }
+        let (meta, is_incremental) = (self.head.meta.clone(), self.is_urgent());
+        SnapshotOutcome { meta, written: self.write(), is_incremental }
     }
 
     /// Writes the file and makes it durable before it gets its final name.

@@ -3,8 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
-use mvcc::Save;
-use store::{Chunks, Snapshot};
+use store::{Chunks, Save, Snapshot};
 
 use super::feed::Feed;
 use super::{Framer, Head, Stock};

@@ -1,14 +1,16 @@
 //! The cluster that follows: a state machine behind a log with delays.
 
 use std::collections::VecDeque;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use backup_core::clock::Millis;
 use follow_core::{CallError, Condition, Space, Support, World};
+use mvcc::{Scratch, ScratchError, SegmentFile, Spill};
 use replica::Unavailable;
-use store::{Command, FollowStage, LeaseTable, Rejection, StateMachine};
+use store::{Command, FollowStage, LeaseTable, ReadAt, Rejection, StateMachine};
 
 use super::source::{self, Connection};
 use super::{Run, State, oracle};
@@ -34,6 +36,26 @@ pub(super) struct CopyCluster {
 pub(super) struct CopyMember {
     pub(super) run: Arc<Run>,
     pub(super) at: usize,
+}
+
+/// Temporary files, and one of them.
+#[derive(Debug, Default)]
+struct InMemory(Vec<u8>);
+
+impl Scratch for InMemory {
+    fn keep(&self, bytes: Vec<u8>) -> Result<Arc<dyn SegmentFile>, ScratchError> {
+        Ok(Arc::new(InMemory(bytes)))
+    }
+}
+
+impl SegmentFile for InMemory {
+    fn size(&self) -> u64 {
+        self.0.len() as u64
+    }
+
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.0.read_at(offset, buffer)
+    }
 }
 
 impl CopyCluster {
@@ -95,6 +117,16 @@ impl World for CopyMember {
 
     fn space(&self) -> Space {
         self.run.state().copy.space()
+    }
+
+    /// While faults strike, the disk is full now and then.
+    fn shortage(&self) -> Option<String> {
+        let is_full = self.run.has_faults() && self.run.state().random.chance(10);
+        is_full.then(|| "the disk is full".to_owned())
+    }
+
+    fn spill(&self) -> Spill {
+        Spill::to(Arc::new(InMemory::default())).in_runs_of(1)
     }
 
     fn now(&self) -> Duration {

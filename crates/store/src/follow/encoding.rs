@@ -6,13 +6,12 @@
 //!         bytes and digest of the pieces (each u64)
 //! ```
 //!
-//! The pieces follow in chunks of their own. Numbers, lists and texts have the format of the module
-//! `snapshot`.
+//! The pieces, or the checksums of their segments, follow in chunks of their own. Numbers, lists
+//! and texts have the format of the module `snapshot`.
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-use mvcc::Revision;
+use mvcc::{Blob, LoadError, Revision, ScratchError, SegmentFiles, Spill};
 
 use super::{Follow, FollowStage, Pieces};
 use crate::codec::{DecodeError, Reader, bytes, length};
@@ -47,14 +46,9 @@ impl Follow {
         for skip in &*self.skips {
             out.extend_from_slice(&skip.0.to_le_bytes());
         }
-        for number in [self.pieces.len(), self.pieces.digest()] {
+        for number in [self.pieces.len(), self.pieces.digest] {
             out.extend_from_slice(&number.to_le_bytes());
         }
-    }
-
-    /// Returns the piece that begins at a position.
-    pub(crate) fn piece_at(&self, position: u64) -> Option<&Bytes> {
-        self.pieces.at(position)
     }
 }
 
@@ -87,13 +81,28 @@ impl Incomplete {
     /// Adds the next piece. Returns false if it is too long.
     pub(crate) fn add(&mut self, piece: &[u8]) -> bool {
         let at = self.follow.pieces.len();
-        self.follow.pieces.add(at, &Bytes::copy_from_slice(piece))
-            && self.follow.pieces.len() <= self.bytes
+        self.follow.pieces.add(at, piece) && self.follow.pieces.len() <= self.bytes
+    }
+
+    /// Moves the pieces so far out of memory.
+    pub(crate) fn spill(&mut self, spill: &Spill) -> Result<(), ScratchError> {
+        spill.relieve_blob(&mut self.follow.pieces.blob)
+    }
+
+    /// Takes all pieces from the segments with these checksums, which vouch for their digest.
+    pub(crate) fn open(
+        &mut self,
+        checksums: &[u64],
+        files: &SegmentFiles,
+    ) -> Result<(), LoadError> {
+        let blob = Blob::open(checksums, files, self.bytes)?;
+        self.follow.pieces = Pieces { blob, digest: self.digest };
+        Ok(())
     }
 
     /// Returns the state, or `None` if its pieces are not those that it was written with.
     pub(crate) fn finish(self) -> Option<Follow> {
-        let is_whole = self.is_complete() && self.follow.pieces.digest() == self.digest;
+        let is_whole = self.is_complete() && self.follow.pieces.digest == self.digest;
         is_whole.then_some(self.follow)
     }
 }

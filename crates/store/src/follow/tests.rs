@@ -1,5 +1,7 @@
 //! A source and a copy of it. The database file that the copy reads is the one that a source sends.
 
+mod saved;
+
 use bytes::Bytes;
 use mvcc::{Changes, Revision};
 

@@ -7,7 +7,8 @@ use mvcc::{SegmentFile, SegmentFiles, Spill, Store, hash};
 use thiserror::Error;
 
 use super::{
-    CHUNK_HEADER_BYTES, FIRST_FORMAT, FORMAT, HEAD, LEASE_BYTES, LEASES, MAGIC, PIECE, Snapshot,
+    CHUNK_HEADER_BYTES, FIRST_FORMAT, FORMAT, HEAD, LEASE_BYTES, LEASES, MAGIC, PIECE,
+    PIECE_SEGMENTS, Snapshot, segments_of_pieces,
 };
 use crate::auth::Auth;
 use crate::cluster::Cluster;
@@ -74,6 +75,7 @@ impl Snapshot {
         let leases = Leases::of(self.leases, attached);
         let mut state_machine = StateMachine::of(store, leases, self.cluster, self.auth);
         state_machine.follow = self.follow;
+        state_machine.follow.pieces.blob = state_machine.follow.file().clone().borrowed();
         state_machine
     }
 }
@@ -107,10 +109,7 @@ impl SnapshotLoader {
                 self.stage = Stage::Leases;
             }
             Stage::Leases if self.leases_left == 0 && !self.follow.is_complete() => {
-                let payload = self.open(PIECE, chunk)?;
-                if !self.follow.add(payload) {
-                    return Err(self.wrong("a piece of a file is too long"));
-                }
+                self.take_pieces(chunk)?;
             }
             Stage::Leases if self.leases_left == 0 => {
                 let loader = mvcc::Loader::with_segments(std::mem::take(&mut self.segments));
@@ -192,6 +191,21 @@ impl SnapshotLoader {
             self.cluster.decode_lineage(&mut reader).map_err(short)?;
         }
         reader.finish().map_err(short)
+    }
+
+    /// Takes the next piece of a file, or the segments with all of them.
+    fn take_pieces(&mut self, chunk: &[u8]) -> Result<(), LoadError> {
+        let checksums = segments_of_pieces(chunk);
+        if !checksums.is_empty() {
+            self.open(PIECE_SEGMENTS, chunk)?;
+            return self.follow.open(&checksums, &self.segments).map_err(LoadError::Keys);
+        }
+        let payload = self.open(PIECE, chunk)?;
+        if !self.follow.add(payload) {
+            return Err(self.wrong("a piece of a file is too long"));
+        }
+        let spilled = self.spill.iter().try_for_each(|spill| self.follow.spill(spill));
+        spilled.map_err(|error| LoadError::Keys(mvcc::LoadError::Scratch(error)))
     }
 
     fn take_leases(&mut self, payload: &[u8]) -> Result<(), &'static str> {

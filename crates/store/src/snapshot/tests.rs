@@ -198,7 +198,14 @@ fn parts_of_two_snapshots_are_not_one() {
 /// Returns a chunk with a valid length and checksum, given the checksum of the previous chunk.
 fn seal(kind: u32, payload: &[u8], before: u64) -> Vec<u8> {
     let snapshot = StateMachine::new().snapshot();
-    Chunks { snapshot, saved: None, stage: Stage::Head, checksum: before }.chunk(kind, payload)
+    Chunks {
+        snapshot,
+        saved: None,
+        piece_segments: Vec::new(),
+        stage: Stage::Head,
+        checksum: before,
+    }
+    .chunk(kind, payload)
 }
 
 #[test]

@@ -8,7 +8,6 @@ use mvcc::{Difference, Revision};
 use super::StateMachine;
 use crate::auth::UsersUpdate;
 use crate::command::{AuthChange, Command, FollowChange};
-use crate::etcd_db::EtcdDatabase;
 use crate::follow::{Follow, FollowStage, Pieces};
 use crate::record::Record;
 use crate::response::{Rejection, Response};
@@ -77,7 +76,7 @@ impl StateMachine {
             }
             FollowChange::ReplayPieces { bytes } if is_following => {
                 let pieces = std::mem::take(&mut self.follow.pieces);
-                match FollowChange::decode(&pieces.joined()) {
+                match FollowChange::decode(&pieces.joined()?) {
                     Ok(FollowChange::Replay { leases, records }) if pieces.len() == *bytes => {
                         self.replay(&leases, &records)?;
                     }
@@ -151,9 +150,7 @@ impl StateMachine {
         if self.follow.pieces.len() != bytes || bytes == 0 {
             return Err(Rejection::OutOfStep);
         }
-        let pieces = std::mem::take(&mut self.follow.pieces);
-        let imported = EtcdDatabase::open(&pieces).and_then(|database| database.contents());
-        drop(pieces);
+        let imported = std::mem::take(&mut self.follow.pieces).contents()?;
         let copy = match imported {
             Ok(contents) => contents,
             Err(error) => {

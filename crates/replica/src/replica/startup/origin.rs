@@ -78,8 +78,7 @@ impl Candidates<'_> {
 
     fn origin(&self, loaded: Loaded, damage: Option<String>) -> Result<Origin, Fault> {
         let index = loaded.head.meta.id.index;
-        let mut kept =
-            BTreeMap::from([(index, files_of(loaded.state_machine.view_now().segments()))]);
+        let mut kept = BTreeMap::from([(index, files_of(loaded.state_machine.segments()))]);
         let all = self.segments.all();
         for older in self.files.iter().filter(|file| **file < index) {
             let named = match named_by(self.disk, self.dir, *older) {
@@ -98,7 +97,7 @@ impl Candidates<'_> {
     /// Returns damage in the segments that the snapshot before does not name.
     fn verify_newest(&self, origin: &Origin) -> Option<Fault> {
         let before = origin.kept.values().nth_back(1)?;
-        let segments = origin.loaded.state_machine.view_now().segments().iter();
+        let segments = origin.loaded.state_machine.segments();
         let mut new = segments.filter(|segment| !before.contains_key(&segment.checksum()));
         if VERIFIED_BYTES_MAX < new.clone().map(|segment| segment.file().size()).sum() {
             return None;
