@@ -8,7 +8,14 @@
 //! `formats/version-2` is a cluster of one member that followed another one, which has users. The
 //! last snapshot file was written during the copy; the promotion and later writes are in the log.
 //!
+//! `formats/version-3` has segments. It is a single member that was killed, with the keys and
+//! leases of version 1 and the users of version 2. Its last checkpoint has the compaction and the
+//! dead records, and later writes are in the log. If the directory is missing, its test creates it
+//! with `UPDATE_GOLDENFILES=1` (module `create`).
+//!
 //! Files of a released format must never be created again.
+
+mod create;
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -20,6 +27,7 @@ use etcd_api::etcdserverpb as pb;
 use tests::wait::until_async;
 use tests::{Client, Cluster, Options, Server, programs};
 use tonic::Request;
+use tonic::metadata::AsciiMetadataValue;
 
 use super::run;
 
@@ -31,6 +39,9 @@ const REVISION: i64 = 66;
 const COMPACTED: i64 = 12;
 /// ID of the lease that has a key.
 const LEASE: i64 = 0x30f6_8f64_934d_cc89;
+
+/// The budget of version 3. With a larger one, its small segments would be merged at once.
+const BUDGET: &str = "--memory-budget-bytes=16000";
 
 /// All keys at the latest revision, with values and modification revisions.
 const KEYS: [(&str, &str, i64); 9] = [
@@ -232,15 +243,51 @@ fn users_and_following_of_version_2_are_opened_whole() {
             .wait_for("replaced the secret for tokens", Duration::from_secs(30))?;
         let client = cluster.client(0)?;
         check_users(&client).await?;
-        let login = pb::AuthenticateRequest { name: "root".into(), password: "secret".into() };
-        let token = client.auth().authenticate(login).await?.into_inner().token;
-        let mut request =
-            Request::new(pb::PutRequest { key: "config".into(), ..Default::default() });
-        request.metadata_mut().insert("token", token.parse()?);
-        request.get_mut().prev_kv = true;
+        let put = pb::PutRequest { key: "config".into(), prev_kv: true, ..Default::default() };
+        let request = with_token(&root_token(&client).await?, put);
         let before = client.kv().put(request).await?.into_inner().prev_kv;
         let before = before.context("the key is gone")?;
         ensure!(*before.value == *b"w3" && before.version == 24, "the key was {before:?}");
+        Ok(())
+    });
+}
+
+/// Logs root in, and returns the token.
+async fn root_token(client: &Client) -> Result<AsciiMetadataValue> {
+    let login = pb::AuthenticateRequest { name: "root".into(), password: "secret".into() };
+    Ok(client.auth().authenticate(login).await?.into_inner().token.parse()?)
+}
+
+fn with_token<T>(token: &AsciiMetadataValue, message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request.metadata_mut().insert("token", token.clone());
+    request
+}
+
+#[test]
+fn segments_of_version_3_are_opened_whole() {
+    run(async {
+        let stored = stored_in(3, "member");
+        if !stored.exists() && std::env::var("UPDATE_GOLDENFILES").is_ok_and(|it| it == "1") {
+            create::member(&stored).await?;
+        }
+        let mut cluster = Cluster::prepare(Options::new(Server::Holdfast, 1).flags(&[BUDGET]))?;
+        let member = cluster.data(0).join("member");
+        copy(&stored, &member)?;
+        copy(&stored.join("wal"), &member.join("wal"))?;
+        cluster.start_member(0)?;
+        let client = cluster.client(0)?;
+        check_users(&client).await?;
+        let disable = with_token(&root_token(&client).await?, pb::AuthDisableRequest {});
+        client.auth().auth_disable(disable).await?;
+        check_keys(&client, 0, &KEYS).await?;
+        check_keys(&client, 40, &KEYS_AT_40).await?;
+        let compacted = check_keys(&client, COMPACTED - 1, &[]).await;
+        ensure!(compacted.is_err(), "the history reaches back behind its compaction");
+        check_leases(&client).await?;
+        let page = super::gateway::get(&cluster.client_url(0), "/metrics")?;
+        let dead = page.lines().find_map(|line| line.strip_prefix("holdfast_segment_dead_bytes "));
+        ensure!(dead.is_some_and(|bytes| bytes != "0"), "the dead records have {dead:?} bytes");
         Ok(())
     });
 }
