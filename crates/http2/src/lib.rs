@@ -17,14 +17,14 @@
 //!
 //! # Floods
 //!
-//! | flood | limit |
-//! | --- | --- |
-//! | pings, settings, priorities, empty and unknown frames (CVE-2019-9512, -9513, -9515, -9518) | credit |
-//! | windows of a few bytes (CVE-2019-9511) | credit |
-//! | streams that the client cancels (CVE-2023-44487) or has reset (CVE-2019-9514, CVE-2025-8671) | credit |
-//! | headers that expand, or are many and empty (CVE-2016-6581, CVE-2019-9516) | their size, and credit |
-//! | headers that never end (CVE-2024-27316) | their size, and credit |
-//! | responses that are never read (CVE-2019-9517) | none are buffered here |
+//! | flood | CVE | limit |
+//! | --- | --- | --- |
+//! | pings, settings, priorities, empty frames | 2019-9512, -9513, -9515, -9518 | credit |
+//! | windows of a few bytes | 2019-9511 | credit |
+//! | streams that are cancelled or reset | 2023-44487, 2019-9514, 2025-8671 | credit |
+//! | headers that expand, or are many and empty | 2016-6581, 2019-9516 | their size, and credit |
+//! | headers that never end | 2024-27316 | their size, and credit |
+//! | responses that are never read | 2019-9517 | none are buffered here |
 //!
 //! Frames that ask for no response use up a connection's credit. Responses and time restore it.
 //!

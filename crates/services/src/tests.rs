@@ -140,7 +140,9 @@ async fn stream_of_a_client_that_wants_a_leader_ends_when_there_is_none_for_long
     let wants = with_leader(()).metadata().clone();
     let endless = || tokio_stream::pending::<Result<(), Status>>();
     let mut ends = std::pin::pin!(admission.until_leader_lost(&wants, endless()));
-    let mut stays = std::pin::pin!(admission.until_leader_lost(&Default::default(), endless()));
+    let mut stays = std::pin::pin!(
+        admission.until_leader_lost(&tonic::metadata::MetadataMap::new(), endless())
+    );
     tokio::select! {
         next = ends.next() => assert_refused(next.unwrap(), Refusal::NoLeader),
         _ = stays.next() => panic!("the other stream ended"),

@@ -172,7 +172,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<'_, S> {
             }
         }
         self.check_patience(cx);
-        if can_send {
+        if self.connection.output().is_empty() {
             let output = std::mem::take(self.connection.output());
             if output.capacity() <= TURN_BYTES_MAX {
                 OUTPUT.set(output);

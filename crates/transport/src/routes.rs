@@ -76,7 +76,7 @@ impl Routes {
         self
     }
 
-    /// Adds a faster form of the unary method at `path`, which must answer like that of its service.
+    /// Adds a faster form of the unary method at `path`, which must answer like the service's.
     #[must_use]
     pub fn add_unary<S, F>(
         mut self,

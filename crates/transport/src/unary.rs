@@ -1,8 +1,8 @@
 //! Unary calls that a service answers without tonic.
 //!
 //! For each call, tonic builds maps of headers and trailers, and copies both messages. A method
-//! that is called very often is therefore added to the [`Routes`](crate::Routes) a second time. That
-//! form gets the requests whose message is uncompressed, arrives in one frame and is not traced.
+//! that is called very often is therefore added to the [`Routes`](crate::Routes) a second time.
+//! That form gets the requests that are uncompressed, arrive in one frame and are not traced.
 
 use std::pin::Pin;
 use std::sync::Arc;

@@ -12,7 +12,7 @@ use crate::window::Window;
 /// What a frame has led to.
 pub(super) type Outcome<'i> = Result<Option<Event<'i>>, Error>;
 
-/// Headers that exceed their limit by up to this factor are refused. Larger ones end the connection.
+/// Headers of up to this many times their limit are refused. Larger ones end the connection.
 const HEADERS_FACTOR: usize = 2;
 
 /// A frame of headers that is not the last one costs credit if it has fewer bytes than this.

@@ -156,7 +156,7 @@ pub(super) const MEMBER: &[Flag] = &[
         "5s",
         "Shortest interval between a client's pings before it is disconnected.",
     )
-    .without_effect("clients may ping as often as they like"),
+    .without_effect("only floods of pings are refused"),
     flag(
         "grpc-keepalive-interval",
         Kind::Duration,

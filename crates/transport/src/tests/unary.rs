@@ -25,6 +25,15 @@ async fn begin(requests: &SendRequest<Bytes>) -> (ResponseFuture, SendStream<Byt
     requests.clone().ready().await.unwrap().send_request(head, false).unwrap()
 }
 
+/// Keeps a paused clock from jumping to the next ping while bytes are on their way.
+fn slow_the_clock() {
+    tokio::spawn(async {
+        loop {
+            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        }
+    });
+}
+
 fn request(value_len: i64) -> Bytes {
     let request = RangeRequest { key: "large".into(), limit: value_len, ..Default::default() };
     framed(&Encoded::of(request))
@@ -72,11 +81,18 @@ async fn request_that_never_ends_is_refused() {
     let requests = connect(harness.dial().await, 65_535).await;
     let (response, mut body) = begin(&requests).await;
     body.send_data(request(1), false).unwrap();
-    // Keeps the paused clock from jumping to the next ping while bytes are on their way.
-    tokio::spawn(async {
-        loop {
-            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-        }
-    });
+    slow_the_clock();
     assert_eq!(response.await.unwrap().headers()["grpc-status"], "4");
+}
+
+#[tokio::test(start_paused = true)]
+async fn request_for_a_page_that_never_ends_is_reset_after_its_answer() {
+    let harness = Harness::plain().await;
+    let mut requests = connect(harness.dial().await, 65_535).await.ready().await.unwrap();
+    let head = http::Request::get("http://member/version").body(()).unwrap();
+    let (response, mut body) = requests.send_request(head, false).unwrap();
+    slow_the_clock();
+    assert_eq!(response.await.unwrap().status(), 200);
+    let reason = std::future::poll_fn(|cx| body.poll_reset(cx)).await.unwrap();
+    assert_eq!(reason, h2::Reason::NO_ERROR);
 }
