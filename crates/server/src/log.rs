@@ -37,6 +37,7 @@ const OUR_CRATES: &[&str] = &[
     "follow",
     "follow_core",
     "holdfast",
+    "http2",
     "member",
     "metrics",
     "mvcc",
