@@ -104,7 +104,13 @@ impl Active {
     /// zeros, because next to a later unit it would look like damage. Then writes the last unit
     /// again, with the same bytes to the same place: it could be read, but that does not prove that
     /// it is on the disk. After a power failure at any moment, the log is the same as before.
-    pub(crate) fn resume(disk: &dyn Disk, replayed: &Replay) -> Result<Active, WalError> {
+    pub(crate) fn resume(
+        disk: &dyn Disk,
+        dir: &Path,
+        replayed: &Replay,
+    ) -> Result<Active, WalError> {
+        // The last run may have named or removed a segment without a sync.
+        disk.sync_dir(dir)?;
         let Replay { id, trusted_end, end, .. } = replayed;
         let last = replayed.segments.last().expect("a log that was read has segments");
         let file: Arc<dyn DiskFile> = disk.open(&last.path, OpenMode::WriteSectors)?.into();

@@ -74,14 +74,12 @@ impl Wal {
         };
         let (mut spares, next_spare) = usable_spares(&disk, &options, &names, replayed.start)?;
         let active = if replayed.has_room_to_use() {
-            // The last run may have named or removed a segment without a sync.
-            disk.sync_dir(&options.dir)?;
-            Active::resume(&*disk, &replayed)?
+            Active::resume(&*disk, &options.dir, &replayed)?
         } else {
             match take_spare(&disk, &options, &replayed, &mut spares, next_spare) {
                 Ok(spare) => begin_behind(&*disk, &options, spare, &replayed)?,
                 Err(error) if error.is_full() && !replayed.segments.is_empty() => {
-                    Active::resume(&*disk, &replayed)?
+                    Active::resume(&*disk, &options.dir, &replayed)?
                 }
                 Err(error) => return Err(error),
             }

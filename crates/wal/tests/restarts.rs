@@ -87,3 +87,22 @@ fn faults_lose_nothing_while_starts_share_a_segment() {
         }
     }
 }
+
+#[test]
+fn start_on_a_full_disk_makes_the_name_of_its_segment_durable() {
+    // With five earlier starts, the last one continues in its segment even if there is space.
+    for (starts, nth) in (1..6).flat_map(|starts| (1..6).map(move |nth| (starts, nth))) {
+        let what = format!("{starts} starts, sync {nth}");
+        let (disk, mut run) = (disk(3), Run::of(Model::default()));
+        (0..starts).for_each(|_| drop(start(&disk, &mut run, &what).unwrap()));
+        disk.plan(Call::SyncDir, nth, Fault::Fail);
+        if start(&disk, &mut run, &what).is_ok() {
+            continue;
+        }
+        disk.kill();
+        disk.set_capacity(Some(0));
+        drop(start(&disk, &mut run, &what).unwrap());
+        disk.crash(Survivors::None);
+        run.check(&open(&disk).unwrap().1, &what);
+    }
+}
