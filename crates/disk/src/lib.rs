@@ -107,6 +107,12 @@ pub trait DiskFile: fmt::Debug + Send + Sync {
     /// Returns the path that the file was opened with, for messages.
     fn path(&self) -> &Path;
 
+    /// Returns whether that path still names this file: false if it was deleted, moved or replaced,
+    /// and true if that cannot be found out.
+    fn is_at_path(&self) -> bool {
+        true
+    }
+
     /// Reads up to `buffer.len()` bytes and returns how many. Returns zero only at the end of the
     /// file.
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, DiskError>;

@@ -154,6 +154,14 @@ impl DiskFile for RealFile {
         &self.path
     }
 
+    fn is_at_path(&self) -> bool {
+        match (fs::metadata(&self.path), self.file.metadata()) {
+            (Ok(named), Ok(open)) => (named.dev(), named.ino()) == (open.dev(), open.ino()),
+            (Err(error), _) => error.kind() != io::ErrorKind::NotFound,
+            (Ok(_), Err(_)) => true,
+        }
+    }
+
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, DiskError> {
         let bytes = buffer.len();
         let read = uninterrupted(|| self.file.read_at(buffer, offset));

@@ -337,6 +337,10 @@ impl DiskFile for SimFile {
         &self.path
     }
 
+    fn is_at_path(&self) -> bool {
+        self.disk.state().files.file(&self.path) == Some(self.inode)
+    }
+
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, DiskError> {
         let bytes = buffer.len();
         let mut read = || {

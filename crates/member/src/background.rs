@@ -1,5 +1,7 @@
 //! Background tasks of a running member.
 
+mod segments;
+
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -39,7 +41,7 @@ pub fn start(config: &Config, handle: &Handle) {
     tokio::spawn(announce_version(handle.clone()));
     tokio::spawn(compact(handle.clone(), config.auto_compaction));
     tokio::spawn(report_shortages(handle.clone()));
-    tokio::spawn(report_damage(handle.clone()));
+    tokio::spawn(segments::report(handle.clone()));
     tokio::spawn(usage::report_alarm(handle.clone()));
 }
 
@@ -67,29 +69,6 @@ async fn report_shortages(handle: Handle) {
         match shortage.of {
             Resource::Space => warn!(error, writes_blocked, "disk is full"),
             Resource::Other => warn!(error, writes_blocked, "cannot write a file for now"),
-        }
-    }
-}
-
-/// Logs damage in the store's segments, repeatedly while it lasts, and its end.
-async fn report_damage(handle: Handle) {
-    let mut clock = clock(SHORTAGE_INTERVAL);
-    let mut reported: Option<Instant> = None;
-    loop {
-        clock.tick().await;
-        let status = handle.status();
-        match &status.segment_damage {
-            None if reported.take().is_some() => info!("the damaged segments were replaced"),
-            Some(damage) if reported.is_none_or(|at| SHORTAGE_REPORT_INTERVAL <= at.elapsed()) => {
-                reported = Some(Instant::now());
-                warn!(
-                    damage = &**damage,
-                    lost_values = status.lost_len,
-                    "a segment is damaged, and is being repaired from the other members; without \
-                     any, restore a backup"
-                );
-            }
-            None | Some(_) => {}
         }
     }
 }

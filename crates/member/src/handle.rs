@@ -279,6 +279,12 @@ impl Handle {
     /// See [`Unavailable`]: each variant says whether the command may still be executed. If the
     /// state machine rejects the command, that is not an error here: see [`Applied::result`].
     pub async fn propose(&self, command: Command) -> Result<Executed, Unavailable> {
+        let check = self.shared.readers.check(&self.shared.published.load(), &command);
+        if let Some(check) = check
+            && let Some((applied, at)) = check.await?
+        {
+            return Ok(Executed { applied, at });
+        }
         let bytes = weight(&command);
         let answer = self.ask(bytes, |ticket| Event::Propose { ticket, command }).await;
         let reply = answer.inspect_err(|why| self.request_metrics().on_proposed(Err(*why)))?;

@@ -20,6 +20,7 @@ pub(crate) fn start(job: Job, shared: Arc<Shared>, metrics: Arc<Metrics>) {
             | Job::Discard(_)
             | Job::Removal(_)
             | Job::Verification(_)
+            | Job::Places(_)
             | Job::Warming(_) => false,
         };
         let run = || run_job(job, &metrics);

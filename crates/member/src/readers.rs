@@ -1,10 +1,13 @@
 //! The threads that read cold values from the disk, so that no event loop waits for it.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Instant;
 
 use mvcc::{Resident, Version};
-use replica::Unavailable;
+use raft::EntryId;
+use replica::{Published, Unavailable};
+use store::{Applied, Command};
 use tokio::sync::Semaphore;
 use tokio::task::{JoinHandle, spawn_blocking};
 use tonic::Status;
@@ -30,6 +33,9 @@ pub enum Reuse {
     /// No, as with a list or a watch, which would only displace the values that are in use.
     Unlikely,
 }
+
+/// Gives the refusal of a command and the state that it refers to; `None` if it may be proposed.
+type Check = Pin<Box<dyn Future<Output = Result<Option<(Applied, EntryId)>, Unavailable>> + Send>>;
 
 /// Runs reads on a limited number of blocking threads. Clones share the threads.
 #[derive(Clone, Debug)]
@@ -64,6 +70,21 @@ impl Readers {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Unavailable> {
         start(&self.singles, work).await?.await.map_err(|_| Unavailable::Stopped)
+    }
+
+    /// Returns the check that the cold values of a command can be read, if this member is the only
+    /// one. Nobody could repair them, so the member would stop at the command, at every start.
+    pub(crate) fn check(&self, published: &Published, command: &Command) -> Option<Check> {
+        if published.members.len() > 1 || !command.needs_cold_values(&published.view) {
+            return None;
+        }
+        let (view, at, command) = (published.view.clone(), published.applied, command.clone());
+        let work = move || {
+            let lost = command.check_values(&view).err()?;
+            Some((Applied { revision: view.revision(), result: Err(lost.into()) }, at))
+        };
+        let readers = self.clone();
+        Some(Box::pin(async move { readers.run(work).await }))
     }
 
     /// Returns the versions with their values, in the same order.
@@ -114,10 +135,11 @@ impl Readers {
         let mut started = Vec::new();
         for share in versions.chunks_mut(share_len) {
             let cold: Vec<Version> = share.iter().map(|version| Version::clone(version)).collect();
-            started.push((
-                share,
-                start(pool, move || Resident::load_all(cold)).await.map_err(refused)?,
-            ));
+            let load = move || {
+                reclaim_memory();
+                Resident::load_all(cold)
+            };
+            started.push((share, start(pool, load).await.map_err(refused)?));
         }
         for (share, thread) in started {
             let loaded = thread.await.map_err(|_| refused(Unavailable::Stopped))?;
@@ -132,6 +154,16 @@ impl Readers {
         let bytes = versions.iter().map(|version| version.encoded_len()).sum();
         self.metrics.on_read(versions.len(), bytes, begun.elapsed());
         Ok(())
+    }
+}
+
+/// Lets this thread reuse the memory of the values that it has read, and that others have freed.
+///
+/// mimalloc takes such memory back only at every hundredth allocation above 1 KiB, and has no safe
+/// call for it. Without this, each thread would keep up to a hundred values of any size.
+fn reclaim_memory() {
+    for _ in 0..100 {
+        drop(std::hint::black_box(Vec::<u8>::with_capacity(2 << 10)));
     }
 }
 

@@ -48,6 +48,11 @@ impl Changes {
         Some(self.iter_from(self.len().checked_sub(1)?).next()?.mod_revision())
     }
 
+    /// Returns whether a change before the compacted revision is one of these.
+    pub(crate) fn has_older(&self, change: Change) -> bool {
+        self.older.binary_search_by_key(&change, |(older, _)| *older).is_ok()
+    }
+
     /// Returns the version that a change wrote, if it is one of these.
     pub fn find(&self, change: Change) -> Option<Version> {
         let older = self.older.partition_point(|(older, _)| *older < change);

@@ -2,6 +2,8 @@
 
 use crate::changes::Changes;
 use crate::revision::Change;
+use crate::segment::Segment;
+use crate::version::Version;
 use crate::view::View;
 
 impl View {
@@ -25,6 +27,22 @@ impl View {
             }
         }
         found
+    }
+
+    /// Returns the key that a change wrote, and the segment with its record. Takes time and memory
+    /// for each key of the store.
+    pub fn locate(&self, change: Change) -> Option<(Vec<u8>, &Segment)> {
+        let (segment, _) = self.segments.find(change)?;
+        Some((Changes::of(self.clone()).find(change)?.key().to_vec(), segment))
+    }
+
+    /// Returns the first versions that are known to be lost. Takes as long as [`View::locate`].
+    pub fn lost_versions(&self, len_max: usize) -> Vec<Version> {
+        let all = Changes::of(self.clone());
+        let lost = self.segments.list().iter().flat_map(|segment| {
+            segment.lost().into_iter().map(|record| segment.table()[record].change())
+        });
+        lost.filter_map(|change| all.find(change)).take(len_max).collect()
     }
 
     /// Takes the record of a change that this store has lost, from any source. Returns whether it

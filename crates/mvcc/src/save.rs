@@ -4,15 +4,17 @@
 //! needs, each with the records that are dead. The dead bits must be stored with that list:
 //! otherwise a put would return to life when its tombstone is cleaned away first.
 
+mod base;
 mod cleaning;
 
 use std::fmt;
 use std::sync::Arc;
 
+pub use self::base::Base;
 pub(crate) use self::cleaning::choose;
 use crate::changes::Changes;
 use crate::log::Tail;
-use crate::revision::{Change, Revision};
+use crate::revision::Change;
 use crate::segment::{Entry, Segment, SegmentSink, Writer};
 use crate::version::{Resident, Version};
 use crate::view::View;
@@ -40,16 +42,6 @@ pub struct Save {
     pub(crate) segment_bytes: u64,
     /// What the receiver has, if the save is for a peer that only lacks later versions.
     pub(crate) base: Base,
-}
-
-/// The segments of one store, which have all its versions up to a revision. A store that is further
-/// ahead in the same history need only send the later ones.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Base {
-    /// The revision.
-    pub revision: Revision,
-    /// The checksum and the dead bits of each segment, oldest first.
-    pub segments: Vec<(u64, Vec<u8>)>,
 }
 
 /// The result of a save: all versions of a view, in segments.
@@ -108,11 +100,15 @@ impl Save {
         self.cleaned = 0..0;
     }
 
-    /// Restricts a save for a peer to the versions after its base. Does nothing unless all changes
-    /// since then are known here: a deletion that is compacted would never reach the peer.
-    pub fn continue_from(&mut self, base: Base) {
+    /// Restricts a save for a peer to the versions after its base. A deletion that is compacted
+    /// here would never reach the peer, so after a later compaction the base must list its changes.
+    /// Otherwise this does nothing.
+    pub fn continue_from(&mut self, mut base: Base) {
         let revision = base.revision;
-        if Some(revision) < self.view.compacted || self.view.revision < revision {
+        if self.view.revision < revision {
+            return;
+        }
+        if Some(revision) < self.view.compacted && base.compact_like(&self.view).is_none() {
             return;
         }
         let is_later = |entry: &Entry| revision < entry.change().revision;
@@ -170,6 +166,11 @@ fn write_all<S: SegmentSink>(
 }
 
 impl Saved {
+    /// Returns what the peer has already, if the save was restricted to later versions.
+    pub fn base(&self) -> &Base {
+        &self.base
+    }
+
     /// Returns the segments, oldest first, without those of a [`Base`].
     pub fn segments(&self) -> impl Iterator<Item = &Arc<Segment>> {
         self.held.iter().map(|held| &held.segment)

@@ -44,6 +44,11 @@ pub trait SegmentFile: fmt::Debug + Send + Sync {
     ///
     /// The disk fails, or the file ends first.
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
+
+    /// Says why the next start would not find this file as it was opened. Reads none of it.
+    fn displacement(&self) -> Option<Finding> {
+        None
+    }
 }
 
 /// The version of this change cannot be read from its segment. [`Segment::finding`] says why.

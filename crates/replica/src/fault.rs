@@ -28,15 +28,16 @@ pub enum Fault {
     Unreadable(#[from] mvcc::Unreadable),
     /// A committed command needs a value that is lost and was not repaired in time.
     #[error(
-        "entry {at} cannot be executed: {lost}, and no other member has sent it; {advice}, or \
-         restore a backup if no member has the value",
-        advice = DamagedSnapshot::ADVICE
+        "entry {at} cannot be executed: {lost}{place}, and no other member has sent it; put back a \
+         sound copy of the file, or start a member that has the value, or else restore a backup"
     )]
     Unrepaired {
         /// The entry of the command.
         at: EntryId,
         /// The value.
         lost: mvcc::Unreadable,
+        /// Its key and file, in parentheses after a space; empty if they are unknown.
+        place: String,
     },
     /// The member is to use snapshots, but has segments.
     #[error(

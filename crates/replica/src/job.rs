@@ -30,6 +30,8 @@ pub enum Job {
     Removal(RemovalJob),
     /// Reads a whole segment of the store, to find damage.
     Verification(Arc<Segment>),
+    /// Checks that the files of segments are still in their places.
+    Places(Vec<Arc<Segment>>),
     /// Reads some of the latest values in a segment, and offers them to the store.
     Warming(Box<Warming>),
     /// Reads the records of some changes for a member that has lost them.
@@ -51,7 +53,7 @@ pub enum Finished {
     Discard,
     /// The result of a [`Job::Removal`].
     Removal(Result<(), Fault>),
-    /// A [`Job::Verification`] has ended.
+    /// A [`Job::Verification`] or a [`Job::Places`] has ended.
     Verification,
     /// A [`Job::Warming`] has ended, with the work that is left in its segment.
     Warming(Option<Box<Warming>>),
@@ -72,6 +74,10 @@ impl Job {
             Job::Removal(job) => Finished::Removal(job.run()),
             Job::Verification(segment) => {
                 segment.verify();
+                Finished::Verification
+            }
+            Job::Places(segments) => {
+                segments.iter().for_each(|segment| segment.check_place());
                 Finished::Verification
             }
             Job::Warming(mut warming) => {

@@ -356,6 +356,7 @@ impl Replica {
             storage_format: self.snapshots.format,
             footprint: self.state_machine.store().footprint(),
             segment_damage: self.repair.damage.clone(),
+            replaced: self.repair.replaced.clone(),
             lost_len: self.repair.lost_len,
             live_bytes: self.state_machine.live_bytes(),
             leases_len: self.state_machine.leases().len(),

@@ -11,12 +11,12 @@
 //! **A file is deleted when nothing holds it**: no kept checkpoint, no view, and no transfer.
 
 use std::collections::BTreeMap;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::{io, ptr};
 
 use disk::{Cause, Disk, DiskError, DiskFile, OpenMode};
-use mvcc::{Finding, SegmentFile, SegmentFiles, SegmentSink};
+use mvcc::{Finding, Segment, SegmentFile, SegmentFiles, SegmentSink};
 
 use crate::block_file::BlockFile;
 use crate::fault::{DamagedSnapshot, Fault, chain_of};
@@ -43,6 +43,9 @@ struct Table {
 struct OpenSegment {
     file: Box<dyn DiskFile>,
     size: u64,
+    /// Whether the file was recognized at its path when it was opened. Some file systems have no
+    /// stable numbers for their files.
+    is_recognizable: bool,
     /// The error of the last read that failed, unless the file was too short.
     failure: Mutex<Option<DiskError>>,
 }
@@ -67,6 +70,16 @@ impl SegmentFile for OpenSegment {
             *lock(&self.failure) = Some(error).filter(|it| !matches!(it.cause(), Cause::EndOfFile));
             text
         })
+    }
+
+    fn displacement(&self) -> Option<Finding> {
+        let (offset, found) = if self.is_recognizable && !self.file.is_at_path() {
+            (0, "that it was deleted or replaced".to_owned())
+        } else {
+            let size = self.file.size().ok().filter(|size| *size != self.size)?;
+            (size.min(self.size), format!("{size} bytes"))
+        };
+        Some(Finding { offset, expected: format!("a file of {} bytes", self.size), found })
     }
 }
 
@@ -98,7 +111,8 @@ impl SegmentDir {
 
     fn add(&self, number: u64, checksum: u64) -> Result<Arc<OpenSegment>, Fault> {
         let file = self.disk.open(&self.dir.join(name_of(number, checksum)), OpenMode::Read)?;
-        let open = Arc::new(OpenSegment { size: file.size()?, file, failure: Mutex::default() });
+        let (size, is_recognizable) = (file.size()?, file.is_at_path());
+        let open = Arc::new(OpenSegment { file, size, is_recognizable, failure: Mutex::default() });
         let mut table = self.lock();
         table.files.insert(number, (checksum, Arc::clone(&open)));
         table.next_number = table.next_number.max(number.saturating_add(1));
@@ -146,6 +160,21 @@ impl SegmentDir {
         let file = self.newest(checksum).map_or(self.dir.clone(), |it| it.file.path().to_owned());
         let Finding { offset, expected, found } = finding;
         Box::new(DamagedSnapshot { file, offset, expected, found }).into()
+    }
+
+    /// Returns the path of a segment's file, which need not be the newest with its checksum.
+    pub(crate) fn path_of(&self, segment: &Segment) -> PathBuf {
+        let table = self.lock();
+        let mut files = table.files.values().map(|(_, open)| open);
+        let own = files.find(|it| ptr::addr_eq(Arc::as_ptr(it), Arc::as_ptr(segment.file())));
+        own.map_or(self.dir.clone(), |open| open.file.path().to_owned())
+    }
+
+    /// Describes the damage of a segment; `None` if none is known.
+    pub(crate) fn describe(&self, segment: &Segment) -> Option<Arc<str>> {
+        let Finding { offset, expected, found } = segment.finding()?;
+        let file = self.path_of(segment);
+        Some(DamagedSnapshot { file, offset, expected, found }.to_string().into())
     }
 
     pub(crate) fn writer(&self) -> SegmentWriter {
@@ -220,8 +249,6 @@ impl Drop for SegmentWriter {
 }
 
 /// Holds the files of some segments.
-pub(crate) fn files_of<'s>(
-    segments: impl IntoIterator<Item = &'s Arc<mvcc::Segment>>,
-) -> SegmentFiles {
+pub(crate) fn files_of<'s>(segments: impl IntoIterator<Item = &'s Arc<Segment>>) -> SegmentFiles {
     segments.into_iter().map(|segment| (segment.checksum(), Arc::clone(segment.file()))).collect()
 }

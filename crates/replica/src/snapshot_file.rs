@@ -24,7 +24,7 @@ use raft::Index;
 use store::{LoadError, SnapshotLoader, StateMachine};
 
 pub use feed::Stock;
-pub(crate) use feed::segment_piece;
+pub(crate) use feed::{segment_list, segment_piece};
 pub(crate) use format::{Damage, Framer, HEAD_SNAPSHOT, Head, Piece, Scan};
 pub(crate) use job::Written;
 pub use job::{SnapshotJob, SnapshotOutcome};

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
 use disk::{Cause, Disk, DiskError};
-use mvcc::{Base, SegmentFiles};
+use mvcc::{Base, Segment, SegmentFiles};
 use raft::{Body, MemberId, Message, SnapshotMeta};
 use store::{Save, StateMachine};
 
@@ -43,13 +43,22 @@ struct Inbox {
     offers: BTreeMap<MemberId, Offer>,
     /// Whether this member may receive segments, and what it has in its own.
     takes_segments: bool,
-    base: Option<Base>,
+    own: Option<OwnSegments>,
+    /// Whether a receiver waits for this member to save its versions.
+    is_save_wanted: bool,
     /// Whether the last snapshot that relied on this member's files could not be loaded.
     is_stock_suspect: bool,
     /// Segments that no checkpoint may name, but that the next transfer may need.
     spare: SegmentFiles,
     /// Each receiver holds a clone.
     receiving: Arc<()>,
+}
+
+/// The segments of this member's store.
+#[derive(Clone, Debug)]
+pub(crate) struct OwnSegments {
+    pub(crate) base: Base,
+    pub(crate) segments: Vec<Arc<Segment>>,
 }
 
 /// A snapshot for a peer.
@@ -146,9 +155,19 @@ impl SnapshotStore {
     }
 
     /// Sets whether this member takes segments from now on, and what it has in its own.
-    pub(crate) fn set_stock(&self, takes_segments: bool, base: Option<Base>) {
+    pub(crate) fn set_stock(&self, takes_segments: bool, own: Option<OwnSegments>) {
         let mut inbox = self.lock();
-        (inbox.takes_segments, inbox.base) = (takes_segments, base);
+        (inbox.takes_segments, inbox.own) = (takes_segments, own);
+    }
+
+    /// Returns whether a receiver waits for this member to save its versions.
+    pub(crate) fn is_save_wanted(&self) -> bool {
+        self.lock().is_save_wanted
+    }
+
+    /// Lets that receiver continue.
+    pub(crate) fn on_stock_ready(&self) {
+        self.lock().is_save_wanted = false;
     }
 
     /// Returns whether a snapshot is being received.

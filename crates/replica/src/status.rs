@@ -36,6 +36,8 @@ pub struct Status {
     pub footprint: mvcc::Footprint,
     /// The damage of a segment that is still in use.
     pub segment_damage: Option<Arc<str>>,
+    /// The last damaged segments that this process has replaced or dropped, the oldest first.
+    pub replaced: Vec<Replaced>,
     /// The number of versions that cannot be read, until another member has sent them.
     pub lost_len: usize,
     /// The size of the latest versions and the leases, in bytes, which counts for the quota. It is
@@ -65,6 +67,15 @@ pub struct Status {
     pub retries: u64,
     /// What this member does because its disk was put back to an earlier state.
     pub behind: Option<Behind>,
+}
+
+/// A damaged segment that is no longer in use.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Replaced {
+    /// Its position among all that this process has replaced, from 1.
+    pub number: u64,
+    /// The file and its damage.
+    pub damage: Arc<str>,
 }
 
 /// What a member does whose disk was put back to an earlier state.

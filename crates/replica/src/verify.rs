@@ -12,13 +12,16 @@ use raft::{EntryId, Index};
 use crate::fault::Fault;
 use crate::replica::Identity;
 use crate::segment_files::SegmentDir;
-use crate::snapshot_file::{list, load, name_of};
+use crate::snapshot_file::{list, load, name_of, named_by};
 
 /// The contents of a member's directory.
 #[derive(Debug)]
 pub struct VerifyReport {
     /// The snapshot files by name, each with its contents or its damage.
     pub snapshots: Vec<(String, Result<VerifiedSnapshot, Fault>)>,
+    /// The segments that were not checked, because no snapshot uses them: what is left of a
+    /// transfer, or the earlier of two copies. The member deletes them.
+    pub unused: Vec<String>,
     /// The log.
     pub wal: wal::Report,
     /// Why log and snapshots do not fit together; `None` if they do, or if the log is damaged.
@@ -64,7 +67,14 @@ pub fn verify(shared: Arc<dyn Disk>, dir: &Path) -> Result<VerifyReport, Fault> 
         Ok(log) => gap(sound, log.base, log.last),
         Err(_) => None,
     };
-    Ok(VerifyReport { snapshots, wal, gap })
+    // A damaged snapshot may not say which segments it uses.
+    let named: Result<Vec<_>, _> = indexes.iter().map(|it| named_by(disk, dir, *it)).collect();
+    let unused = named.map_or(Vec::new(), |named| {
+        let (named, mut used) = (BTreeSet::from_iter(named.concat()), segments.all());
+        used.retain(|checksum, _| named.contains(checksum));
+        segments.take_unused()
+    });
+    Ok(VerifyReport { snapshots, unused, wal, gap })
 }
 
 /// Checks a snapshot and its segments, except those that are known to be `sound`.
@@ -130,6 +140,9 @@ impl fmt::Display for VerifyReport {
                 }
                 Err(fault) => writeln!(f, "{name}: {fault}")?,
             }
+        }
+        for name in &self.unused {
+            writeln!(f, "{name}: not checked, because no checkpoint uses it")?;
         }
         self.wal.fmt(f)?;
         self.gap.iter().try_for_each(|gap| writeln!(f, "{gap}"))

@@ -8,5 +8,6 @@ mod draw;
 mod promise;
 mod script;
 mod scripts;
+mod segment_files;
 mod segments;
 mod test_cluster;

@@ -15,7 +15,7 @@ use crate::draw;
 use crate::test_cluster::{DIR, Settings, TestCluster, empty_disk, founded};
 
 /// Settings with which every saved value is evicted, and a few values fill a segment.
-fn settings(format: Option<StorageFormat>) -> Settings {
+pub(crate) fn settings(format: Option<StorageFormat>) -> Settings {
     let storage = Storage { verify_ticks: 50, ..Storage::new(format, 0, 100) };
     Settings { storage, ..crash::settings() }
 }
@@ -33,11 +33,11 @@ fn used(format: Option<StorageFormat>, writes: u64) -> Run {
     run
 }
 
-fn segments(disk: &SimDisk) -> Vec<PathBuf> {
+pub(crate) fn segments(disk: &SimDisk) -> Vec<PathBuf> {
     disk.paths().into_iter().filter(|path| path.to_string_lossy().contains("/segment-")).collect()
 }
 
-fn size(disk: &SimDisk) -> usize {
+pub(crate) fn size(disk: &SimDisk) -> usize {
     segments(disk).iter().filter_map(|path| disk.contents(path)).map(|file| file.len()).sum()
 }
 
@@ -139,15 +139,15 @@ fn single_member_undoes_damage_in_its_newest_segment_by_the_log() {
 }
 
 /// Damages the first value of a segment.
-fn flip(disk: &SimDisk, path: &Path) {
+pub(crate) fn flip(disk: &SimDisk, path: &Path) {
     disk.flip(path, 100 * 8);
 }
 
-fn put(key: &str) -> Put {
+pub(crate) fn put(key: &str) -> Put {
     Put { key: key.to_owned().into(), value: format!("{key:500}").into(), ..Put::default() }
 }
 
-fn fill(cluster: &mut TestCluster, keys: std::ops::Range<u64>) {
+pub(crate) fn fill(cluster: &mut TestCluster, keys: std::ops::Range<u64>) {
     for key in keys {
         cluster.propose(1, Command::Put(put(&format!("key{key}"))));
         cluster.stabilize();
@@ -155,7 +155,7 @@ fn fill(cluster: &mut TestCluster, keys: std::ops::Range<u64>) {
 }
 
 /// Returns three members with 60 keys.
-fn filled(settings: Settings) -> TestCluster {
+pub(crate) fn filled(settings: Settings) -> TestCluster {
     let mut cluster = TestCluster::new(settings);
     cluster.found(3);
     cluster.elect(1);
@@ -164,13 +164,13 @@ fn filled(settings: Settings) -> TestCluster {
     cluster
 }
 
-fn compact(cluster: &mut TestCluster) {
+pub(crate) fn compact(cluster: &mut TestCluster) {
     let revision = cluster.published(1).view.revision().0.cast_signed();
     cluster.propose(1, Command::Compact { revision });
     cluster.stabilize();
 }
 
-fn delete(cluster: &mut TestCluster, key: &str, range_end: &str) {
+pub(crate) fn delete(cluster: &mut TestCluster, key: &str, range_end: &str) {
     let (key, range_end) = (key.to_owned().into(), range_end.to_owned().into());
     cluster.propose(1, Command::DeleteRange(DeleteRange { key, range_end, previous: false }));
     cluster.stabilize();
@@ -316,7 +316,7 @@ fn swap() -> Command {
     Command::Txn(Txn { compare, success: vec![Operation::Put(put("swapped"))], failure: vec![] })
 }
 
-fn never_verified() -> Settings {
+pub(crate) fn never_verified() -> Settings {
     let mut settings = settings(None);
     settings.storage.verify_ticks = u64::MAX;
     settings
@@ -342,7 +342,9 @@ fn member_stops_if_a_command_needs_a_value_that_nobody_has() {
     cluster.run(120);
     assert_eq!(cluster.up(), Vec::<u64>::new());
     let lines = cluster.take_lines().join("\n");
-    assert!(lines.contains("a value of revision 2 cannot be read"), "{lines}");
+    for part in ["a value of revision 2 cannot be read", "key \"key0\"", "/member/segment-"] {
+        assert!(lines.contains(part), "{lines}");
+    }
 }
 
 #[test]
@@ -354,9 +356,14 @@ fn alarm_is_raised_when_the_index_fills_the_budget_and_lowered_when_it_shrinks()
     assert!((30..50).contains(&cluster.status(1).sizes.keys), "{:?}", cluster.status(1));
     cluster.run(400);
     assert!(!cluster.published(1).alarms.is_empty(), "nothing was freed");
-    delete(&mut cluster, "key1", "key9");
-    delete(&mut cluster, "key0", "");
+    delete(&mut cluster, "key0", "key9");
     compact(&mut cluster);
     cluster.run(400);
     assert!(cluster.published(1).alarms.is_empty());
+    // These keys count less for the quota than the earlier ones.
+    for key in 0..60 {
+        cluster.propose(1, Command::Put(Put { value: "".into(), ..put(&format!("new{key}")) }));
+        cluster.stabilize();
+    }
+    assert!(!cluster.published(1).alarms.is_empty(), "the index grows without a limit");
 }

@@ -68,6 +68,10 @@ impl DiskFile for MeteredFile {
         self.0.path()
     }
 
+    fn is_at_path(&self) -> bool {
+        self.0.is_at_path()
+    }
+
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, DiskError> {
         self.0.read_at(offset, buffer).inspect(|bytes| self.1.advance(*bytes as u64))
     }

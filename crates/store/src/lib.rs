@@ -105,6 +105,7 @@ mod large;
 mod leases;
 mod lineage;
 mod members;
+mod needed;
 mod range;
 mod record;
 mod response;

@@ -74,6 +74,12 @@ impl Save {
 }
 
 impl Saved {
+    /// Returns the checksums of all segments that a checkpoint names.
+    pub fn checksums(&self) -> impl Iterator<Item = u64> {
+        let base = self.keys.base().segments.iter().map(|(checksum, _)| *checksum);
+        base.chain(self.segments().map(|segment| segment.checksum()))
+    }
+
     /// Returns the segments that a checkpoint names, without those of a [`Base`].
     pub fn segments(&self) -> impl Iterator<Item = &Arc<Segment>> {
         self.keys.segments().chain(self.pieces.segments())

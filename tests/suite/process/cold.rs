@@ -266,6 +266,23 @@ fn damaged_value_makes_only_the_reads_that_need_it_unavailable() {
         ensure!(keys.kvs.len() == usize::try_from(KEYS)?, "keys are missing");
         let other = kv.range(one(203, 0)).await?.into_inner().kvs;
         ensure!(other[0].value == value(1, 203), "another value differs");
+
+        // Nobody could repair the value, so a write that needs it must not get into the log.
+        let put =
+            |ignore_value| pb::PutRequest { key: key(202), ignore_value, ..Default::default() };
+        let compare = vec![pb::Compare {
+            key: key(202),
+            target: pb::compare::CompareTarget::Value.into(),
+            target_union: Some(pb::compare::TargetUnion::Value(value(1, 202))),
+            ..pb::Compare::default()
+        }];
+        let request = Some(pb::request_op::Request::RequestPut(put(false)));
+        let swap =
+            pb::TxnRequest { compare, success: vec![pb::RequestOp { request }], failure: vec![] };
+        check_unreadable("a swap", kv.txn(swap.clone()).await)?;
+        check_unreadable("a put that keeps the value", kv.put(put(true)).await)?;
+        kv.put(put(false)).await?;
+        ensure!(!kv.txn(swap).await?.into_inner().succeeded, "the old value is still there");
         Ok(())
     });
 }

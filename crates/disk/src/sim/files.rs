@@ -178,7 +178,7 @@ impl Files {
         }
     }
 
-    fn file(&self, path: &Path) -> Option<InodeId> {
+    pub(super) fn file(&self, path: &Path) -> Option<InodeId> {
         match self.names.get(path) {
             Some(Node::File(id)) => Some(*id),
             Some(Node::Dir) | None => None,

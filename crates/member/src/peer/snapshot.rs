@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use raft::{MemberId, Message};
-use replica::{Event, Fault, PeerMessage, SnapshotReader, Stock};
+use replica::{Event, Fault, PeerMessage, SnapshotReader, SnapshotReceiver, Stock};
 use settings::Url;
 use tokio::io::AsyncWriteExt;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::{spawn_blocking, yield_now};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use super::bytes::Reader;
@@ -29,6 +29,16 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long a peer has to connect after it was asked to fetch a snapshot.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long a receiver waits for its own checkpoint before it says what it has. Less than
+/// [`STALL_TIMEOUT`], for which the sender waits.
+const SAVE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How often it checks whether that checkpoint is written.
+const SAVE_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// How long a receiver with a full disk keeps the sender waiting, which then tries again at once.
+const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
 
 /// Maximum length of a piece of the snapshot in one frame, in bytes.
 const PIECE_BYTES_MAX: usize = 2 << 20;
@@ -54,7 +64,12 @@ pub(crate) fn send(local: &Arc<Local>, link: &Arc<Link>, announced: Message) {
         match send_whole(&local, &link, announced).await {
             Ok(bytes) => info!(peer, bytes, "sent a snapshot to a peer"),
             Err(error) => {
-                warn!(peer, error = format!("{error:#}"), "cannot send a snapshot to a peer");
+                // The fault's own advice is for a member that stops. This one repairs the value.
+                let error = match error.downcast_ref() {
+                    Some(Fault::Unreadable(lost)) => format!("{lost}, and must be repaired first"),
+                    Some(_) | None => format!("{error:#}"),
+                };
+                warn!(peer, error, "cannot send a snapshot to a peer");
                 local.shared.inbox.push(Event::SnapshotFailed(to));
             }
         }
@@ -172,8 +187,16 @@ pub(super) fn fetch(local: &Arc<Local>, urls: Vec<Url>, from: MemberId) {
 
 /// Receives a snapshot, and passes it to the replica once it is on disk.
 pub(crate) async fn receive(local: &Arc<Local>, mut stream: Stream, from: u64) -> Result<()> {
+    let received = receive_from(local, &mut stream, from).await;
+    if received.as_ref().is_err_and(|error| error.downcast_ref().is_some_and(Fault::is_full)) {
+        sleep(FULL_DISK_PAUSE).await;
+    }
+    received
+}
+
+async fn receive_from(local: &Arc<Local>, stream: &mut Stream, from: u64) -> Result<()> {
     let mut frames = Frames::default();
-    let mut pieces = next(&mut frames, &mut stream).await?.into_iter();
+    let mut pieces = next(&mut frames, stream).await?.into_iter();
     let first = pieces.next().context("the peer sent an empty first frame")?;
     let PeerMessage::Raft(announced) = message(first)? else {
         bail!("the first frame does not announce a snapshot")
@@ -192,8 +215,8 @@ pub(crate) async fn receive(local: &Arc<Local>, mut stream: Stream, from: u64) -
                     .await??;
                 }
                 Some(&ASK_STOCK) => {
-                    let mut answer = Vec::new();
-                    put_frame(&mut answer, |out| put_stock(out, receiver.stock().as_ref()));
+                    let answer;
+                    (receiver, answer) = take_stock(receiver).await?;
                     stream.write_all(&answer).await?;
                     stream.flush().await?;
                 }
@@ -209,8 +232,23 @@ pub(crate) async fn receive(local: &Arc<Local>, mut stream: Stream, from: u64) -
                 found => bail!("unknown kind of snapshot frame: {found:?}"),
             }
         }
-        pieces = next(&mut frames, &mut stream).await?.into_iter();
+        pieces = next(&mut frames, stream).await?.into_iter();
     }
+}
+
+/// Returns the frame that says what this member has, once it has saved the versions in its log.
+async fn take_stock(mut receiver: SnapshotReceiver) -> Result<(SnapshotReceiver, Vec<u8>)> {
+    receiver.prepare_stock();
+    let deadline = Instant::now() + SAVE_TIMEOUT;
+    while !receiver.is_stock_ready() && Instant::now() < deadline {
+        sleep(SAVE_POLL_INTERVAL).await;
+    }
+    let answer = spawn_blocking(move || {
+        let mut answer = Vec::new();
+        put_frame(&mut answer, |out| put_stock(out, receiver.stock().as_ref()));
+        (receiver, answer)
+    });
+    Ok(answer.await?)
 }
 
 async fn next(frames: &mut Frames, stream: &mut Stream) -> Result<Vec<bytes::Bytes>> {

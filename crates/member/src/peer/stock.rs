@@ -20,12 +20,13 @@ pub(super) fn put_stock(out: &mut Vec<u8>, stock: Option<&Stock>) {
     let Some(Stock { files, base }) = stock else { return };
     put_list(out, files.iter(), |out, checksum| put_u64(out, *checksum));
     put_u8(out, u8::from(base.is_some()));
-    let Some(Base { revision, segments }) = base else { return };
+    let Some(Base { revision, segments, changes }) = base else { return };
     put_u64(out, revision.0);
     put_list(out, segments.iter(), |out, (checksum, dead)| {
         put_u64(out, *checksum);
         put_bytes(out, dead);
     });
+    put_bytes(out, changes);
 }
 
 pub(super) fn stock(mut from: Reader) -> Result<Option<Stock>, WireError> {
@@ -34,6 +35,7 @@ pub(super) fn stock(mut from: Reader) -> Result<Option<Stock>, WireError> {
         Ok(Base {
             revision,
             segments: from.list(|from| Ok((from.u64()?, from.bytes()?.to_vec())))?,
+            changes: from.bytes()?.to_vec(),
         })
     };
     let mut stock = None;
@@ -52,7 +54,8 @@ mod tests {
 
     #[test]
     fn stock_arrives_as_it_was_sent() {
-        let base = Base { revision: Revision(7), segments: vec![(1, vec![3, 0]), (9, vec![0])] };
+        let segments = vec![(1, vec![3, 0]), (9, vec![0])];
+        let base = Base { revision: Revision(7), segments, changes: vec![1, 2, 0] };
         let whole = Stock { files: [1, 9, 12].into(), base: Some(base) };
         for sent in [None, Some(Stock::default()), Some(whole)] {
             let mut out = Vec::new();

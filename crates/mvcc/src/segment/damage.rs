@@ -35,6 +35,14 @@ impl Segment {
         lock(&self.damage).finding.clone()
     }
 
+    /// Records as damage if the file was deleted, replaced or resized. What is still open can be
+    /// read, so a save writes the segment again from that.
+    pub fn check_place(&self) {
+        if let Some(finding) = self.file.displacement() {
+            lock(&self.damage).finding.get_or_insert(finding);
+        }
+    }
+
     /// Reads the whole file and checks it. Returns the first damage that was ever found.
     pub fn verify(&self) -> Option<Finding> {
         self.read_index();

@@ -18,9 +18,11 @@ use std::fmt;
 use std::num::NonZeroUsize;
 
 use super::Store;
-use crate::log::ROWS;
+use crate::log::{ROW_BYTES, ROWS};
 use crate::meta::Meta;
 use crate::revision::Revision;
+use crate::segment::ENTRY_BYTES;
+use crate::slot::Slot;
 use crate::tree::Probe;
 
 /// Whether work that is done in steps has finished.
@@ -56,6 +58,11 @@ impl fmt::Display for CompactError {
 }
 
 impl std::error::Error for CompactError {}
+
+/// Returns the memory of the index for a deleted key, in bytes.
+fn tombstone_bytes(slot: &Slot) -> usize {
+    slot.index_bytes() + ROW_BYTES + ENTRY_BYTES
+}
 
 impl Store {
     /// Compacts the history up to a revision. The revision itself can still be read and watched
@@ -118,6 +125,9 @@ impl Store {
         let mut row = self.now.log.row(self.released);
         let (own, before, resident) = (row.own.meta, row.before.meta, row.before.resident_bytes());
         self.memory.pass(self.released, row.own.resident_bytes());
+        if own.is_tombstone() {
+            self.memory.lingering_bytes += tombstone_bytes(&row.slot);
+        }
         let dies = !before.is_tombstone() && before.mod_revision() < own.mod_revision();
         if dies && self.is_saved(own.mod_revision()) {
             row.before.body = None;
@@ -144,6 +154,7 @@ impl Store {
             self.bury(&before, resident);
         }
         let Some(slot) = deleted else { return };
+        self.memory.lingering_bytes -= tombstone_bytes(&slot);
         self.bury(&own, 0);
         if slot.lock().row == at {
             self.now.deleted.remove(Probe::key(slot.key())).expect("the key is deleted");

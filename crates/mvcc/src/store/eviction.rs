@@ -34,6 +34,9 @@ const WINDOW_DECAY_DIVISOR: usize = 16;
 pub struct Footprint {
     /// Memory that cannot be evicted, in bytes: keys, rows, and the tables of segments.
     pub index_bytes: usize,
+    /// The part of that for the keys that were deleted at the compacted revision itself. Watches
+    /// can start there, so only the next compaction frees it.
+    pub lingering_bytes: usize,
     /// Memory of the resident values, in bytes.
     pub value_bytes: usize,
     /// Size of the versions that were written since the last save, in bytes; zero before the first.
@@ -50,6 +53,8 @@ pub struct Footprint {
 #[derive(Default)]
 pub(super) struct Memory {
     pub(super) slot_bytes: usize,
+    /// Bytes of the index for the tombstones that are released, but not removed.
+    pub(super) lingering_bytes: usize,
     /// Bytes of resident values.
     value_bytes: usize,
     /// The first row whose bodies may still be evicted.
@@ -116,6 +121,7 @@ impl Store {
         let rows_and_tables = self.now.log.len() * ROW_BYTES + records * ENTRY_BYTES;
         Footprint {
             index_bytes: self.memory.slot_bytes + self.hints.bytes() + rows_and_tables,
+            lingering_bytes: self.memory.lingering_bytes,
             value_bytes: self.memory.value_bytes,
             ..disk
         }

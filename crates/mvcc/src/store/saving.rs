@@ -134,7 +134,7 @@ impl Store {
     pub fn base(&self) -> Option<Base> {
         let held = self.saving.iter().flat_map(|saving| &saving.held);
         let segments = held.map(|held| (held.segment.checksum(), held.dead.clone())).collect();
-        Some(Base { revision: self.saved_upto()?, segments })
+        Some(Base { revision: self.saved_upto()?, segments, changes: Vec::new() })
     }
 
     /// Returns whether a save would free space or replace a damaged file, even without new

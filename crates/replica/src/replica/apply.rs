@@ -178,7 +178,7 @@ impl Replica {
             self.backlog.blocked_until = Some(self.now + BLOCKED_TICKS);
             return Ok(());
         }
-        if let Some((command, applied)) = answer.map_err(|lost| Fault::Unrepaired { at, lost })? {
+        if let Some((command, applied)) = answer.map_err(|lost| self.unrepaired(at, lost))? {
             applied.unreadable().map_or(Ok(()), Err)?;
             self.on_executed(command, applied, at);
         }
@@ -252,8 +252,10 @@ impl Replica {
             (self.snapshot_store.dir.join(&received.file), self.snapshot_store.dir.join(name));
         self.snapshot_store.disk.rename(&from, &to)?;
         self.snapshot_store.disk.sync_dir(&self.snapshot_store.dir)?;
+        let damaged = self.damaged_segments();
         let replaced = mem::replace(&mut self.state_machine, received.state_machine);
         self.discard(replaced);
+        self.note_replaced(damaged);
         // The snapshot includes all entries before it.
         self.backlog = Backlog::new(self.backlog.keys_left);
         self.applied = meta.id;

@@ -30,7 +30,8 @@ pub(super) struct Lead {
     /// not exceeded in this term.
     raised_until: u64,
     /// The counted size when the alarm about the quota was last raised, in bytes. If an
-    /// administrator clears the alarm, it is raised again only once there is more.
+    /// administrator clears the alarm while space is short, it is raised again only once there is
+    /// more.
     raised_at_bytes: u64,
 }
 
@@ -123,6 +124,9 @@ impl Replica {
         let is_disk_full = self.is_log_short_of_space();
         let counted_bytes = self.state_machine.counted_bytes();
         let Some(lead) = &mut self.lead else { return };
+        if !is_raised && verdict == SpaceVerdict::Fine {
+            lead.raised_at_bytes = 0;
+        }
         if !is_disk_full && verdict == SpaceVerdict::Raise {
             if counted_bytes <= lead.raised_at_bytes {
                 return;

@@ -4,16 +4,19 @@
 //! answer does no harm. Once all its records can be read, the next checkpoint replaces the damaged
 //! file.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mvcc::Change;
-use raft::MemberId;
+use mvcc::{Change, Segment, Unreadable};
+use raft::{EntryId, MemberId};
 
 use super::Replica;
 use super::upkeep::in_turn;
+use crate::fault::Fault;
 use crate::job::Job;
 use crate::message::PeerMessage;
+use crate::status::Replaced;
 
 /// The time between two requests that nobody answers, in ticks.
 const ASK_TICKS: u64 = 5;
@@ -21,11 +24,17 @@ const ASK_TICKS: u64 = 5;
 /// The maximum number of changes in a request.
 const WANTED_MAX: usize = 1024;
 
+/// The number of replaced segments that the status describes.
+const REPLACED_MAX: usize = 64;
+
 /// What is known about damage, as of the last tick.
 #[derive(Debug, Default)]
 pub(super) struct Repair {
     pub(super) lost_len: usize,
     pub(super) damage: Option<Arc<str>>,
+    pub(super) replaced: Vec<Replaced>,
+    /// The checksums of damaged segments that the store has dropped, and a checkpoint may name.
+    pub(super) spoiled: BTreeSet<u64>,
     /// The number of ticks for which this member has led with lost records.
     led_ticks: u32,
     /// Whether a job reads records for another member.
@@ -36,10 +45,7 @@ impl Replica {
     /// Looks for damage, and asks the next member for lost records.
     pub(super) fn watch_damage(&mut self) {
         let mut segments = self.state_machine.view_now().segments().iter();
-        let damaged = segments.find_map(|segment| Some((segment.checksum(), segment.finding()?)));
-        let damage =
-            damaged.map(|(checksum, it)| self.snapshot_store.segments.damage(checksum, it));
-        self.repair.damage = damage.map(|damage| damage.finding().into());
+        self.repair.damage = segments.find_map(|it| self.snapshot_store.segments.describe(it));
         if self.backlog.is_executing() {
             return;
         }
@@ -62,6 +68,35 @@ impl Replica {
         {
             self.ask_for_records(*peer, lost);
         }
+    }
+
+    /// Returns the store's segments that are known to be damaged.
+    pub(super) fn damaged_segments(&self) -> Vec<Arc<Segment>> {
+        let segments = self.state_machine.view_now().segments().iter();
+        segments.filter(|segment| segment.finding().is_some()).cloned().collect()
+    }
+
+    /// Records which of these segments the store no longer has.
+    pub(super) fn note_replaced(&mut self, damaged: Vec<Arc<Segment>>) {
+        let (now, repair) = (self.state_machine.view_now().segments(), &mut self.repair);
+        for old in damaged.iter().filter(|old| !now.iter().any(|it| Arc::ptr_eq(it, old))) {
+            if now.iter().all(|segment| segment.checksum() != old.checksum()) {
+                repair.spoiled.insert(old.checksum());
+            }
+            let number = repair.replaced.last().map_or(1, |last| last.number + 1);
+            let damage = self.snapshot_store.segments.describe(old);
+            repair.replaced.extend(damage.map(|damage| Replaced { number, damage }));
+        }
+        repair.replaced.drain(..repair.replaced.len().saturating_sub(REPLACED_MAX));
+    }
+
+    /// Returns the fault for an entry that needs a value which nobody has sent.
+    pub(super) fn unrepaired(&self, at: EntryId, lost: Unreadable) -> Fault {
+        let place = self.state_machine.view_now().locate(lost.0).map(|(key, segment)| {
+            let path = self.snapshot_store.segments.path_of(segment);
+            format!(" (key \"{}\" in {})", key.escape_ascii(), path.display())
+        });
+        Fault::Unrepaired { at, lost, place: place.unwrap_or_default() }
     }
 
     fn ask_for_records(&mut self, peer: MemberId, mut lost: Vec<Change>) {

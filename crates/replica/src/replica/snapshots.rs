@@ -1,5 +1,6 @@
 //! Decides when snapshots are written, and which files are kept.
 
+mod cleaning;
 mod space;
 
 use std::collections::BTreeMap;
@@ -47,7 +48,8 @@ pub(super) struct Snapshots {
     pub(super) format: Option<StorageFormat>,
     /// The result of a save that has ended while the store was lent.
     ended_save: Option<EndedSave>,
-    /// Whether the next snapshot is due to free space or to replace a damaged segment.
+    /// Whether the next snapshot is due to free space, to replace a damaged segment, or to shorten
+    /// a transfer.
     is_cleaning_due: bool,
     /// The snapshot that the log names, if it was damaged when the member started. The next one
     /// replaces it.
@@ -161,15 +163,8 @@ impl Snapshots {
     pub(super) fn on_installed(&mut self, index: Index, bytes: u64, named: SegmentFiles) {
         self.unmarked.push((index, bytes));
         self.named.insert(index, named);
-        self.log_bytes = 0;
-    }
-
-    /// Returns the size of the segments that only the oldest snapshot names, in bytes.
-    fn bytes_of_oldest_alone(&self) -> u64 {
-        let mut named = self.named.values();
-        let (Some(oldest), Some(newest)) = (named.next(), named.next_back()) else { return 0 };
-        let alone = oldest.iter().filter(|(checksum, _)| !newest.contains_key(checksum));
-        alone.map(|(_, file)| file.size()).sum()
+        // A snapshot that had no space is no longer due, so nothing else would end its shortage.
+        (self.log_bytes, self.shortages[0]) = (0, None);
     }
 }
 
@@ -201,7 +196,9 @@ impl Replica {
             if self.lacks_first_save() {
                 self.upkeep.on_loaded();
             }
+            let damaged = self.damaged_segments();
             self.state_machine.end_save(saved.as_deref());
+            self.note_replaced(damaged);
             self.out.jobs.extend(saved.map(|saved| Job::Discard(saved)));
             // The published view holds the old segments.
             self.publication.is_stale |= self.has_segments();
@@ -307,31 +304,6 @@ impl Replica {
             && bytes_max.max(UNSAVED_BYTES_MIN) <= store.footprint().unsaved_bytes + pieces
     }
 
-    /// Finds out whether a snapshot would free space, even without new entries.
-    pub(super) fn plan_cleaning(&mut self) -> Result<(), Fault> {
-        let snapshots = &self.snapshots;
-        if snapshots.is_under_way() || snapshots.ended_save.is_some() || self.backlog.is_executing()
-        {
-            return Ok(());
-        }
-        let (store, segment_bytes) = (self.state_machine.store(), self.file_bytes());
-        let worthwhile = segment_bytes.max(store.footprint().segment_bytes / 8);
-        let is_oldest_costly =
-            snapshots.unmarked.is_empty() && worthwhile < snapshots.bytes_of_oldest_alone();
-        let has_applied = snapshots.newest() < self.applied.index;
-        // Halfway through a compaction, a segment would be written again that is about to die.
-        let is_wasteful =
-            !self.state_machine.is_compacting() && store.is_cleaning_due(segment_bytes);
-        let newest = snapshots.named.values().next_back().map_or(0, SegmentFiles::len);
-        let has_dropped_pieces = self.state_machine.segments().count() < newest;
-        self.snapshots.is_cleaning_due =
-            is_wasteful || has_dropped_pieces || (is_oldest_costly && has_applied);
-        if is_oldest_costly && !has_applied {
-            self.remove_oldest(1)?;
-        }
-        Ok(())
-    }
-
     /// Handles the end of a job.
     pub(super) fn on_finished(&mut self, finished: Finished) {
         let fault = match finished {
@@ -418,6 +390,12 @@ impl Replica {
         named: SegmentFiles,
     ) -> Result<(), Fault> {
         let (index, snapshots) = (meta.id.index, &mut self.snapshots);
+        if snapshots.newest() <= index {
+            // A start takes the later of two files with one checksum, so the earlier one can go.
+            for (checksum, file) in snapshots.named.values_mut().flatten() {
+                *file = named.get(checksum).unwrap_or(file).clone();
+            }
+        }
         if let Some(replaced) = snapshots.named.get_mut(&index) {
             *replaced = named;
             if index == snapshots.durable_index() {

@@ -11,6 +11,7 @@ use crate::fault::Fault;
 use crate::job::{Job, RemovalJob};
 use crate::options::StorageFormat;
 use crate::proposals::spread;
+use crate::snapshot_store::OwnSegments;
 
 /// Eviction takes this many times as many steps per turn as compaction, because most keys of a
 /// large store are cold already.
@@ -24,6 +25,9 @@ const SPARE_TICKS: u64 = 600;
 
 /// How long to wait before a segment with lost records is read again, in ticks.
 const REREAD_TICKS: u64 = 100;
+
+/// The time between two checks that the files of all segments are still there, in ticks.
+const PLACE_TICKS: u64 = 50;
 
 /// The progress of eviction, warming and verification.
 #[derive(Debug)]
@@ -40,6 +44,8 @@ pub(super) struct Upkeep {
     verified: (u64, u64),
     /// The tick from which a segment with lost records is read again.
     reread_from: u64,
+    /// The tick from which the next check for missing files is due.
+    place_from: u64,
     /// The last tick at which a snapshot was being received.
     received_at: u64,
 }
@@ -55,6 +61,7 @@ impl Upkeep {
             warming: None,
             verified,
             reread_from: 0,
+            place_from: PLACE_TICKS,
             received_at: 0,
         }
     }
@@ -78,9 +85,10 @@ impl Replica {
     pub(super) fn on_store_changed(&mut self) {
         // A copy of another cluster may yet be replaced by one with another history.
         let is_final = !self.state_machine.follow().is_active();
-        let base = self.state_machine.store().base().filter(|_| is_final);
-        self.snapshot_store
-            .set_stock(self.snapshots.format != Some(StorageFormat::Snapshots), base);
+        let store = self.state_machine.store();
+        let base = store.base().filter(|_| is_final);
+        let own = base.map(|base| OwnSegments { base, segments: store.now().segments().to_vec() });
+        self.snapshot_store.set_stock(self.snapshots.format != Some(StorageFormat::Snapshots), own);
     }
 
     /// Evicts some values. If no more have to go, adopts some that other threads have allocated.
@@ -114,8 +122,12 @@ impl Replica {
         verdict: SpaceVerdict,
         is_raised: bool,
     ) -> SpaceVerdict {
-        let bytes = self.state_machine.store().footprint().index_bytes;
+        let footprint = self.state_machine.store().footprint();
         let bytes_max = self.options.storage.index_bytes_max;
+        // Only a compaction at a later revision frees these, and the alarm refuses the writes that
+        // would make one. The index still stays below twice the budget, the usual memory limit.
+        let excused = footprint.lingering_bytes.min(bytes_max - bytes_max / 8);
+        let bytes = footprint.index_bytes.saturating_sub(excused);
         match is_raised {
             _ if !self.has_segments() => verdict,
             false if bytes_max <= bytes => SpaceVerdict::Raise,
@@ -146,7 +158,8 @@ impl Replica {
         if !self.upkeep.reading.may_begin(self.now) || self.lacks_first_save() {
             return;
         }
-        let job = self.reread().or_else(|| self.warm()).or_else(|| self.verify());
+        let job = self.reread().or_else(|| self.check_places());
+        let job = job.or_else(|| self.warm()).or_else(|| self.verify());
         if let Some(job) = job {
             self.upkeep.reading = BackgroundJob::UnderWay;
             self.out.jobs.push(job);
@@ -159,9 +172,18 @@ impl Replica {
             return None;
         }
         self.upkeep.reread_from = self.now + REREAD_TICKS;
-        let segments = self.state_machine.view_now().segments().iter();
-        let damaged: Vec<_> = segments.filter(|segment| segment.finding().is_some()).collect();
-        Some(Job::Verification((*in_turn(&damaged, self.now / REREAD_TICKS)?).clone()))
+        let damaged = self.damaged_segments();
+        Some(Job::Verification(in_turn(&damaged, self.now / REREAD_TICKS)?.clone()))
+    }
+
+    /// Looks for files that were deleted. Reads cannot notice that, because the files are open.
+    fn check_places(&mut self) -> Option<Job> {
+        let segments = self.state_machine.view_now().segments();
+        if segments.is_empty() || self.now < self.upkeep.place_from {
+            return None;
+        }
+        self.upkeep.place_from = self.now + PLACE_TICKS;
+        Some(Job::Places(segments.to_vec()))
     }
 
     fn warm(&mut self) -> Option<Job> {

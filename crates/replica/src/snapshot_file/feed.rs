@@ -1,9 +1,11 @@
 //! A snapshot for a peer that takes segments: the files that it lacks, and then the checkpoint.
 //!
-//! The files travel as chunks before all others:
+//! A list of the segments that the checkpoint names comes first, so that the peer can delete what
+//! is left of earlier attempts. The files follow, as chunks before all others:
 //!
 //! ```text
 //! 0        4                        12
+//! "HFSL"   checksum of a segment    more checksums
 //! "HFSG"   checksum of the segment  the next bytes of its file; none after the last
 //! ```
 
@@ -15,6 +17,7 @@ use mvcc::{Base, SegmentBytes, SegmentFile, SegmentSink, Unreadable};
 use store::{Save, Snapshot};
 
 const MAGIC: &[u8; 4] = b"HFSG";
+const LIST_MAGIC: &[u8; 4] = b"HFSL";
 
 /// What a member has already, and need not be sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,6 +31,7 @@ pub struct Stock {
 /// The chunks of the snapshot. It holds no view, however long the transfer takes.
 #[derive(Debug)]
 pub(super) struct Feed {
+    list: Option<Vec<u8>>,
     files: VecDeque<(u64, SegmentBytes)>,
     checkpoint: std::vec::IntoIter<Vec<u8>>,
 }
@@ -74,7 +78,9 @@ impl Feed {
         let lacking = saved.segments().filter(|segment| !stock.files.contains(&segment.checksum()));
         let files = lacking.map(|it| (it.checksum(), SegmentBytes::of(Arc::clone(it)))).collect();
         let checkpoint = snapshot.chunks_with(&saved).collect::<Result<Vec<_>, _>>()?.into_iter();
-        Ok(Feed { files, checkpoint })
+        let named = saved.checksums().flat_map(u64::to_le_bytes);
+        let list = Some(LIST_MAGIC.iter().copied().chain(named).collect());
+        Ok(Feed { list, files, checkpoint })
     }
 }
 
@@ -82,6 +88,9 @@ impl Iterator for Feed {
     type Item = Result<Vec<u8>, Unreadable>;
 
     fn next(&mut self) -> Option<Self::Item> {
+        if let Some(list) = self.list.take() {
+            return Some(Ok(list));
+        }
         let Some((checksum, bytes)) = self.files.front_mut() else {
             return self.checkpoint.next().map(Ok);
         };
@@ -98,4 +107,10 @@ impl Iterator for Feed {
 pub(crate) fn segment_piece(chunk: &[u8]) -> Option<(u64, &[u8])> {
     let (checksum, bytes) = chunk.strip_prefix(MAGIC)?.split_first_chunk()?;
     Some((u64::from_le_bytes(*checksum), bytes))
+}
+
+/// Returns the checksums in a chunk with the list of segments.
+pub(crate) fn segment_list(chunk: &[u8]) -> Option<BTreeSet<u64>> {
+    let (checksums, _) = chunk.strip_prefix(LIST_MAGIC)?.as_chunks();
+    Some(checksums.iter().copied().map(u64::from_le_bytes).collect())
 }

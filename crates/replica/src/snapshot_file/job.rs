@@ -92,6 +92,8 @@ impl SnapshotJob {
         if let Some((save, mut writer)) = self.save.take() {
             saved = Some(Box::new(save.run(&mut writer)?));
             writer.sync_names()?;
+            // The next checkpoint replaces those that are gone.
+            saved.iter().flat_map(|it| it.segments()).for_each(|segment| segment.check_place());
             segment_bytes = writer.bytes;
         }
         let snapshot = self.snapshot.clone();

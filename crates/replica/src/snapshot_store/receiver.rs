@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mvcc::{Base, SegmentSink};
+use mvcc::{SegmentFiles, SegmentSink};
 use raft::{Body, Message, SnapshotMeta};
 use store::SnapshotLoader;
 
-use super::{Received, SnapshotStore};
+use super::{OwnSegments, Received, SnapshotStore};
 use crate::block_file::BlockFile;
 use crate::fault::{Fault, chain_of};
 use crate::segment_files::SegmentWriter;
-use crate::snapshot_file::{Damage, Framer, Head, Piece, Scan, Stock, segment_piece};
+use crate::snapshot_file::{Damage, Framer, Head, Piece, Scan, Stock, segment_list, segment_piece};
 
 /// A snapshot that is being received. It is verified piece by piece. If it is dropped before it is
 /// complete, the file is removed. Complete segments stay for the next attempt.
@@ -30,6 +30,8 @@ pub struct SnapshotReceiver {
     segments: SegmentWriter,
     /// Whether the sender was told what this member has.
     has_offered_stock: bool,
+    /// Those files, until the sender has said which of them it needs.
+    offered: SegmentFiles,
     _receiving: Arc<()>,
 }
 
@@ -55,27 +57,47 @@ impl SnapshotReceiver {
             loader: SnapshotLoader::new(),
             segments: store.segments.writer(),
             has_offered_stock: false,
+            offered: SegmentFiles::new(),
             _receiving: Arc::clone(&store.lock().receiving),
         })
     }
 
+    /// Asks the replica to save the versions that it has only in its log, so that they need not be
+    /// sent. It begins at its next tick. [`SnapshotReceiver::stock`] is correct without this.
+    pub fn prepare_stock(&self) {
+        let mut inbox = self.snapshot_store.lock();
+        inbox.is_save_wanted = inbox.own.is_some();
+    }
+
+    /// Returns whether the replica has done what [`SnapshotReceiver::prepare_stock`] asks for.
+    #[must_use]
+    pub fn is_stock_ready(&self) -> bool {
+        !self.snapshot_store.is_save_wanted()
+    }
+
     /// Returns what this member has already, for [`crate::SnapshotReader::send_segments`]. `None`
-    /// if it does not take segments.
+    /// if it does not take segments. Takes time for each version on the disk.
     pub fn stock(&mut self) -> Option<Stock> {
         let mut inbox = self.snapshot_store.lock();
         if !inbox.takes_segments {
             return None;
         }
         if inbox.is_stock_suspect {
+            inbox.spare.clear();
             return Some(Stock::default());
         }
         let files = self.snapshot_store.segments.all();
-        let has_all = |base: &Base| base.segments.iter().all(|(it, _)| files.contains_key(it));
-        let base = inbox.base.clone().filter(has_all);
-        let stock = Stock { files: files.keys().copied().collect(), base };
+        let has_all =
+            |own: &OwnSegments| own.base.segments.iter().all(|(it, _)| files.contains_key(it));
+        let own = inbox.own.clone().filter(has_all);
         inbox.spare.clone_from(&files);
-        files.into_iter().for_each(|(checksum, file)| self.loader.add_segment(checksum, file));
-        self.has_offered_stock = true;
+        drop(inbox);
+        let base = own.map(|OwnSegments { mut base, segments }| {
+            base.list_changes(&segments);
+            base
+        });
+        let stock = Stock { files: files.keys().copied().collect(), base };
+        (self.offered, self.has_offered_stock) = (files, true);
         Some(stock)
     }
 
@@ -111,6 +133,14 @@ impl SnapshotReceiver {
     }
 
     fn take_chunk(&mut self, chunk: &[u8]) -> Result<(), Fault> {
+        if let Some(named) = segment_list(chunk) {
+            // What is left of earlier attempts may take the space that this one needs.
+            self.snapshot_store.lock().spare.retain(|checksum, _| named.contains(checksum));
+            let offered = std::mem::take(&mut self.offered).into_iter();
+            let needed = offered.filter(|(checksum, _)| named.contains(checksum));
+            needed.for_each(|(checksum, file)| self.loader.add_segment(checksum, file));
+            return Ok(());
+        }
         match segment_piece(chunk) {
             Some((checksum, [])) => {
                 let file = self.segments.finish(checksum)?;
