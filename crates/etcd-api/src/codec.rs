@@ -52,9 +52,18 @@ pub trait Incoming: Send + Sized + 'static {
 
 impl<M: Message + Default + 'static> Incoming for M {
     fn read(buffer: &mut DecodeBuf<'_>) -> Result<M, Status> {
-        // Not prost's own text: it would name the invalid field by our Rust names.
-        M::decode(buffer).map_err(|_| malformed())
+        decode(buffer)
     }
+}
+
+/// Decodes a request.
+///
+/// # Errors
+///
+/// The bytes are not a valid encoding of the message.
+pub fn decode<M: Message + Default>(bytes: impl Buf) -> Result<M, Status> {
+    // Not prost's own text: it would name the invalid field by our Rust names.
+    M::decode(bytes).map_err(|_| malformed())
 }
 
 /// A request that the service decodes itself, because prost rejects messages nested more than 100

@@ -39,7 +39,7 @@ mod codec;
 mod encoded;
 mod refusal;
 
-pub use codec::{Codec, Undecoded, malformed};
+pub use codec::{Codec, Undecoded, decode, malformed};
 pub use encoded::{Encode, Encoded};
 pub use refusal::{Refusal, unknown};
 

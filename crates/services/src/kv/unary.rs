@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use etcd_api::{etcdserverpb as api, malformed};
-use prost::Message;
+use etcd_api::{decode, etcdserverpb as api};
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 use transport::{Reply, Routes, UnaryRequest};
@@ -33,10 +32,6 @@ impl Origin<MetadataMap> {
 fn split(mut request: UnaryRequest) -> (Origin<UnaryRequest>, Bytes) {
     let message = std::mem::take(&mut request.message);
     (Origin { sender: Sender::of_unary(&request), metadata: request }, message)
-}
-
-fn decode<M: Message + Default>(message: Bytes) -> Result<M, Status> {
-    M::decode(message).map_err(|_| malformed())
 }
 
 impl KvService {
