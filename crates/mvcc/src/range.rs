@@ -1,5 +1,7 @@
 //! Range requests and their results.
 
+mod by_value;
+
 use std::cmp::Ordering;
 use std::num::NonZeroUsize;
 
@@ -136,10 +138,9 @@ impl<'a> RangeRequest<'a> {
         if self.filter != Filter::default() {
             versions.retain(|version| self.filter.admits(&version.meta()));
         }
-        if self.target == SortTarget::Value {
-            Version::load_all(&mut *versions)?;
-        }
-        if self.target != SortTarget::Key {
+        if self.target == SortTarget::Value && versions.iter().any(Version::is_cold) {
+            by_value::sort(versions, self.order.unwrap_or(SortOrder::Ascending))?;
+        } else if self.target != SortTarget::Key {
             match self.order {
                 None | Some(SortOrder::Ascending) => {
                     versions.sort_by(|a, b| self.target.compare(a, b));
@@ -150,6 +151,10 @@ impl<'a> RangeRequest<'a> {
         let limit = self.limit.map_or(usize::MAX, NonZeroUsize::get);
         let more = limit < versions.len();
         versions.truncate(limit);
+        if limit < versions.capacity() / 2 {
+            // A transaction keeps the results of all its ranges.
+            versions.shrink_to_fit();
+        }
         Ok(more)
     }
 }
@@ -182,7 +187,7 @@ impl Filter {
 
 impl View {
     /// Reads a range of keys. The versions may be cold. **Sorting by value waits for the disk**,
-    /// and loads all values of the range.
+    /// and reads all values of the range.
     ///
     /// At the view's current revision, counting keys and finding the first one take O(log n). At an
     /// earlier revision, both take time proportional to the range, even with a small limit.
