@@ -33,6 +33,7 @@ mod large;
 mod leader_leases;
 mod leases;
 mod limits;
+mod long_answers;
 mod membership;
 mod names;
 mod observer;

@@ -21,8 +21,8 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use etcd_api::Encoded;
-use member::{Bulk, Handle, Reuse, refused};
-use mvcc::{RecentViews, Revision, Version, View};
+use member::{Handle, Reuse, refused};
+use mvcc::{KeyRange, RecentViews, Revision, Version, View};
 use store::{Operation, Order, Range, Target, Txn};
 use tokio_stream::Stream;
 use tonic::Status;
@@ -43,6 +43,12 @@ pub(crate) const WHOLE_BYTES_MAX: usize = 256 * 1024;
 
 /// Memory of the reference to a cold value besides its key, in bytes.
 const COLD_VERSION_BYTES: usize = 160;
+
+/// The same with a key of a usual length, and its place in a list.
+const LISTED_COLD_BYTES: usize = 256;
+
+/// Memory for the lists of one transaction besides its longest, in bytes.
+const LISTS_BYTES_MAX: usize = 64 << 20;
 
 /// Creates a response, for which about `versions_len` versions are read.
 pub(crate) async fn make(
@@ -93,15 +99,21 @@ impl Long {
     /// Waits for memory and for the first values.
     pub(crate) async fn answer(self, handle: &Handle) -> Result<Reply, Status> {
         let Long { len, pieces, source } = self;
-        if len > ANSWER_BYTES_MAX {
-            return Err(Status::resource_exhausted(format!(
-                "grpc: trying to send message larger than max ({len} vs. {ANSWER_BYTES_MAX})"
-            )));
-        }
+        check_len(len)?;
         let end = outgrown(handle);
         let versions = Ahead::open(handle.bulk(), handle.readers(), source).await?;
         Ok(Reply::InPieces(Piecewise::new(len, Encoding { pieces, versions }, end)))
     }
+}
+
+/// Refuses a message that no client can receive.
+pub(crate) fn check_len(len: usize) -> Result<(), Status> {
+    if len > ANSWER_BYTES_MAX {
+        return Err(Status::resource_exhausted(format!(
+            "grpc: trying to send message larger than max ({len} vs. {ANSWER_BYTES_MAX})"
+        )));
+    }
+    Ok(())
 }
 
 /// The pieces of a long response.
@@ -135,26 +147,42 @@ pub(crate) fn sorts_cold(view: &View, range: &Range) -> bool {
     range.target == Target::Value && !range.count_only && view.may_be_cold()
 }
 
-/// Refuses a range that would have to read more values from the disk, in order to sort them, than
-/// the memory for responses holds.
-pub(crate) fn check_sorting(view: &View, range: &Range) -> Result<(), Status> {
-    if !sorts_cold(view, range) {
-        return Ok(());
-    }
-    let limit = if range.order == Order::None { range.limit } else { 0 };
-    let unsorted = Range { target: Target::Key, order: Order::None, limit, ..range.clone() };
-    // A range that is refused is not sorted either.
-    let versions = store::range(view, None, &unsorted).unwrap_or_default().versions;
-    let cold = versions.iter().filter(|version| version.is_cold());
-    let bytes: usize = cold.map(Version::encoded_len).sum();
-    if Bulk::BYTES_MAX < bytes {
+// === Transactions ===
+
+/// Refuses a transaction whose lists would take too much memory. All their versions are found
+/// before the first is sent. One list of any length is allowed, as it is outside a transaction.
+pub(crate) fn check_lists(view: &View, txn: &Txn) -> Result<(), Status> {
+    let (all, longest) = listed(view, txn);
+    let version_bytes = if view.may_be_cold() { LISTED_COLD_BYTES } else { size_of::<Version>() };
+    let versions_max = LISTS_BYTES_MAX / version_bytes;
+    if versions_max < all - longest {
         return Err(Status::resource_exhausted(format!(
-            "holdfast: sorting by value would read {bytes} bytes from the disk into memory, and \
-             the limit is {}: ask for fewer keys, or sort them in the client",
-            Bulk::BYTES_MAX
+            "holdfast: the ranges of the transaction list more than {versions_max} keys besides \
+             the longest one, which takes too much memory: set limits, or read them one by one at \
+             the same revision"
         )));
     }
     Ok(())
+}
+
+/// Returns how many versions the ranges of a transaction can list: all together, and the longest.
+fn listed(view: &View, txn: &Txn) -> (usize, usize) {
+    let of_operation = |operation: &Operation| match operation {
+        Operation::Range(range) if !range.range_end.is_empty() && !range.count_only => {
+            let keys = KeyRange::of_request(&range.key, &range.range_end);
+            let limit = usize::try_from(range.limit).ok().filter(|limit| *limit > 0);
+            let len = view.versions_read(keys, past_revision(view, range));
+            let len = len.min(limit.unwrap_or(usize::MAX));
+            (len, len)
+        }
+        Operation::Txn(txn) => listed(view, txn),
+        Operation::Range(_) | Operation::Put(_) | Operation::DeleteRange(_) => (0, 0),
+    };
+    let [success, failure] = [&txn.success, &txn.failure].map(|branch| {
+        let each = branch.iter().map(of_operation);
+        each.fold((0, 0), |(all, longest), (more, long)| (all + more, longest.max(long)))
+    });
+    (success.0.max(failure.0), success.1.max(failure.1))
 }
 
 /// Returns whether a range in either branch of a transaction satisfies a condition.

@@ -125,6 +125,7 @@ impl KvService {
         audit::note_txn(&txn);
         let consistency = Consistency::of(is_serializable);
         store::check_txn(&txn, self.limits.txn_operations_max).map_err(refused)?;
+        answer::check_lists(&published.view, &txn)?;
         let kind = if txn.is_read_only() { RequestKind::ReadonlyTxn } else { RequestKind::Txn };
         let mut timed = self.metrics.requests.time(kind, begun);
         if let Some(key) = audit::first_key(&txn) {
@@ -185,12 +186,6 @@ impl KvService {
         let sorts =
             answer::any_range(&txn, &mut |range| answer::sorts_cold(&published.view, range));
         let work = move || {
-            let mut checked = Ok(());
-            answer::any_range(&txn, &mut |range| {
-                checked = answer::check_sorting(&published.view, range);
-                checked.is_err()
-            });
-            checked?;
             let response = store::read_txn(&published.view, &txn).map_err(refused)?;
             Ok::<_, Status>(txn_answer(header, response))
         };

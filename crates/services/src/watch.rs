@@ -22,6 +22,9 @@
 //! revision, by reading the log again. Watchers that need values from the disk wait for them
 //! alone. If a value cannot be read, their stream ends with `UNAVAILABLE`.
 //!
+//! One revision can have events of any length. Above some megabytes, queues hold only references to
+//! their versions, and each stream loads and encodes them while its client reads.
+//!
 //! # Differences from etcd
 //!
 //! - One response contains the events of several revisions if they were executed together, or soon
@@ -51,10 +54,11 @@ use etcd_api::Refusal;
 use etcd_api::etcdserverpb::watch_server::{Watch, WatchServer};
 use etcd_api::etcdserverpb::{WatchCreateRequest, WatchRequest};
 use tonic::{Request, Response, Status, Streaming};
+use transport::Replies;
 
 use crate::admission::{Admission, Learner, UntilLeaderLost};
 use crate::authentication::Sender;
-use crate::call::{Counted, Method};
+use crate::call::Method;
 use crate::counters::Metrics;
 use crate::{ANSWER_BYTES_MAX, Limits};
 use answers::Answers;
@@ -116,13 +120,13 @@ impl WatchService {
 
 #[tonic::async_trait]
 impl Watch for WatchService {
-    type WatchStream = Counted<UntilLeaderLost<Answers>>;
+    type WatchStream = Replies;
 
     async fn watch(
         &self,
         request: Request<Streaming<WatchRequest>>,
     ) -> Result<Response<Self::WatchStream>, Status> {
-        self.method.stream(self.open(request)).await
+        Ok(Replies::response(self.method.stream(self.open(request)).await?.into_inner()))
     }
 }
 

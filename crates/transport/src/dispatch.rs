@@ -31,7 +31,7 @@ use crate::request::{Held, MessageSource, RequestBody, take_held};
 use crate::routes::{Call, Routes};
 use crate::spans::{CallSpan, Spans};
 use crate::unary::{UnaryCall, UnaryId, UnaryRequest};
-use crate::{gzip, oversize, piecewise};
+use crate::{gzip, oversize, replies};
 
 /// Memory that a call counts as, without its headers and messages, in bytes.
 const CALL_BYTES: usize = 4096;
@@ -169,12 +169,13 @@ impl Dispatch {
     /// Wraps the body of a request, so that it is counted, and expanded if it is compressed.
     fn metered(&self, request: Request<Body>) -> Request<RequestBody> {
         let (mut parts, body) = request.into_parts();
-        let counted =
-            |source| RequestBody::new(source, parts.uri.path(), Arc::clone(&self.account));
-        let mut body = counted(MessageSource::Client(body));
+        let counted = |body, source| {
+            RequestBody::new(body, source, parts.uri.path(), Arc::clone(&self.account))
+        };
+        let mut body = counted(body, MessageSource::Client);
         if gzip::take_encoding(&mut parts.headers) {
             let expanded = gzip::Expanded::new(body, self.message_bytes_max);
-            body = counted(MessageSource::Converted(Body::new(expanded)));
+            body = counted(Body::new(expanded), MessageSource::Converted);
         }
         Request::from_parts(parts, body)
     }
@@ -213,7 +214,7 @@ impl Dispatch {
         move |request| {
             let (mut parts, body) = request.into_parts();
             parts.extensions.insert(peer);
-            let body = RequestBody::new(MessageSource::Converted(body), parts.uri.path(), account);
+            let body = RequestBody::new(body, MessageSource::Converted, parts.uri.path(), account);
             let call = routes.answer(Request::from_parts(parts, body));
             Box::pin(async move {
                 match call {
@@ -258,7 +259,7 @@ impl Dispatch {
 /// Returns the response of a service as clients receive it.
 fn completed(mut response: Response<Body>) -> Response<Body> {
     oversize::reword(response.headers_mut());
-    piecewise::unwrap(response)
+    replies::unwrap(response)
 }
 
 fn refuse(status: Status) -> Pending {

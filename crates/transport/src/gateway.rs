@@ -14,16 +14,21 @@
 //! Streams of responses have one line for each message, in a chunk of its own, because some clients
 //! parse chunk by chunk.
 //!
+//! A long message is converted while the client reads it (`long`), and takes many chunks. If the
+//! call fails within it, the response is aborted, because its status has been sent.
+//!
 //! # Differences from etcd
 //!
 //! - A WebSocket takes no token from a cookie, and none is opened for an origin that `--cors`
 //!   lacks.
+//! - `Grpc-Timeout` is not read. A client ends a call by closing its request.
 //! - Errors have the fields of etcd 3.5 too, which some clients still read.
 //!
 //! References: grpc-gateway's `runtime` at 2.29, protobuf's JSON mapping.
 
 mod documents;
 mod errors;
+mod long;
 mod messages;
 mod methods;
 pub(crate) mod websocket;
@@ -42,7 +47,8 @@ use tonic::Status;
 use tonic::body::Body;
 
 use self::documents::Documents;
-use self::messages::Messages;
+use self::long::Conversion;
+use self::messages::{Message, Messages};
 use self::methods::{Method, Shape};
 use crate::memory::Account;
 use crate::request::HEAD_BYTES;
@@ -104,12 +110,12 @@ impl Gateway {
         *request.version_mut() = Version::HTTP_2;
         *request.headers_mut() = metadata(&parts.headers);
         let response = call(request);
-        let account = (method.answers == Shape::One).then(|| Arc::clone(account));
+        let account = Arc::clone(account);
         Box::pin(async move {
             let response = response.await;
             // A call that failed before its first message has the status in its headers.
             let refusal = Status::from_header_map(response.headers());
-            let messages = Messages::new(response.into_body(), account);
+            let messages = Messages::new(response.into_body(), method.answers, account);
             match (refusal, method.answers) {
                 (Some(status), answers) => errors::response(&status, answers),
                 (None, Shape::One) => one(method, messages).await,
@@ -119,13 +125,13 @@ impl Gateway {
     }
 }
 
-/// Returns the headers of the call: its metadata and deadline.
+/// Returns the metadata of the call.
 fn metadata(headers: &HeaderMap) -> HeaderMap {
     let mut metadata = HeaderMap::new();
     for (name, value) in headers {
         let name = match name.as_str().strip_prefix(METADATA_PREFIX) {
             Some(name) => HeaderName::from_bytes(name.as_bytes()).ok(),
-            None if name == AUTHORIZATION || name == "grpc-timeout" => Some(name.clone()),
+            None if name == AUTHORIZATION => Some(name.clone()),
             None => None,
         };
         if let Some(name) = name {
@@ -147,7 +153,8 @@ fn json(body: Body) -> Response<Body> {
 /// Returns the response of a method with one message.
 async fn one(method: &'static Method, mut messages: Messages) -> Response<Body> {
     let text = match messages.next().await {
-        Some(Ok(message)) => messages::to_json(method, message).await,
+        Some(Ok(Message::Whole(message))) => messages::to_json(method, message).await,
+        Some(Ok(long @ Message::Long(_))) => return Text::response(method, long, messages),
         Some(Err(status)) => Err(status),
         None => Err(Status::internal("the call ended without a message")),
     };
@@ -163,52 +170,93 @@ async fn stream(method: &'static Method, mut messages: Messages) -> Response<Bod
     match messages.next().await {
         Some(Err(status)) => errors::response(&status, Shape::Stream),
         None => json(Body::empty()),
-        Some(Ok(first)) => {
-            let next = Some(line(method, first));
-            json(Body::new(Lines { method, messages, next, is_ended: false }))
-        }
+        Some(Ok(first)) => Text::response(method, first, messages),
     }
 }
 
-/// A line of a stream that is being made.
-type Line = Pin<Box<dyn Future<Output = Result<Bytes, Status>> + Send>>;
-
-/// Makes the line for a message.
-fn line(method: &'static Method, message: Bytes) -> Line {
-    Box::pin(async move {
-        let text = messages::to_json(method, message).await?;
-        Ok([b"{\"result\":", &text[..], b"}\n"].concat().into())
-    })
-}
-
-/// The body of a stream: a line for each message, and one for the error with which it ends.
-struct Lines {
+/// A body that is made while the client reads it. That of a stream has a line for each message, and
+/// one for the error with which it ends.
+struct Text {
     method: &'static Method,
     messages: Messages,
-    /// The line for the last message that was read. `None` once it was returned.
-    next: Option<Line>,
-    is_ended: bool,
+    state: State,
 }
 
-impl Lines {
-    /// Returns the next line, or the error with which the stream ends.
-    fn poll_line(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
-        loop {
-            if let Some(next) = &mut self.next {
-                let line = ready!(next.as_mut().poll(cx));
-                self.next = None;
-                return Poll::Ready(Some(line));
-            }
-            match ready!(self.messages.poll_next(cx)) {
-                Some(Ok(message)) => self.next = Some(line(self.method, message)),
-                Some(Err(status)) => return Poll::Ready(Some(Err(status))),
-                None => return Poll::Ready(None),
+enum State {
+    /// The next message is not known yet.
+    Between,
+    /// A line is made of a whole message.
+    Line(Pin<Box<dyn Future<Output = Result<Vec<u8>, Status>> + Send>>),
+    /// A long message is converted. After each piece, other tasks get a turn.
+    Long {
+        conversion: Conversion,
+        must_yield: bool,
+    },
+    Ended,
+}
+
+/// Returns the text before and after each message.
+fn around(answers: Shape) -> (&'static [u8], &'static [u8]) {
+    match answers {
+        Shape::One => (b"", b""),
+        Shape::Stream => (b"{\"result\":", b"}\n"),
+    }
+}
+
+impl State {
+    fn of(method: &'static Method, message: Message) -> State {
+        match message {
+            Message::Whole(message) => State::Line(Box::pin(messages::to_json(method, message))),
+            Message::Long(len) => {
+                let before = around(method.answers).0;
+                let conversion = Conversion::new(method.output.clone(), len, before);
+                State::Long { conversion, must_yield: false }
             }
         }
     }
 }
 
-impl http_body::Body for Lines {
+impl Text {
+    fn response(method: &'static Method, first: Message, messages: Messages) -> Response<Body> {
+        json(Body::new(Text { method, messages, state: State::of(method, first) }))
+    }
+
+    /// Returns the next chunk, or the error with which the call ends.
+    fn poll_chunk(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Vec<u8>, Status>>> {
+        let (before, after) = around(self.method.answers);
+        let last = loop {
+            match &mut self.state {
+                State::Between => match ready!(self.messages.poll_next(cx)?) {
+                    Some(message) => self.state = State::of(self.method, message),
+                    None => return Poll::Ready(None),
+                },
+                State::Line(text) => {
+                    break [before, &ready!(text.as_mut().poll(cx))?, after].concat();
+                }
+                State::Long { conversion, must_yield } => {
+                    if std::mem::take(must_yield) {
+                        cx.waker().wake_by_ref();
+                        return Poll::Pending;
+                    }
+                    let piece = ready!(self.messages.poll_piece(conversion, cx))?;
+                    if conversion.is_done() {
+                        break [&piece, after].concat();
+                    }
+                    *must_yield = true;
+                    return Poll::Ready(Some(Ok(piece)));
+                }
+                State::Ended => return Poll::Ready(None),
+            }
+        };
+        self.state = match self.method.answers {
+            Shape::One => State::Ended,
+            Shape::Stream => State::Between,
+        };
+        Poll::Ready(Some(Ok(last)))
+    }
+}
+
+impl http_body::Body for Text {
     type Data = Bytes;
     type Error = Status;
 
@@ -216,17 +264,18 @@ impl http_body::Body for Lines {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        if self.is_ended {
-            return Poll::Ready(None);
-        }
-        let line = match ready!(self.poll_line(cx)) {
-            Some(Ok(line)) => line,
-            Some(Err(status)) => {
-                self.is_ended = true;
-                errors::line(&status)
-            }
-            None => return Poll::Ready(None),
-        };
-        Poll::Ready(Some(Ok(Frame::data(line))))
+        let chunk = ready!(self.poll_chunk(cx)).map(|chunk| {
+            chunk.map(Bytes::from).or_else(|status| {
+                match std::mem::replace(&mut self.state, State::Ended) {
+                    State::Long { .. } => Err(status),
+                    State::Between | State::Line(_) | State::Ended => Ok(errors::line(&status)),
+                }
+            })
+        });
+        Poll::Ready(chunk.map(|chunk| chunk.map(Frame::data)))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        matches!(self.state, State::Ended)
     }
 }

@@ -18,8 +18,9 @@
 //!   thread ([`Shards`]).
 //! - A turn is one poll of a connection's task. All responses that become ready in one turn are
 //!   sent with one system call (`driver`).
-//! - A large response is encoded while its client reads it (`piecewise`), and no connection sends
-//!   more than a few hundred kilobytes in one turn. After a long turn it gives way to all others.
+//! - A large response is encoded while its client reads it (`piecewise`, `replies`), and no
+//!   connection sends more than a few hundred kilobytes in one turn. After a long turn it gives way
+//!   to all others.
 //! - The memory of calls is limited for each connection and for all (`memory`). Long requests are
 //!   read a few at a time (`request`), and one that stalls is ended (`arrival`).
 //! - What etcd's libraries forgive is forgiven here too (`gzip`).
@@ -78,6 +79,7 @@ mod peer_pages;
 mod piecewise;
 mod queue;
 mod refusals;
+mod replies;
 mod request;
 mod routes;
 mod server;
@@ -98,6 +100,7 @@ pub use peer::{Peer, Remote};
 pub use peer_pages::serve_peer_pages;
 pub use piecewise::Piecewise;
 pub use refusals::Refusals;
+pub use replies::Replies;
 pub use request::RequestBody;
 pub use routes::Routes;
 pub use server::{Bound, Plan, Server, Shutdown, serve};

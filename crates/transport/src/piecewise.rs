@@ -20,7 +20,7 @@ use std::task::{Context, Poll, Waker, ready};
 use bytes::{BufMut, Bytes, BytesMut};
 use etcd_api::{Encode, Encoded};
 use futures_util::Stream;
-use http::{HeaderMap, Response};
+use http::HeaderMap;
 use http_body::{Body, Frame};
 use tonic::Status;
 
@@ -60,7 +60,7 @@ impl Piecewise {
 
     /// Returns the body of a response with this message.
     pub(crate) fn into_body(self) -> tonic::body::Body {
-        tonic::body::Body::new(PiecewiseBody { left: self.len, message: self, state: State::Head })
+        tonic::body::Body::new(PiecewiseBody::from(self))
     }
 
     fn poll_piece(&self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
@@ -82,16 +82,8 @@ impl Encode for Piecewise {
     }
 }
 
-/// Replaces the body of a response that carries a [`Piecewise`].
-pub(crate) fn unwrap(mut response: Response<tonic::body::Body>) -> Response<tonic::body::Body> {
-    match response.extensions_mut().remove::<Piecewise>() {
-        None => response,
-        Some(message) => response.map(|_| message.into_body()),
-    }
-}
-
 /// Sends a message and the trailers.
-struct PiecewiseBody {
+pub(crate) struct PiecewiseBody {
     message: Piecewise,
     /// Total length of the pieces that are not encoded yet, in bytes.
     left: usize,
@@ -105,24 +97,45 @@ enum State {
     Ended,
 }
 
+impl From<Piecewise> for PiecewiseBody {
+    fn from(message: Piecewise) -> PiecewiseBody {
+        PiecewiseBody { left: message.len, message, state: State::Head }
+    }
+}
+
+/// Returns the trailers of a call that ends with this status.
+pub(crate) fn trailers(status: &Status) -> Result<Frame<Bytes>, Status> {
+    let mut trailers = HeaderMap::new();
+    status.add_header(&mut trailers).map(|()| Frame::trailers(trailers))
+}
+
 impl PiecewiseBody {
-    fn head(&self) -> Frame<Bytes> {
+    fn head(&self) -> Bytes {
         let mut head = BytesMut::with_capacity(5);
         head.put_u8(0);
         head.put_u32(u32::try_from(self.left).expect("the length was checked"));
-        Frame::data(head.freeze())
+        head.freeze()
     }
 
-    fn piece(&mut self, piece: Bytes) -> Frame<Bytes> {
-        let left = self.left.checked_sub(piece.len());
-        self.left = left.expect("the pieces have the announced length");
-        Frame::data(piece)
-    }
-
-    fn trailers(&mut self, status: &Status) -> Result<Frame<Bytes>, Status> {
-        self.state = State::Ended;
-        let mut trailers = HeaderMap::new();
-        status.add_header(&mut trailers).map(|()| Frame::trailers(trailers))
+    /// Returns the head of the message, then its pieces.
+    pub(crate) fn poll_data(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Bytes, Status>>> {
+        Poll::Ready(match self.state {
+            State::Head => {
+                self.state = State::Pieces;
+                Some(Ok(self.head()))
+            }
+            State::Pieces if self.left > 0 => {
+                let piece = ready!(self.message.poll_piece(cx));
+                Some(piece.expect("the pieces have the announced length").inspect(|piece| {
+                    let left = self.left.checked_sub(piece.len());
+                    self.left = left.expect("the pieces have the announced length");
+                }))
+            }
+            State::Pieces | State::Ended => None,
+        })
     }
 }
 
@@ -134,21 +147,14 @@ impl Body for PiecewiseBody {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        Poll::Ready(match self.state {
-            State::Head => {
-                self.state = State::Pieces;
-                Some(Ok(self.head()))
-            }
-            State::Pieces if self.left > 0 => {
-                let piece = ready!(self.message.poll_piece(cx));
-                Some(match piece.expect("the pieces have the announced length") {
-                    Ok(piece) => Ok(self.piece(piece)),
-                    Err(status) => self.trailers(&status),
-                })
-            }
-            State::Pieces => Some(self.trailers(&Status::ok(""))),
-            State::Ended => None,
-        })
+        if self.is_end_stream() {
+            return Poll::Ready(None);
+        }
+        let piece = ready!(self.poll_data(cx)).unwrap_or_else(|| Err(Status::ok("")));
+        Poll::Ready(Some(piece.map(Frame::data).or_else(|status| {
+            self.state = State::Ended;
+            trailers(&status)
+        })))
     }
 
     fn is_end_stream(&self) -> bool {

@@ -61,7 +61,8 @@ pub(crate) fn take_held() -> Option<Box<Held>> {
 
 /// The body of a request.
 pub struct RequestBody {
-    body: MessageSource,
+    body: tonic::body::Body,
+    source: MessageSource,
     account: Arc<Account>,
     kind: Kind,
     framing: Framing,
@@ -70,11 +71,12 @@ pub struct RequestBody {
 }
 
 /// Where the messages of a request come from.
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum MessageSource {
     /// The client.
-    Client(tonic::body::Body),
+    Client,
     /// Code that has made them from what the client sent, and that notices if the client stalls.
-    Converted(tonic::body::Body),
+    Converted,
 }
 
 /// How a method uses its requests.
@@ -120,13 +122,18 @@ struct Reading {
 
 impl RequestBody {
     /// Wraps the body of a call of the method at `path`.
-    pub(crate) fn new(body: MessageSource, path: &str, account: Arc<Account>) -> RequestBody {
+    pub(crate) fn new(
+        body: tonic::body::Body,
+        source: MessageSource,
+        path: &str,
+        account: Arc<Account>,
+    ) -> RequestBody {
         let kind = match path {
             "/etcdserverpb.Watch/Watch" | "/etcdserverpb.Lease/LeaseKeepAlive" => Kind::Stream,
             _ if path.starts_with("/v3") => Kind::Waiting,
             _ => Kind::Prompt,
         };
-        RequestBody { body, account, kind, framing: Framing::default(), reading: None }
+        RequestBody { body, source, account, kind, framing: Framing::default(), reading: None }
     }
 
     fn reading(&mut self) -> &mut Reading {
@@ -178,7 +185,7 @@ impl RequestBody {
     /// Call this while there are no bytes. Ready if they should have come.
     fn poll_stalled(&mut self, cx: &mut Context<'_>) -> Poll<Status> {
         let may_be_silent = self.kind == Kind::Stream && self.framing.is_between();
-        if may_be_silent || matches!(self.body, MessageSource::Converted(_)) {
+        if may_be_silent || self.source == MessageSource::Converted {
             return Poll::Pending;
         }
         let reading = self.reading();
@@ -242,8 +249,7 @@ impl Body for RequestBody {
                 me.hold_if_complete();
                 return Poll::Ready(Some(Ok(Frame::data(data))));
             }
-            let (MessageSource::Client(body) | MessageSource::Converted(body)) = &mut me.body;
-            let Poll::Ready(frame) = Pin::new(body).poll_frame(cx) else {
+            let Poll::Ready(frame) = Pin::new(&mut me.body).poll_frame(cx) else {
                 return me.poll_stalled(cx).map(|status| Some(Err(status)));
             };
             let Some(frame) = frame.transpose()? else { return Poll::Ready(None) };
@@ -259,9 +265,8 @@ impl Body for RequestBody {
     }
 
     fn is_end_stream(&self) -> bool {
-        let (MessageSource::Client(body) | MessageSource::Converted(body)) = &self.body;
         let waits = self.reading.as_ref().is_some_and(|reading| reading.waiting.is_some());
-        !waits && body.is_end_stream()
+        !waits && self.body.is_end_stream()
     }
 
     fn size_hint(&self) -> SizeHint {

@@ -99,15 +99,18 @@ pub(super) async fn history(
     found.truncate(len);
     let compacted_revision = view.compacted().map_or(0, |revision| revision.0);
     drop(view);
-    let versions = readers.load(found, Reuse::Unlikely).await?.into_iter().map(|version| {
+    let mut versions = Vec::new();
+    // One at a time, because only the beginning of each is kept.
+    for version in found {
+        let version = readers.load(vec![version], Reuse::Unlikely).await?.remove(0);
         let value = version.value();
-        api::KeyVersion {
+        versions.push(api::KeyVersion {
             revision: version.mod_revision().0,
             version: version.version(),
             lease: version.lease().unwrap_or(0),
             value: Bytes::copy_from_slice(&value[..value.len().min(bytes_max)]),
             value_bytes: value.len() as u64,
-        }
-    });
-    Ok(api::HistoryResponse { versions: versions.collect(), more, compacted_revision })
+        });
+    }
+    Ok(api::HistoryResponse { versions, more, compacted_revision })
 }

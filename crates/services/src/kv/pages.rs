@@ -2,7 +2,7 @@
 //!
 //! The first part has ten keys. Each further part has as many keys as the previous one, twice or
 //! half as many, so that its size approaches the maximum request size or [`PART_BYTES_MAX`],
-//! whichever is smaller.
+//! whichever is smaller. A part ends early at [`TAKEN_BYTES_MAX`].
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -27,11 +27,16 @@ const FIRST_KEYS: u64 = 10;
 /// parts.
 const PART_BYTES_MAX: usize = 64 * 1024;
 
+/// Size at which a part ends with fewer keys than planned, in bytes. Large values may follow
+/// thousands of small ones.
+const TAKEN_BYTES_MAX: usize = 2 << 20;
+
 /// The parts of one range. Each is read when it is needed.
 #[derive(Debug)]
 pub(super) struct Pages {
     /// The versions of the next part, so far.
     taken: Vec<Loaded<Listed>>,
+    taken_bytes: usize,
     /// The header of the last part.
     header: Header,
     form: KeyForm,
@@ -105,6 +110,7 @@ impl Pages {
         let form = if range.keys_only { KeyForm::KeyOnly } else { KeyForm::Whole };
         Pages {
             taken: Vec::new(),
+            taken_bytes: 0,
             header,
             form,
             count,
@@ -143,14 +149,19 @@ impl Pages {
         if self.state == State::Finished {
             return Poll::Ready(None);
         }
-        while (self.taken.len() as u64) < self.next_keys.min(self.wanted - self.sent) {
-            self.taken.push(ready!(versions.poll_version(context))?);
+        while (self.taken.len() as u64) < self.next_keys.min(self.wanted - self.sent)
+            && self.taken_bytes < TAKEN_BYTES_MAX
+        {
+            let version = ready!(versions.poll_version(context))?;
+            self.taken_bytes += version.encoded_len();
+            self.taken.push(version);
         }
         Poll::Ready(Some(Ok(Encoded::new(self.part()))))
     }
 
     fn part(&mut self) -> Part {
         let versions = std::mem::take(&mut self.taken);
+        self.taken_bytes = 0;
         self.sent += versions.len() as u64;
         let is_last = self.sent == self.wanted;
         if is_last {

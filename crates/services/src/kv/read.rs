@@ -16,8 +16,8 @@ use super::unary::Origin;
 use super::{Consistency, KvService};
 use crate::admission::{Learner, UntilLeaderLost};
 use crate::answer::{
-    self, Ahead, Long, VERSIONS_AT_ONCE, WHOLE_BYTES_MAX, check_sorting, is_in_key_order, outgrown,
-    past_revision, range_effort, range_reuse, sorts_cold,
+    self, Ahead, Long, VERSIONS_AT_ONCE, WHOLE_BYTES_MAX, is_in_key_order, outgrown, past_revision,
+    range_effort, range_reuse, sorts_cold,
 };
 use crate::authentication::Sender;
 use crate::call::Metadata;
@@ -125,10 +125,7 @@ impl KvService {
         let view = published.view.clone();
         let recent = self.recent(&view, &first);
         let is_slow = is_slow(&view, recent.as_ref(), &first);
-        let read = move || {
-            check_sorting(&view, &first)?;
-            store::range(&view, recent.as_ref(), &first).map_err(refused)
-        };
+        let read = move || store::range(&view, recent.as_ref(), &first).map_err(refused);
         let handle = self.admission.handle();
         let first = if is_slow { handle.bulk().run(read).await.map_err(refused)? } else { read() }?;
         self.metrics.member.mvcc.ranges.increment();
@@ -165,15 +162,9 @@ fn prepare(
     header: Header,
 ) -> Result<(Long, bool), Status> {
     if recent.is_some() || range.target != store::Target::Key || !is_in_key_order(&range) {
-        check_sorting(&view, &range)?;
         let found = store::range(&view, recent, &range).map_err(refused)?;
         let more = found.more;
-        let mut long = Long::of(answer_of(header, &range, found).into(), Reuse::Unlikely);
-        if sorts_cold(&view, &range) {
-            // The values were loaded for the response, and the store does not share them.
-            long.source.held_bytes += long.len;
-        }
-        return Ok((long, more));
+        return Ok((Long::of(answer_of(header, &range, found).into(), Reuse::Unlikely), more));
     }
     let counted = store::range(&view, None, &Range { count_only: true, ..range.clone() });
     let counted = counted.map_err(refused)?;

@@ -9,10 +9,11 @@ use etcd_api::etcdserverpb::WatchRequest;
 use etcd_api::{Encoded, Refusal};
 use tokio_stream::Stream as _;
 use tonic::{Status, Streaming};
+use transport::Reply;
 
 use super::arena::Key;
 use super::hub::Stream;
-use super::outgoing::Outgoing;
+use super::outgoing::{Form, Outgoing};
 use super::shard::Shard;
 use crate::authentication::Sender;
 use crate::call::Method;
@@ -23,6 +24,8 @@ const REQUESTS_MAX: usize = 64;
 /// Capacity above which an empty queue is freed, in messages.
 const SPARE_LEN_MAX: usize = 64;
 
+type Opening = Pin<Box<dyn Future<Output = Result<Reply, Status>> + Send>>;
+
 /// The responses of one stream. Requests are read only while the client accepts responses, so a
 /// slow client cannot create more work.
 pub(crate) struct Answers {
@@ -32,6 +35,8 @@ pub(crate) struct Answers {
     requests: Option<Streaming<WatchRequest>>,
     /// Messages that were taken from the hub and not sent yet.
     taken: VecDeque<Outgoing>,
+    /// A long message that waits for memory and for its first values.
+    opening: Option<Opening>,
     method: Method,
     is_ended: bool,
 }
@@ -49,6 +54,7 @@ impl Answers {
             stream,
             requests: Some(requests),
             taken: VecDeque::new(),
+            opening: None,
             method,
             is_ended: false,
         })
@@ -73,32 +79,43 @@ impl Answers {
         context.waker().wake_by_ref();
         Poll::Pending
     }
+
+    fn poll_reply(&mut self, context: &mut Context<'_>) -> Poll<Result<Reply, Status>> {
+        if let Some(opening) = &mut self.opening {
+            let reply = ready!(opening.as_mut().poll(context));
+            self.opening = None;
+            return Poll::Ready(reply);
+        }
+        if self.taken.is_empty() {
+            if let Poll::Ready(status) = self.poll_requests(context) {
+                return Poll::Ready(Err(status));
+            }
+            if self.taken.capacity() > SPARE_LEN_MAX {
+                self.taken = VecDeque::new();
+            }
+            ready!(self.shard.poll_take(self.stream, &mut self.taken, context))?;
+        }
+        let outgoing = self.taken.pop_front().expect("the hub returned at least one message");
+        match outgoing.into_form() {
+            Form::Whole(whole) => Poll::Ready(Ok(Reply::Whole(Encoded::new(whole)))),
+            Form::InPieces(pieces) => {
+                self.opening = Some(Box::pin(pieces.answer(self.shard.handle().clone())));
+                self.poll_reply(context)
+            }
+        }
+    }
 }
 
 impl tokio_stream::Stream for Answers {
-    type Item = Result<Encoded, Status>;
+    type Item = Result<Reply, Status>;
 
-    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let me = self.get_mut();
-        if me.is_ended {
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        if self.is_ended {
             return Poll::Ready(None);
         }
-        if me.taken.is_empty() {
-            if let Poll::Ready(status) = me.poll_requests(context) {
-                me.is_ended = true;
-                return Poll::Ready(Some(Err(status)));
-            }
-            if me.taken.capacity() > SPARE_LEN_MAX {
-                me.taken = VecDeque::new();
-            }
-            let taken = ready!(me.shard.poll_take(me.stream, &mut me.taken, context));
-            if let Err(status) = taken {
-                me.is_ended = true;
-                return Poll::Ready(Some(Err(status)));
-            }
-        }
-        let outgoing = me.taken.pop_front().expect("the hub returned at least one message");
-        Poll::Ready(Some(Ok(Encoded::new(outgoing))))
+        let reply = ready!(self.poll_reply(context));
+        self.is_ended = reply.is_err();
+        Poll::Ready(Some(reply))
     }
 }
 

@@ -118,6 +118,8 @@ pub(super) struct Limits {
     pub(super) queue_bytes_max: usize,
     /// Maximum size of a queued response after further events were added to it, in bytes.
     pub(super) answer_bytes_max: usize,
+    /// Size of versions above which their events are encoded only while they are sent, in bytes.
+    pub(super) encoded_bytes_max: usize,
     /// Limits for a slice of the log.
     pub(super) slice: EventLimits,
     /// Limits for the events that are loaded together. They reach at least as far as a slice.
@@ -201,6 +203,7 @@ impl Limits {
             divide_at,
             queue_bytes_max: 256 << 10,
             answer_bytes_max: 128 << 10,
+            encoded_bytes_max: 4 << 20,
             slice: EventLimits { events_max: 256, bytes_max: 128 << 10, changes_max: 256 },
             load: EventLimits { events_max: 512, bytes_max: 512 << 10, changes_max: 2048 },
             turn_steps: 2048,

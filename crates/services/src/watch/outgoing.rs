@@ -16,11 +16,17 @@
 //!                 └ earlier, no headers ─┘     └── the latest part ─┘
 //! ```
 
+mod long;
+
+use std::sync::Arc;
+
 use bytes::{Buf, BufMut, Bytes};
 use etcd_api::Encode;
 use mvcc::{Kind, Resident, Revision, Version};
 
 use crate::convert::{Header, wire};
+use long::Events;
+pub(super) use long::{EventPieces, Referred, long_messages};
 
 const WATCH_ID: u8 = wire::number_tag(2);
 const CREATED: u8 = wire::number_tag(3);
@@ -54,7 +60,18 @@ pub(super) struct Outgoing {
     watch_id: i64,
     /// Number of events in the response.
     events_len: usize,
+    /// The events, if they are not encoded yet.
+    long: Option<Arc<Events>>,
 }
+
+/// How a response is sent.
+pub(super) enum Form {
+    Whole(Whole),
+    InPieces(EventPieces),
+}
+
+/// A response whose events are encoded.
+pub(super) struct Whole(Outgoing);
 
 /// A message without events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,13 +101,15 @@ pub(super) struct Shown<'v> {
     previous: Option<&'v [u8]>,
 }
 
-/// Encoded events.
+/// Events for any number of watchers.
 #[derive(Clone, Debug)]
 pub(super) struct Message {
     bytes: Bytes,
     /// As in [`Outgoing`].
     header_len: usize,
     events_len: usize,
+    /// The events, if `bytes` has only the other fields.
+    long: Option<Arc<Events>>,
 }
 
 impl Outgoing {
@@ -118,13 +137,13 @@ impl Outgoing {
             wire::put_bytes(&mut bytes, CANCEL_REASON, reason.as_bytes());
         }
         let latest = bytes.into();
-        Outgoing { earlier: Vec::new(), latest, header_len: 0, watch_id, events_len: 0 }
+        Outgoing { earlier: Vec::new(), latest, header_len: 0, watch_id, events_len: 0, long: None }
     }
 
     /// Creates a response with events.
     pub(super) fn events(watch_id: i64, message: &Message) -> Outgoing {
-        let Message { bytes, header_len, events_len } = message.clone();
-        Outgoing { earlier: Vec::new(), latest: bytes, header_len, watch_id, events_len }
+        let Message { bytes, header_len, events_len, long } = message.clone();
+        Outgoing { earlier: Vec::new(), latest: bytes, header_len, watch_id, events_len, long }
     }
 
     /// Appends later events if the response then has at most `bytes_max` bytes. Returns whether it
@@ -148,22 +167,47 @@ impl Outgoing {
 
     /// Returns how much this counts towards the limit of a queue, in bytes.
     pub(super) fn weight(&self) -> usize {
-        OVERHEAD_BYTES + self.latest.len()
+        OVERHEAD_BYTES + self.latest.len() + self.long.as_ref().map_or(0, |events| events.len)
     }
-}
 
-impl Encode for Outgoing {
+    pub(super) fn into_form(mut self) -> Form {
+        let Some(events) = self.long.take() else { return Form::Whole(Whole(self)) };
+        let mut before = Vec::new();
+        Whole(self).encode(&mut before);
+        Form::InPieces(EventPieces::new(before, events))
+    }
+
+    /// Returns the length of all that is encoded, in bytes.
     fn encoded_len(&self) -> usize {
         let earlier: usize = self.earlier.iter().map(Bytes::len).sum();
         earlier + self.latest.len() + wire::number_len(self.watch_id.cast_unsigned())
     }
 
+    /// Returns the response as its client gets it.
+    #[cfg(test)]
+    pub(super) fn into_bytes(self) -> Vec<u8> {
+        let whole = match self.into_form() {
+            Form::Whole(whole) => whole,
+            Form::InPieces(pieces) => return pieces.joined(),
+        };
+        let mut bytes = Vec::new();
+        whole.encode(&mut bytes);
+        assert_eq!(bytes.len(), whole.encoded_len(), "{:?}", whole.0);
+        bytes
+    }
+}
+
+impl Encode for Whole {
+    fn encoded_len(&self) -> usize {
+        self.0.encoded_len()
+    }
+
     fn encode(&self, buffer: &mut dyn BufMut) {
-        for bytes in &self.earlier {
+        for bytes in &self.0.earlier {
             buffer.put_slice(bytes);
         }
-        buffer.put_slice(&self.latest);
-        wire::put_number(buffer, WATCH_ID, self.watch_id.cast_unsigned());
+        buffer.put_slice(&self.0.latest);
+        wire::put_number(buffer, WATCH_ID, self.0.watch_id.cast_unsigned());
     }
 }
 
@@ -174,19 +218,31 @@ pub(super) fn messages(
     events: &[Shown<'_>],
     divide_at: Option<usize>,
 ) -> Vec<Message> {
+    let message = |part: &[Shown<'_>], more_follows| Message::new(header, part, more_follows);
+    divide(header, events, divide_at, Shown::encoded_len, message)
+}
+
+/// Divides events as for [`messages`]. `message` gets each part, and whether another follows.
+fn divide<E>(
+    header: Header,
+    events: &[E],
+    divide_at: Option<usize>,
+    len_of: impl Fn(&E) -> usize,
+    message: impl Fn(&[E], bool) -> Message,
+) -> Vec<Message> {
     let divide_at = divide_at.unwrap_or(usize::MAX);
     let frame = header.field_len() + OWN_FIELDS_BYTES;
     let mut messages = Vec::with_capacity(1);
     let mut rest = events;
     while !rest.is_empty() {
         let mut bytes = frame;
-        let is_over = |event: &Shown<'_>| {
-            bytes += wire::field_len(event.encoded_len());
+        let is_over = |event: &E| {
+            bytes += wire::field_len(len_of(event));
             divide_at <= bytes
         };
         let fitting = rest.iter().position(is_over).unwrap_or(rest.len()).max(1);
         let (part, behind) = rest.split_at(fitting);
-        messages.push(Message::new(header, part, !behind.is_empty()));
+        messages.push(message(part, !behind.is_empty()));
         rest = behind;
     }
     if let [_, _, ..] = &mut *messages {
@@ -214,7 +270,8 @@ impl Message {
             event.encode(&mut bytes);
         }
         assert!(bytes.len() == len, "the message has {} bytes instead of {len}", bytes.len());
-        Message { bytes: bytes.into(), header_len: header.field_len(), events_len: events.len() }
+        let (header_len, events_len) = (header.field_len(), events.len());
+        Message { bytes: bytes.into(), header_len, events_len, long: None }
     }
 }
 
@@ -235,23 +292,28 @@ impl<'v> Shown<'v> {
     }
 
     fn encoded_len(&self) -> usize {
-        let len = |version: &[u8]| wire::field_len(version.len());
-        wire::number_len(self.event_type()) + len(self.version) + self.previous.map_or(0, len)
+        event_len(self.kind, self.version.len(), self.previous.map(<[u8]>::len))
     }
 
     fn encode(&self, buffer: &mut dyn BufMut) {
-        wire::put_number(buffer, EVENT_TYPE, self.event_type());
+        wire::put_number(buffer, EVENT_TYPE, event_type(self.kind));
         wire::put_bytes(buffer, EVENT_KV, self.version);
         if let Some(previous) = self.previous {
             wire::put_bytes(buffer, EVENT_PREV_KV, previous);
         }
     }
+}
 
-    fn event_type(&self) -> u64 {
-        match self.kind {
-            Kind::Put => 0,
-            Kind::Delete => 1,
-        }
+/// Returns the length of an event whose versions have these lengths, in bytes.
+fn event_len(kind: Kind, version: usize, previous: Option<usize>) -> usize {
+    let versions = wire::field_len(version) + previous.map_or(0, wire::field_len);
+    wire::number_len(event_type(kind)) + versions
+}
+
+fn event_type(kind: Kind) -> u64 {
+    match kind {
+        Kind::Put => 0,
+        Kind::Delete => 1,
     }
 }
 
@@ -265,11 +327,8 @@ mod tests {
 
     const HEADER: Header = Header { cluster_id: 7, member_id: 300, revision: 9, raft_term: 2 };
 
-    fn decoded(outgoing: &Outgoing) -> WatchResponse {
-        let mut bytes = Vec::new();
-        outgoing.encode(&mut bytes);
-        assert_eq!(bytes.len(), outgoing.encoded_len(), "{outgoing:?}");
-        WatchResponse::decode(&*bytes).unwrap()
+    fn decoded(outgoing: Outgoing) -> WatchResponse {
+        WatchResponse::decode(&*outgoing.into_bytes()).unwrap()
     }
 
     #[test]
@@ -286,7 +345,7 @@ mod tests {
             (Notice::Compacted(Revision(5)), WatchResponse { compact_revision: 5, ..canceled }),
             (Notice::Progress, blank),
         ] {
-            assert_eq!(decoded(&Outgoing::notice(HEADER, -1, notice)), wanted, "{notice:?}");
+            assert_eq!(decoded(Outgoing::notice(HEADER, -1, notice)), wanted, "{notice:?}");
         }
     }
 
@@ -312,8 +371,8 @@ mod tests {
             assert!(waiting.add(&message, 1_000), "events were not added");
         }
         let outgoing = outgoing.unwrap();
-        let response = decoded(&outgoing);
-        assert_eq!((response.watch_id, outgoing.events_len()), (5, 3));
+        let (events_len, response) = (outgoing.events_len(), decoded(outgoing));
+        assert_eq!((response.watch_id, events_len), (5, 3));
         assert_eq!(response.header, Some(HEADER.at(Revision(4)).message()));
         let values = response.events.iter().map(|event| event.kv.as_ref().unwrap().value[1]);
         assert_eq!(values.collect::<Vec<_>>(), [1, 2, 3]);
@@ -352,7 +411,7 @@ mod tests {
             );
             for (number, message) in (1..).zip(&messages) {
                 let outgoing = Outgoing::events(7, message);
-                let response = decoded(&outgoing);
+                let response = decoded(Outgoing::events(7, message));
                 assert_eq!(response.fragment, number < parts);
                 assert_eq!(response.events.len(), outgoing.events_len());
                 assert_eq!(response.watch_id, 7);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use etcd_api::Refusal;
 use etcd_api::etcdserverpb::watch_request::RequestUnion;
 use etcd_api::holdfast::LaggingWatcher;
-use member::{IntoRefusal, Reuse, random};
+use member::{Handle, IntoRefusal, Reuse, random};
 use mvcc::Version;
 use parking_lot::Mutex;
 use store::{Access, Auth, Caller};
@@ -150,6 +150,10 @@ impl Shard {
             },
             work: Notify::new(),
         }
+    }
+
+    pub(super) fn handle(&self) -> &Handle {
+        self.admission.handle()
     }
 
     /// Opens a stream of a client.

@@ -11,7 +11,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use etcd_api::Encode;
 use http::{Method, Response};
 use http2::{Connection, Head, StreamId};
@@ -39,6 +39,7 @@ enum State {
     Arriving {
         method: UnaryId,
         charge: Charge,
+        /// The message with its head.
         message: Option<Bytes>,
     },
     /// A unary call that runs. Only a call that is being polled has no memory.
@@ -84,13 +85,14 @@ impl Call {
             && message_len(bytes).is_some_and(|len| HEAD_BYTES + len == bytes.len())
             && (bytes.len() <= TINY_BYTES_MAX || charge.grow(bytes.len()).is_ok());
         if is_whole {
-            *message = Some(Bytes::copy_from_slice(&bytes[HEAD_BYTES..]));
+            *message = Some(Bytes::copy_from_slice(bytes));
         }
         if !is_whole && (message.is_none() || !bytes.is_empty()) {
             let released = self.leave_to_service(dispatch);
             return released + self.on_data(dispatch, bytes, is_end);
         }
-        if let Some(message) = message.take_if(|_| is_end) {
+        if let Some(mut message) = message.take_if(|_| is_end) {
+            message.advance(HEAD_BYTES);
             let call = dispatch.call_unary(*method, Arc::clone(&self.head), message);
             self.state = State::Unary(call, Some(charge.take()));
         }
@@ -102,9 +104,9 @@ impl Call {
     /// release.
     pub(super) fn leave_to_service(&mut self, dispatch: &Dispatch) -> usize {
         let State::Arriving { message, .. } = &mut self.state else { return 0 };
-        let framed = message.take().map(|message| unary::framed(&etcd_api::Encoded::from(message)));
+        let arrived = message.take().unwrap_or_default();
         let (state, inflow) = answering(dispatch, &self.head, &self.waker);
-        let released = inflow.push(&framed.unwrap_or_default(), false);
+        let released = inflow.push(&arrived, false);
         (self.state, self.inflow) = (state, Some(inflow));
         released
     }

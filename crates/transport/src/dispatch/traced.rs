@@ -11,7 +11,7 @@ use tonic::{Code, Status};
 use super::body::Content;
 use crate::routes::Call;
 use crate::spans::CallSpan;
-use crate::{oversize, piecewise};
+use crate::{oversize, replies};
 
 /// A pending call with its span.
 pub(crate) struct TracedCall {
@@ -43,7 +43,7 @@ impl TracedCall {
                 span.end(&status);
                 response.map(Content::Call)
             }
-            None => piecewise::unwrap(response)
+            None => replies::unwrap(response)
                 .map(|body| Content::Traced(Box::new(TracedBody { body, span: Some(span) }))),
         })
     }

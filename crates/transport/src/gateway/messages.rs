@@ -10,7 +10,8 @@ use prost_reflect::{DynamicMessage, MessageDescriptor, SerializeOptions};
 use tonic::body::Body;
 use tonic::{Code, Status};
 
-use super::methods::Method;
+use super::long::Conversion;
+use super::methods::{Method, Shape};
 use crate::memory::{Account, Charge};
 use crate::queue::Queue;
 use crate::request::{HEAD_BYTES, message_len};
@@ -22,13 +23,30 @@ const OPTIONS: SerializeOptions = SerializeOptions::new().use_proto_field_name(t
 /// Maximum length of messages that are converted on the connection's own thread, in bytes.
 const SMALL_BYTES_MAX: usize = 64 << 10;
 
-/// Memory for the conversion of all long messages, in bytes.
-const MEMORY_BYTES: usize = 256 << 20;
+/// Maximum length of the only message of a call that is converted as a whole, in bytes.
+const ONE_BYTES_MAX: usize = 256 << 10;
+
+/// The same for a message of a stream. Some clients need each line in one chunk, and this length
+/// holds an event with two values of the usual maximum size.
+const LINE_BYTES_MAX: usize = 4 << 20;
+
+/// Length of the messages that other threads convert at a time, in bytes.
+const MEMORY_BYTES: usize = 16 << 20;
+
+/// Length of the text after which a piece of a long message ends, in bytes.
+const PIECE_BYTES: usize = 32 << 10;
 
 static CONVERSIONS: LazyLock<Queue> = LazyLock::new(|| Queue::new(MEMORY_BYTES));
 
 /// Number of bytes after which reading a message gives way to other tasks.
 const TURN_BYTES_MAX: usize = 256 << 10;
+
+/// The next message of a response.
+pub(super) enum Message {
+    Whole(Bytes),
+    /// One with this length in bytes, which [`Messages::poll_piece`] must read.
+    Long(usize),
+}
 
 /// Reads the messages of a response.
 pub(super) struct Messages {
@@ -36,6 +54,7 @@ pub(super) struct Messages {
     /// What was read and is not returned yet.
     read: BytesMut,
     is_ended: bool,
+    whole_bytes_max: usize,
     /// Counts a single message while it is collected and converted. `None` for a stream, whose
     /// lines are made only when there is room for them.
     account: Option<Arc<Account>>,
@@ -43,27 +62,36 @@ pub(super) struct Messages {
 }
 
 impl Messages {
-    pub(super) fn new(body: Body, account: Option<Arc<Account>>) -> Messages {
-        Messages { body, read: BytesMut::new(), is_ended: false, account, charge: None }
+    pub(super) fn new(body: Body, answers: Shape, account: Arc<Account>) -> Messages {
+        let (whole_bytes_max, account) = match answers {
+            Shape::One => (ONE_BYTES_MAX, Some(account)),
+            Shape::Stream => (LINE_BYTES_MAX, None),
+        };
+        let read = BytesMut::new();
+        Messages { body, read, is_ended: false, whole_bytes_max, account, charge: None }
     }
 
     /// Returns the next message; the status if the call has failed; `None` if it has succeeded.
     pub(super) fn poll_next(
         &mut self,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Bytes, Status>>> {
+    ) -> Poll<Option<Result<Message, Status>>> {
         let before = self.read.len();
         if let (0, Some(account)) = (before, &self.account) {
             ready!(account.poll_room(cx));
         }
         loop {
             if let Some(len) = message_len(&self.read) {
+                if self.whole_bytes_max < len {
+                    self.read.advance(HEAD_BYTES);
+                    return Poll::Ready(Some(Ok(Message::Long(len))));
+                }
                 if let Some(account) = &self.account {
                     self.charge.get_or_insert_with(|| account.answer(len));
                 }
                 if len <= self.read.len() - HEAD_BYTES {
                     self.read.advance(HEAD_BYTES);
-                    return Poll::Ready(Some(Ok(self.read.split_to(len).freeze())));
+                    return Poll::Ready(Some(Ok(Message::Whole(self.read.split_to(len).freeze()))));
                 }
             }
             if self.is_ended {
@@ -73,30 +101,48 @@ impl Messages {
                 cx.waker().wake_by_ref();
                 return Poll::Pending;
             }
-            let Some(frame) = ready!(Pin::new(&mut self.body).poll_frame(cx)) else {
-                self.is_ended = true;
-                continue;
-            };
-            let status = match frame.map(http_body::Frame::into_data) {
-                Ok(Ok(data)) => {
-                    self.read.extend_from_slice(&data);
-                    continue;
-                }
-                Ok(Err(frame)) => {
-                    let trailers = frame.into_trailers().unwrap_or_default();
-                    Status::from_header_map(&trailers)
-                }
-                Err(status) => Some(status),
-            };
-            self.is_ended = true;
-            if let Some(status) = status.filter(|status| status.code() != Code::Ok) {
-                return Poll::Ready(Some(Err(status)));
-            }
+            ready!(self.poll_read(cx))?;
         }
     }
 
-    pub(super) async fn next(&mut self) -> Option<Result<Bytes, Status>> {
+    pub(super) async fn next(&mut self) -> Option<Result<Message, Status>> {
         std::future::poll_fn(|cx| self.poll_next(cx)).await
+    }
+
+    /// Returns the next piece of the JSON of a long message.
+    pub(super) fn poll_piece(
+        &mut self,
+        conversion: &mut Conversion,
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<Vec<u8>, Status>> {
+        while conversion.text.len() < PIECE_BYTES && !conversion.is_done() {
+            if conversion.step(&mut self.read)? {
+                continue;
+            }
+            if self.is_ended {
+                return Poll::Ready(Err(Status::internal("the call ended within a message")));
+            }
+            ready!(self.poll_read(cx))?;
+        }
+        Poll::Ready(Ok(std::mem::take(&mut conversion.text)))
+    }
+
+    /// Reads the next frame. Fails if the call has failed.
+    fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
+        let status = match frame.map(|frame| frame.map(http_body::Frame::into_data)) {
+            Some(Ok(Ok(data))) => {
+                self.read.extend_from_slice(&data);
+                return Poll::Ready(Ok(()));
+            }
+            Some(Ok(Err(frame))) => {
+                Status::from_header_map(&frame.into_trailers().unwrap_or_default())
+            }
+            Some(Err(status)) => Some(status),
+            None => None,
+        };
+        self.is_ended = true;
+        Poll::Ready(status.filter(|status| status.code() != Code::Ok).map_or(Ok(()), Err))
     }
 }
 

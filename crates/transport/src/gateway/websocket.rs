@@ -15,15 +15,17 @@ use http::header::{
     SEC_WEBSOCKET_VERSION, UPGRADE,
 };
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode};
-use http_body::Frame;
+use http_body::{Body as _, Frame};
 use http_body_util::{BodyExt, StreamBody};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
+use tokio_tungstenite::tungstenite::protocol::frame::Frame as Fragment;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
-use tokio_tungstenite::tungstenite::{Error, Message, Utf8Bytes};
+use tokio_tungstenite::tungstenite::{Error, Message};
 use tonic::Status;
 use tonic::body::Body;
 
@@ -104,12 +106,18 @@ impl Gateway {
         let writing = async {
             let answered = |cx: &mut Context<'_>| (response.as_mut().poll(cx), take_held()).0;
             let mut lines = pin!(std::future::poll_fn(answered).await.into_body());
-            while let Some(Ok(Ok(line))) =
+            let mut kind = Data::Text;
+            while let Some(Ok(Ok(chunk))) =
                 lines.frame().await.map(|frame| frame.map(Frame::into_data))
             {
-                let _unread = account.answer(line.len());
-                let text = line.slice(..line.trim_ascii_end().len());
-                sink.send(Message::Text(Utf8Bytes::try_from(text)?)).await?;
+                let _unread = account.answer(chunk.len());
+                // A long line has many chunks, which become the fragments of one message.
+                let line = chunk.strip_suffix(b"\n");
+                let is_last = line.is_some() || lines.is_end_stream();
+                let text = chunk.slice(..line.map_or(chunk.len(), <[u8]>::len));
+                let fragment = Fragment::message(text, OpCode::Data(kind), is_last);
+                sink.send(Message::Frame(fragment)).await?;
+                kind = if is_last { Data::Text } else { Data::Continue };
             }
             Ok::<(), Error>(())
         };

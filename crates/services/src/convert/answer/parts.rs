@@ -69,6 +69,21 @@ impl Loaded<Vec<Listed>> {
     }
 }
 
+impl Loaded<Listed> {
+    /// Returns the length of the version in its form, in bytes.
+    #[must_use]
+    pub fn encoded_len(&self) -> usize {
+        self.0.form.encoded_len(&self.0.version)
+    }
+
+    /// Appends the version as a field.
+    pub fn put(&self, tag: u8, buffer: &mut dyn BufMut) {
+        let Listed { form, version } = &self.0;
+        wire::put_field(buffer, tag, form.encoded_len(version));
+        form.encode(version, buffer);
+    }
+}
+
 impl Listing for Parts {
     fn cold(&mut self) -> impl Iterator<Item = &mut Version> {
         self.lists.iter_mut().flat_map(|List { form, versions, .. }| {

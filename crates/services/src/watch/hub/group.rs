@@ -125,7 +125,7 @@ impl Hub {
         let Group { id: _, position, index } = &self.groups[at];
         let (position, subscription) = (*position, index.subscription(key));
         let wish = subscription.interest.wish;
-        let messages = slice.messages(header, &subscription.wanted, wish, self.limits.divide_at);
+        let messages = slice.messages(header, &subscription.wanted, wish, &self.limits);
         let Some(messages) = messages else { return self.begin_load(at, key, now) };
         let members_len = subscription.members.len();
         let mut without_room = Vec::new();

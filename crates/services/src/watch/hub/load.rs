@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use mvcc::{Event, Resident, Revision, Version};
+use mvcc::{Event, Events, Resident, Revision, Version};
 
 use super::super::arena::Key;
 use super::super::index::Subscription;
@@ -27,6 +27,20 @@ pub(in super::super) struct Load {
     /// Length of the versions, in bytes. It counts towards the queue of each member's stream.
     bytes: usize,
     parts: Parts,
+}
+
+/// Leaves the last revision to a later slice if it makes the events longer than `bytes_max`. Only
+/// that one can have any length. The first one stays: its slice has found it short enough.
+fn leave_long_revision(found: &mut Events, bytes_max: usize) {
+    let versions =
+        found.events.iter().flat_map(|event| event.previous.iter().chain([&event.version]));
+    if let [first, .., last] = &*found.events
+        && first.version.mod_revision() < last.version.mod_revision()
+        && bytes_max < versions.map(Version::encoded_len).sum()
+    {
+        found.next = last.version.mod_revision();
+        found.events.retain(|event| event.version.mod_revision() < found.next);
+    }
 }
 
 impl Hub {
@@ -53,8 +67,9 @@ impl Hub {
             }
             let load = *load.get_or_insert_with(|| {
                 let found = now.view.follow(from, &interest.filter(), &self.limits.load);
-                let found = found.expect("groups at compacted revisions were removed");
+                let mut found = found.expect("groups at compacted revisions were removed");
                 steps += found.events.len();
+                leave_long_revision(&mut found, self.limits.encoded_bytes_max);
                 self.request_load(from, found.next, found.events, interest.wish.parts)
             });
             self.loads[load].members.insert(member);

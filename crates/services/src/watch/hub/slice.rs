@@ -5,7 +5,8 @@ use std::cell::OnceCell;
 use mvcc::{Event, Previous, Revision, Version, View};
 
 use super::super::interest::{Parts, Wish};
-use super::super::outgoing::{Message, Shown, messages};
+use super::super::outgoing::{Message, Referred, Shown, long_messages, messages};
+use super::Limits;
 use crate::convert::Header;
 
 /// Maximum number of event selections whose messages are remembered.
@@ -53,13 +54,13 @@ impl<'v> Slice<'v> {
     }
 
     /// Encodes the changes with these numbers, once for all subscriptions that want the same.
-    /// Returns `None` if a value is cold.
+    /// Returns `None` if a value must be loaded first.
     pub(super) fn messages(
         &mut self,
         header: Header,
         wanted: &[u32],
         wish: Wish,
-        divide_at: usize,
+        limits: &Limits,
     ) -> Option<Vec<Message>> {
         let Wish { kinds: _, previous, parts } = wish;
         let is_same = |known: &&Known| {
@@ -68,11 +69,21 @@ impl<'v> Slice<'v> {
         if let Some(known) = self.known.iter().find(is_same) {
             return Some(known.messages.clone());
         }
-        let mut shown = Vec::with_capacity(wanted.len());
-        for number in wanted {
-            shown.push(self.shown(*number, previous)?);
-        }
-        let messages = messages(header, &shown, parts.divide_at(divide_at));
+        let events = || wanted.iter().map(|number| self.versions(*number, previous));
+        let bytes = events().map(|(version, previous)| {
+            version.encoded_len() + previous.map_or(0, Version::encoded_len)
+        });
+        let divide_at = parts.divide_at(limits.divide_at);
+        let messages = if limits.encoded_bytes_max < bytes.sum() {
+            let referred = events().map(|(version, previous)| Referred::of(version, previous));
+            long_messages(header, &referred.collect::<Vec<_>>(), divide_at)
+        } else {
+            let mut shown = Vec::with_capacity(wanted.len());
+            for (version, previous) in events() {
+                shown.push(Shown::of(version, previous)?);
+            }
+            messages(header, &shown, divide_at)
+        };
         if self.known.len() < KNOWN_MAX {
             let (wanted, messages) = (wanted.to_vec(), messages.clone());
             self.known.push(Known { wanted, previous, parts, messages });
@@ -80,7 +91,8 @@ impl<'v> Slice<'v> {
         Some(messages)
     }
 
-    fn shown(&self, number: u32, previous: Previous) -> Option<Shown<'_>> {
+    /// Returns the version of a change, and the previous one if that is wanted and exists.
+    fn versions(&self, number: u32, previous: Previous) -> (&Version, Option<&Version>) {
         let change = &self.changes[number as usize];
         let previous = match previous {
             Previous::Unwanted => None,
@@ -88,6 +100,6 @@ impl<'v> Slice<'v> {
                 change.previous.get_or_init(|| self.view.before(change.event)).as_ref()
             }
         };
-        Shown::of(&change.event.version, previous)
+        (&change.event.version, previous)
     }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use etcd_api::Encode;
 use etcd_api::etcdserverpb::WatchResponse;
 use etcd_api::mvccpb::{Event, KeyValue};
 use mvcc::{KeyRange, Kind, Progress as Compaction, Resident, Store, Version};
@@ -96,6 +95,7 @@ impl World {
             divide_at: rng.pick(&[100, 400, 1 << 20]),
             answer_bytes_max: rng.pick(&[0, 500, 1 << 17]),
             queue_bytes_max: rng.pick(&[1, 300, 3_000, 1 << 20]),
+            encoded_bytes_max: rng.pick(&[0, 300, 1 << 22]),
             slice: EventLimits {
                 events_max: changes,
                 bytes_max: rng.pick(&[1, 500, 1 << 17]),
@@ -330,9 +330,7 @@ impl World {
     /// Reads a message. Returns whether there was one.
     fn read(&mut self, at: usize) -> bool {
         let Some(outgoing) = self.clients[at].received.pop_front() else { return false };
-        let mut bytes = Vec::new();
-        outgoing.encode(&mut bytes);
-        self.judge(at, &WatchResponse::decode(&*bytes).unwrap());
+        self.judge(at, &WatchResponse::decode(&*outgoing.into_bytes()).unwrap());
         true
     }
 
@@ -576,9 +574,9 @@ fn watcher_that_waits_for_the_disk_delays_no_other_and_keeps_its_previous_versio
     let take = |hub: &mut Hub, store: &Store, stream| {
         let mut taken = VecDeque::new();
         hub.take(stream, &mut taken, &Moment { view: store.now(), term: 1 });
-        let mut bytes = Vec::new();
-        taken.iter().for_each(|outgoing| outgoing.encode(&mut bytes));
-        (taken.len(), WatchResponse::decode(&*bytes).unwrap().events)
+        let len = taken.len();
+        let bytes: Vec<u8> = taken.into_iter().flat_map(Outgoing::into_bytes).collect();
+        (len, WatchResponse::decode(&*bytes).unwrap().events)
     };
     let revision = put(&mut store, b"new");
     hub.turn(&Moment { view: store.now(), term: 1 });

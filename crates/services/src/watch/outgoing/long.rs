@@ -1,0 +1,166 @@
+//! Events that are too long to be encoded at once, such as those of a large deletion with
+//! `prev_kv`.
+//!
+//! Watchers share references to the versions, which a compaction cannot invalidate. Each stream
+//! loads and encodes them while its client reads, as for a long range.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use bytes::Bytes;
+use member::{Handle, Reuse};
+use mvcc::Version;
+use tokio_stream::Stream;
+use tonic::Status;
+use transport::{Piecewise, Reply};
+
+use super::{EVENT_KV, EVENT_PREV_KV, EVENT_TYPE, EVENTS, Message, divide, event_len, event_type};
+use crate::answer::{Ahead, Source, check_len};
+use crate::convert::{Header, KeyForm, Listed, Loaded, wire};
+
+/// Length of a piece, in bytes. It is exceeded if the last version in it is longer.
+const PIECE_BYTES: usize = 32 * 1024;
+
+/// An event whose versions may be cold.
+#[derive(Clone, Debug)]
+pub(in super::super) struct Referred {
+    version: Version,
+    previous: Option<Version>,
+}
+
+/// The events of one message.
+#[derive(Debug)]
+pub(super) struct Events {
+    events: Vec<Referred>,
+    /// Length of their fields, in bytes.
+    pub(super) len: usize,
+    has_cold: bool,
+}
+
+/// Encodes a response piece by piece. It is given the versions when it needs them.
+pub(in super::super) struct EventPieces {
+    events: Arc<Events>,
+    /// Number of events that are encoded.
+    done: usize,
+    /// Whether only the previous version is missing of the next event.
+    lacks_previous: bool,
+    /// The piece that is being filled.
+    piece: Vec<u8>,
+}
+
+impl Referred {
+    pub(in super::super) fn of(version: &Version, previous: Option<&Version>) -> Referred {
+        Referred { version: version.clone(), previous: previous.cloned() }
+    }
+
+    fn versions(&self) -> impl Iterator<Item = &Version> {
+        std::iter::once(&self.version).chain(&self.previous)
+    }
+
+    fn encoded_len(&self) -> usize {
+        let previous = self.previous.as_ref().map(Version::encoded_len);
+        event_len(self.version.kind(), self.version.encoded_len(), previous)
+    }
+}
+
+/// Like [`super::messages`], but encodes no events.
+pub(in super::super) fn long_messages(
+    header: Header,
+    events: &[Referred],
+    divide_at: Option<usize>,
+) -> Vec<Message> {
+    divide(header, events, divide_at, Referred::encoded_len, |part, more_follows| {
+        let len = part.iter().map(|event| wire::field_len(event.encoded_len())).sum();
+        let has_cold = part.iter().flat_map(Referred::versions).any(Version::is_cold);
+        let long = Some(Arc::new(Events { events: part.to_vec(), len, has_cold }));
+        let Message { bytes, .. } = Message::new(header, &[], more_follows);
+        Message { bytes, header_len: 0, events_len: part.len(), long }
+    })
+}
+
+impl EventPieces {
+    /// Begins a response. `before` has its other fields.
+    pub(super) fn new(before: Vec<u8>, events: Arc<Events>) -> EventPieces {
+        EventPieces { events, done: 0, lacks_previous: false, piece: before }
+    }
+
+    /// Waits for memory and for the first values.
+    pub(in super::super) async fn answer(self, handle: Handle) -> Result<Reply, Status> {
+        let len = self.piece.len() + self.events.len;
+        check_len(len)?;
+        // The references are shared, and exist whether this stream waits or not.
+        let source = Source {
+            versions: Box::new(self.versions()),
+            held_bytes: 0,
+            may_be_cold: self.events.has_cold,
+            reuse: Reuse::Unlikely,
+        };
+        let versions = Ahead::open(handle.bulk(), handle.readers(), source).await?;
+        // Unlike a range, this holds no view, so it does not grow while the client reads.
+        let end = std::future::pending();
+        Ok(Reply::InPieces(Piecewise::new(len, Encoding { pieces: self, versions }, end)))
+    }
+
+    /// Returns the versions in the order in which they are needed.
+    fn versions(&self) -> impl Iterator<Item = Listed> + Send + use<> {
+        let shared = Arc::clone(&self.events);
+        let versions = (0..shared.events.len()).flat_map(move |at| {
+            let Referred { version, previous } = shared.events[at].clone();
+            std::iter::once(version).chain(previous)
+        });
+        versions.map(|version| Listed { form: KeyForm::Whole, version })
+    }
+
+    fn poll_next(
+        &mut self,
+        mut next_version: impl FnMut() -> Poll<Result<Loaded<Listed>, Status>>,
+    ) -> Poll<Option<Result<Bytes, Status>>> {
+        let piece = &mut self.piece;
+        while piece.len() < PIECE_BYTES
+            && let Some(event) = self.events.events.get(self.done)
+        {
+            let version = ready!(next_version())?;
+            if self.lacks_previous {
+                version.put(EVENT_PREV_KV, piece);
+            } else {
+                wire::put_field(piece, EVENTS, event.encoded_len());
+                wire::put_number(piece, EVENT_TYPE, event_type(event.version.kind()));
+                version.put(EVENT_KV, piece);
+            }
+            self.lacks_previous = !self.lacks_previous && event.previous.is_some();
+            self.done += usize::from(!self.lacks_previous);
+        }
+        Poll::Ready((!piece.is_empty()).then(|| Ok(std::mem::take(piece).into())))
+    }
+
+    /// Returns the whole response.
+    #[cfg(test)]
+    pub(super) fn joined(mut self) -> Vec<u8> {
+        let load =
+            |Listed { form, version }| Listed { form, version: version.load().unwrap().into() };
+        let loaded = Loaded::check(self.versions().map(load).collect::<Vec<_>>()).unwrap();
+        let (len, mut bytes) = (self.piece.len() + self.events.len, Vec::new());
+        let mut loaded = loaded.into_each().into_iter();
+        let mut next_version = || Poll::Ready(Ok(loaded.next().unwrap()));
+        while let Poll::Ready(Some(piece)) = self.poll_next(&mut next_version) {
+            bytes.extend(piece.unwrap());
+        }
+        assert_eq!(bytes.len(), len);
+        bytes
+    }
+}
+
+struct Encoding {
+    pieces: EventPieces,
+    versions: Ahead,
+}
+
+impl Stream for Encoding {
+    type Item = Result<Bytes, Status>;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let Encoding { pieces, versions } = self.get_mut();
+        pieces.poll_next(|| versions.poll_version(context))
+    }
+}
