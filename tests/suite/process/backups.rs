@@ -3,6 +3,7 @@
 mod commands;
 mod faults;
 mod history;
+mod killed;
 mod large;
 mod manual;
 mod protected;

@@ -41,6 +41,7 @@ impl Import {
         );
         let history = if self.mark_compacted { History::Forgotten } else { History::Kept };
         let restoration = self.cluster.restoration(self.bump_revision, history)?;
+        let begun = restoration.begin()?;
         let given = self.dirs.iter().map(|dir| EtcdMember::open(dir, log_dir));
         let given = given.collect::<Result<Vec<_>>>()?;
         let members = count_members(&given)?;
@@ -61,6 +62,6 @@ impl Import {
             "replayedEntries": replayed,
             "writesMayBeMissing": is_minority,
         });
-        print(&restoration, &restoration.carry_out(snapshot)?, (text, json), out)
+        print(&restoration, &restoration.carry_out(begun, snapshot)?, (text, json), out)
     }
 }

@@ -116,10 +116,10 @@ impl Restore {
     pub(super) fn run(self, out: &mut Printer<'_>) -> Result<()> {
         let restoration = self.cluster.restoration(self.bump_revision, self.past.history())?;
         let check = if self.skip_hash_check { HashCheck::Skipped } else { HashCheck::Done };
-        restoration.check()?;
+        let begun = restoration.begin()?;
         let remedy = "a snapshot of this format needs twice its size on the volume of --data-dir";
         let spill = TemporaryFiles::beside(&restoration.data_dir, remedy).spill();
-        let restored = restoration.carry_out(read_snapshot(&self.file, check, spill)?)?;
+        let restored = restoration.carry_out(begun, read_snapshot(&self.file, check, spill)?)?;
         print(&restoration, &restored, (String::new(), json!({})), out)
     }
 }

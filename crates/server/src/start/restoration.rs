@@ -46,6 +46,14 @@ pub(crate) struct Restoration {
     pub(crate) format: StorageFormat,
 }
 
+/// The marked directory of a member. It is removed when this is dropped before the member exists.
+pub(crate) struct Begun {
+    dir: PathBuf,
+    cleanup: Cleanup,
+    /// Keeps other restores away, also during the removal.
+    _lock: File,
+}
+
 /// A restored member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Restored {
@@ -62,10 +70,15 @@ pub(crate) struct Restored {
 }
 
 impl Restoration {
-    /// Checks the flags and the directory, before a large file is read.
-    pub(crate) fn check(&self) -> Result<()> {
+    /// Checks the flags and the directory, and marks that. Call it before the source is read.
+    ///
+    /// From here on, an error or Ctrl-C leaves nothing behind. If the process is killed, the mark
+    /// stays: no member starts with the directory, and the restore can be repeated.
+    pub(crate) fn begin(&self) -> Result<Begun> {
         founding_of(&self.founders, &mut resolve)?;
-        check_empty(&self.data_dir)
+        check_empty(&self.data_dir)?;
+        let ((dir, lock), cleanup) = Cleanup::guard(|| self.prepare())?;
+        Ok(Begun { dir, cleanup, _lock: lock })
     }
 
     /// Returns whether the directory holds a member.
@@ -92,11 +105,9 @@ impl Restoration {
         Ok(None)
     }
 
-    /// Restores the member. An error or Ctrl-C leaves nothing behind. If the process is killed, the
-    /// directory is marked: no member starts with it, and the restore can be repeated.
-    pub(crate) fn carry_out(&self, mut snapshot: Snapshot) -> Result<Restored> {
+    /// Restores the member.
+    pub(crate) fn carry_out(&self, begun: Begun, mut snapshot: Snapshot) -> Result<Restored> {
         let founding = founding_of(&self.founders, &mut resolve)?;
-        check_empty(&self.data_dir)?;
         let revision = snapshot.state_machine.view().revision().0;
         ensure!(
             revision.checked_add(self.passed_over).is_some_and(|sum| i64::try_from(sum).is_ok()),
@@ -106,10 +117,10 @@ impl Restoration {
         snapshot.state_machine.forget_source();
         snapshot.state_machine.reset_for_new_cluster(self.passed_over, self.history);
         let cluster_id = restored_cluster_id(founding.cluster_id, &snapshot.hash);
-        let ((dir, _lock), cleanup) = Cleanup::guard(|| self.prepare())?;
         let view = snapshot.state_machine.view();
         let bytes = view.sizes().live_bytes + view.sizes().past_bytes;
-        let disk = MeteredDisk::new(Progress::new("Writing", bytes as u64), Some(cleanup.gate()));
+        let gate = Some(begun.cleanup.gate());
+        let disk = MeteredDisk::new(Progress::new("Writing", bytes as u64), gate);
         let restored = Restored {
             cluster_id,
             member_id: founding.member_id,
@@ -124,10 +135,10 @@ impl Restoration {
             members: founding.members,
             snapshot: snapshot.state_machine.snapshot(),
         };
-        let options = options(&dir, founding.member_id, self.format);
+        let options = options(&begun.dir, founding.member_id, self.format);
         Replica::create(Arc::new(disk), options, bootstrap).and_then(Replica::close)?;
-        restoring::end(&dir)?;
-        cleanup.keep();
+        restoring::end(&begun.dir)?;
+        begun.cleanup.keep();
         Ok(restored)
     }
 
@@ -229,13 +240,12 @@ mod tests {
         assert!(refusal.contains("has not finished: repeat that command"), "{refusal}");
 
         let state_machine = StateMachine::new();
-        restoration.check().unwrap();
         let snapshot = Snapshot { state_machine, hash: [0; 32], bytes: 0, detached: 0 };
-        restoration.carry_out(snapshot).unwrap();
+        restoration.carry_out(restoration.begin().unwrap(), snapshot).unwrap();
         assert_eq!(refusal_of_start(&restoration.data_dir), None);
         // A mark that a late kill has left does not let a restore replace the member.
         drop(restoring::begin(&dir).unwrap());
         assert_eq!(refusal_of_start(&restoration.data_dir), None);
-        assert!(restoration.check().unwrap_err().to_string().contains("contains member"));
+        assert!(restoration.begin().err().unwrap().to_string().contains("contains member"));
     }
 }

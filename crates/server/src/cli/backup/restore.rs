@@ -58,7 +58,7 @@ pub(super) fn run(flags: &Restore, out: &mut Printer<'_>) -> Result<()> {
         let dir = escaped_path(&restoration.data_dir);
         return skip(&format!("{dir} holds a member, so nothing is restored"));
     }
-    restoration.check()?;
+    let begun = restoration.begin()?;
     let is_fixed = matches!(moment, Moment::Kept(_));
     let spill = source.spill(TemporaryFiles::beside(&restoration.data_dir, TEMP_REMEDY))?;
     let kept = (restoration.history, &spill);
@@ -99,7 +99,7 @@ pub(super) fn run(flags: &Restore, out: &mut Printer<'_>) -> Result<()> {
     );
     let hash = restored_hash(&state_machine, restoration.passed_over, restoration.history);
     let snapshot = Snapshot { state_machine, hash, bytes: 0, detached: 0 };
-    print(&restoration, &restoration.carry_out(snapshot)?, (lines, json), out)
+    print(&restoration, &restoration.carry_out(begun, snapshot)?, (lines, json), out)
 }
 
 /// Returns the state with which a start script must begin. If the other members run already and
