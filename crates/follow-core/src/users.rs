@@ -153,8 +153,10 @@ impl<W: World> Follower<W> {
         while let Some(piece) = download.next(link).await? {
             file.push(&piece);
             let spill = self.world.spill();
-            let relieve = move || spill.relieve_blob(&mut file).map(|()| file);
-            file = self.world.compute(Box::new(relieve)).await.map_err(users_unreadable)?;
+            if spill.is_due(&file) {
+                let relieve = move || spill.relieve_blob(&mut file).map(|()| file);
+                file = self.world.compute(Box::new(relieve)).await.map_err(users_unreadable)?;
+            }
         }
         Ok(file)
     }

@@ -111,13 +111,18 @@ impl Spill {
         saved.map(drop)
     }
 
+    /// Returns whether [`Spill::relieve_blob`] has something to write.
+    pub fn is_due(&self, blob: &Blob) -> bool {
+        blob.save_bytes(self.run_bytes_min as u64) <= blob.unsaved_bytes()
+    }
+
     /// Moves the pieces of a blob out of memory, if they are worth a file. **Waits for the disk.**
     ///
     /// # Errors
     ///
     /// A temporary file fails.
     pub fn relieve_blob(&self, blob: &mut Blob) -> Result<(), ScratchError> {
-        if blob.save_bytes(self.run_bytes_min as u64) <= blob.unsaved_bytes() {
+        if self.is_due(blob) {
             // With room for the index, so that the buffer is not doubled.
             let unsaved = usize::try_from(blob.unsaved_bytes()).expect("they are in memory");
             let bytes = Vec::with_capacity(unsaved + unsaved / 64);
