@@ -269,4 +269,17 @@ mod tests {
         inbox.stop();
         assert_eq!(poll(2), Poll::Ready(Err(Unavailable::Stopped)));
     }
+
+    #[test]
+    fn reads_that_share_a_request_fail_together() {
+        let (inbox, mut cx) = (Inbox::default(), Context::from_waker(Waker::noop()));
+        let mut reads = [pin!(inbox.read()), pin!(inbox.read())];
+        let mut poll = |at: usize| reads[at].as_mut().poll(&mut cx);
+        assert!(poll(0).is_pending() && poll(1).is_pending());
+        let mut events = Vec::new();
+        inbox.take(&mut events);
+        let [Event::Read(ticket)] = events[..] else { panic!("not one read: {events:?}") };
+        inbox.answer(vec![(ticket, Reply::Unavailable(Unavailable::Timeout))]);
+        assert_eq!([poll(0), poll(1)], [Poll::Ready(Err(Unavailable::Timeout)); 2]);
+    }
 }

@@ -28,7 +28,7 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::value_parser;
 
 use crate::command::exit_code;
-use crate::mutants::by_tests::{PERMISSIONS, PLANNER};
+use crate::mutants::by_tests::{PERMISSIONS, PLANNER, READS, RESTARTS, Suite};
 use crate::mutants::format::{Hunter, Mutant};
 use crate::mutants::hunt::{Hunt, Outcome};
 use crate::mutants::patch::{Misfit, Planted};
@@ -46,6 +46,10 @@ const SEEDS_MAX: u64 = 20_000;
 const SEEDS_SOUND: u64 = 200;
 /// Distance between two starts. A search never reaches the next start.
 const START_STRIDE: u64 = 1_000_000;
+/// The planted bugs that tests must find, in the order of their options.
+const SUITES: [Suite; 4] = [PLANNER, PERMISSIONS, RESTARTS, READS];
+/// Options that make no sense if tests search for the bugs.
+const SIMULATOR_OPTIONS: [&str; 4] = ["check", "starts", "seeds_max", "build"];
 
 /// Apply each planted bug to a copy of the sources, and check that the simulator finds it
 #[derive(Debug, clap::Args)]
@@ -67,11 +71,17 @@ pub(crate) struct Options {
     #[arg(long)]
     build: bool,
     /// Apply the planner's planted bugs, and check that its tests find them
-    #[arg(long, conflicts_with_all = ["check", "starts", "seeds_max", "build", "permissions"])]
+    #[arg(long, group = "suite", conflicts_with_all = SIMULATOR_OPTIONS)]
     planner: bool,
     /// The same for the permission checks of the crate `store`
-    #[arg(long, conflicts_with_all = ["check", "starts", "seeds_max", "build"])]
+    #[arg(long, group = "suite", conflicts_with_all = SIMULATOR_OPTIONS)]
     permissions: bool,
+    /// The same for the starts of the log
+    #[arg(long, group = "suite", conflicts_with_all = SIMULATOR_OPTIONS)]
+    restarts: bool,
+    /// The same for reads that share one read index
+    #[arg(long, group = "suite", conflicts_with_all = SIMULATOR_OPTIONS)]
+    reads: bool,
     /// Run the simulator with the bug NAME applied; ARGS are passed to it
     #[arg(long, value_names = ["NAME", "ARGS"], num_args = 1.., allow_hyphen_values = true)]
     #[arg(exclusive = true)]
@@ -84,10 +94,9 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
     if let Some(words) = options.run {
         return run_one(workspace, words);
     }
-    for (is_chosen, suite) in [(options.planner, PLANNER), (options.permissions, PERMISSIONS)] {
-        if is_chosen {
-            return suite.run(workspace, &names);
-        }
+    let flags = [options.planner, options.permissions, options.restarts, options.reads];
+    if let Some(at) = flags.iter().position(|is_chosen| *is_chosen) {
+        return SUITES[at].run(workspace, &names);
     }
     let starts = options.starts.unwrap_or(if check { 1 } else { STARTS });
 
@@ -176,9 +185,7 @@ fn run_one(workspace: &Workspace, words: Vec<String>) -> Result<ExitCode> {
 
 /// Returns whether a file is a planted bug. `path` is relative to the root.
 pub(crate) fn is_mutant(path: &str) -> bool {
-    [DIRECTORY, PLANNER.directory, PERMISSIONS.directory]
-        .iter()
-        .any(|directory| is_in(directory, path))
+    is_in(DIRECTORY, path) || SUITES.iter().any(|suite| is_in(suite.directory, path))
 }
 
 /// Returns whether a file is a planted bug in this directory.

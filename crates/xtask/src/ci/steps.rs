@@ -122,6 +122,12 @@ pub(super) const STEPS: &[Step] = &[
     background("permission-bugs", "the planted bugs of the permission checks", |job| {
         job.check(cargo("xtask mutants --permissions"))
     }),
+    background("restart-bugs", "the planted bugs of the log's starts", |job| {
+        job.check(cargo("xtask mutants --restarts"))
+    }),
+    background("read-bugs", "the planted bugs of shared reads", |job| {
+        job.check(cargo("xtask mutants --reads"))
+    }),
     background("go-tools", "go vet on the sources of tools", |job| {
         job.check(cargo("xtask tools --vet"))
     })

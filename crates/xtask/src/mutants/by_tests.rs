@@ -57,6 +57,22 @@ pub(super) const PERMISSIONS: Suite = Suite {
     hunters: &["auth::tests", "follow::tests"],
 };
 
+/// A start of the log that continues in its last segment.
+pub(super) const RESTARTS: Suite = Suite {
+    directory: "crates/wal/mutants/",
+    package: "wal",
+    root: "tests/main.rs",
+    hunters: &["restarts::"],
+};
+
+/// Reads that share one read index.
+pub(super) const READS: Suite = Suite {
+    directory: "crates/member/mutants/",
+    package: "member",
+    root: "src/lib.rs",
+    hunters: &["inbox::tests"],
+};
+
 impl Suite {
     /// Applies all bugs, and runs the tests with each of the named ones, or with all.
     pub(super) fn run(&self, workspace: &Workspace, names: &[String]) -> Result<ExitCode> {
