@@ -1,5 +1,8 @@
 //! A source and a copy of it. The database file that the copy reads is the one that a source sends.
 
+#[path = "../../../mvcc/tests/files.rs"]
+#[expect(dead_code, reason = "the tests of `mvcc` use the rest")]
+mod files;
 mod saved;
 
 use bytes::Bytes;

@@ -1,53 +1,20 @@
 //! A copy whose pieces are saved in segments.
 
-use std::io;
-use std::sync::Mutex;
+use mvcc::SegmentFiles;
 
-use mvcc::{SegmentFile, SegmentFiles, SegmentSink, Unreadable};
-
+use super::files::Files;
 use super::*;
-use crate::{ReadAt, Saved, segments_of_pieces};
+use crate::{Saved, segments_of_pieces};
 
 /// Size of the pieces in bytes: two blocks and a part of one.
 const PIECE_BYTES: usize = 40_000;
 
-#[derive(Debug)]
-struct File(Mutex<Vec<u8>>);
-
 #[derive(Default)]
-struct Disk {
-    current: Vec<u8>,
-    files: Vec<(u64, Arc<File>)>,
-}
-
-impl SegmentFile for File {
-    fn size(&self) -> u64 {
-        self.0.lock().unwrap().len() as u64
-    }
-
-    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        self.0.lock().unwrap().read_at(offset, buffer)
-    }
-}
-
-impl SegmentSink for Disk {
-    type Error = Unreadable;
-
-    fn write(&mut self, bytes: &[u8]) -> Result<(), Unreadable> {
-        self.current.extend_from_slice(bytes);
-        Ok(())
-    }
-
-    fn finish(&mut self, checksum: u64) -> Result<Arc<dyn SegmentFile>, Unreadable> {
-        let file = Arc::new(File(Mutex::new(std::mem::take(&mut self.current))));
-        self.files.push((checksum, Arc::clone(&file)));
-        Ok(file)
-    }
-}
+struct Disk(Files);
 
 impl Disk {
     fn save(&mut self, state_machine: &mut StateMachine) -> Saved {
-        let saved = state_machine.begin_save(1 << 20).run(self).unwrap();
+        let saved = state_machine.begin_save(1 << 20).run(&mut self.0).unwrap();
         state_machine.end_save(Some(&saved));
         saved
     }
@@ -58,7 +25,7 @@ impl Disk {
         let named: SegmentFiles =
             saved.segments().map(|it| (it.checksum(), Arc::clone(it.file()))).collect();
         let mut loader = SnapshotLoader::new();
-        for (checksum, file) in self.files.iter().filter(|(it, _)| named.contains_key(it)) {
+        for (checksum, file) in self.0.written.iter().filter(|(it, _)| named.contains_key(it)) {
             loader.add_segment(*checksum, file.clone());
         }
         let chunks = chunks_of(state_machine.snapshot().chunks_with(&saved));
@@ -115,7 +82,7 @@ fn saves_and_restarts_during_a_copy_change_no_result() {
     assert_eq!(*saving.follow().stage(), FollowStage::Following);
     assert!(saving.store().footprint().value_bytes < 1_000, "the values are in memory");
 
-    let of_pieces = std::mem::take(&mut disk.files);
+    let of_pieces = std::mem::take(&mut disk.0.written);
     let restarted = disk.restart(&mut saving);
     assert!(chunks_of(restarted.snapshot().chunks()) == chunks_of(in_memory.snapshot().chunks()));
     assert!(of_pieces.iter().all(|(_, file)| Arc::strong_count(file) == 1), "pieces are held");
@@ -132,7 +99,7 @@ fn save_keeps_later_pieces_and_does_not_apply_to_another_file() {
         change(&mut state_machine, before.clone()).unwrap();
         let save = state_machine.begin_save(1 << 20);
         change(&mut state_machine, meanwhile.clone()).unwrap();
-        state_machine.end_save(Some(&save.run(&mut disk).unwrap()));
+        state_machine.end_save(Some(&save.run(&mut disk.0).unwrap()));
         assert_eq!(state_machine.follow().file().unsaved_bytes(), unsaved as u64);
     }
     assert_eq!(state_machine.follow().pieces.joined().unwrap(), file[..3 * PIECE_BYTES]);
@@ -152,7 +119,7 @@ fn damaged_piece_is_a_fault_of_the_member_and_not_of_the_source() {
             change(&mut state_machine, piece).unwrap();
             disk.save(&mut state_machine);
         }
-        disk.files[segment].1.0.lock().unwrap()[100] ^= 1;
+        disk.0.written[segment].1.0.lock().unwrap()[100] ^= 1;
         assert!(state_machine.snapshot().chunks().last().unwrap().is_err(), "damage is sent");
         let loaded = change(&mut state_machine, FollowChange::Load { bytes: file.len() as u64 });
         assert!(matches!(loaded, Err(Rejection::Unreadable(_))), "{segment}: {loaded:?}");
