@@ -43,6 +43,9 @@ pub(crate) fn run(options: &Options, world: &Shared) -> Result<Value> {
     let mut operator = start()?;
     let takeover = operator
         .measure("a first look at each cluster", |world, _| world.asked.len() == clusters)?;
+    // A first look goes on after its question. It has ended once the cluster is asked again.
+    world.lock().reset_counts();
+    operator.wait("the first looks to end", |world| world.asked.len() == clusters)?;
     let least = Duration::from_secs(options.seconds);
     let rest = operator.measure("a question to each cluster", |world, elapsed| {
         least <= elapsed && world.asked.len() == clusters

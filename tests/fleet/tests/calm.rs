@@ -17,7 +17,7 @@ fn calm_clusters_get_one_question_and_a_new_leader_is_shown() {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let result: Value = serde_json::from_slice(&output.stdout).unwrap();
     let count = |name: &str| result["rest"][name].as_u64().unwrap();
-    // Asking all members takes eleven calls. The first looks end while the count begins.
-    assert!(count("calls") < 9 * count("questions"), "{result}");
+    // Asking all members takes eleven calls.
+    assert!(count("calls") < 6 * count("questions"), "{result}");
     assert_eq!(result["failures"].as_array().map(Vec::len), Some(1), "{result}");
 }
