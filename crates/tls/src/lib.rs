@@ -47,6 +47,7 @@ mod identity;
 pub mod jws;
 mod material;
 mod pem;
+mod read_ahead;
 mod reload;
 mod self_signed;
 mod server;
@@ -66,6 +67,7 @@ pub use error::TlsError;
 pub use error::handshake_failure;
 pub use fuzz::accepts_as_chain;
 pub use identity::Identity;
+pub use read_ahead::ReadAhead;
 pub use server::ServerTls;
 
 use material::FlagGroup;

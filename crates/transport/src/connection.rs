@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tls::{Identity, ServerTls, handshake_failure};
+use tls::{Identity, ReadAhead, ServerTls, handshake_failure};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -68,7 +68,7 @@ type Client = Counted<Socket>;
 /// The stream below the opening bytes: plaintext or TLS.
 enum Layer {
     Plain(Prefixed<Client>),
-    Tls(Box<TlsStream<Prefixed<Client>>>),
+    Tls(Box<TlsStream<ReadAhead<Prefixed<Client>>>>),
 }
 
 /// A connection whose protocol is known.
@@ -217,7 +217,8 @@ async fn secure(
         (Security::Plain, _) | (_, None) => return Err(ConnectionError::TlsOnPlain),
     };
     let acceptor = TlsAcceptor::from(tls.config());
-    let stream = acceptor.accept(socket).await.map_err(ConnectionError::Handshake)?;
+    let accepted = acceptor.accept(ReadAhead::new(socket)).await;
+    let stream = accepted.map_err(ConnectionError::Handshake)?;
     let (_, session) = stream.get_ref();
     let identity = session.peer_certificates().and_then(|chain| Identity::of(chain.first()?));
     let agreed = match session.alpn_protocol() {

@@ -135,7 +135,8 @@ impl Address {
         };
         let config =
             tls().map_err(|error| format!("cannot load this member's certificate: {error:#}"))?;
-        match timeout(HELLO_TIMEOUT, TlsAcceptor::from(config).accept(stream)).await {
+        let handshake = TlsAcceptor::from(config).accept(tls::ReadAhead::new(stream));
+        match timeout(HELLO_TIMEOUT, handshake).await {
             Ok(Ok(stream)) => self.host.serve(Box::new(stream)).await,
             Ok(Err(error)) => return Err(tls::handshake_failure(&error)),
             Err(_) => debug!(%remote, "TLS handshake timed out"),

@@ -162,7 +162,7 @@ pub(crate) async fn connect(
     let host = if url.scheme().is_unix() { "localhost" } else { url.host() };
     let name = ServerName::try_from(host.to_owned()).map_err(|error| unusable(error.into()))?;
     let connector = tokio_rustls::TlsConnector::from(config);
-    Ok(Box::new(connector.connect(name, stream).await.map_err(failed)?))
+    Ok(Box::new(connector.connect(name, tls::ReadAhead::new(stream)).await.map_err(failed)?))
 }
 
 /// Sends a greeting, and returns the answer.
