@@ -189,6 +189,7 @@ impl Driver {
                 () = sleep_until(self.linger.until()) => false,
                 () = tokio::time::sleep(COMPACTION_REST), if self.replica.is_compacting() => false,
             };
+            self.shared.inbox.gather().await;
             let inspections = self.shared.inbox.take(&mut self.events);
             // After the requests were taken: so a lease that is valid now is valid for them.
             let now = tick_clock::now();

@@ -15,6 +15,13 @@ const WAITING_MAX: usize = 200_000;
 /// long requests to less than this, so only a large number of short requests is ever refused.
 const BYTES_MAX: usize = 512 << 20;
 
+/// Commands of this size from one round of the connections show that more are waiting in sockets,
+/// in bytes.
+const BUSY_ROUND_BYTES: usize = 32 << 10;
+/// Size of the commands at which the driver stops gathering, in bytes. Larger batches are no
+/// cheaper.
+const GATHERED_BYTES_MAX: usize = 256 << 10;
+
 /// The queue between all other tasks and the driver.
 ///
 /// The driver takes the whole queue at once and processes it as one batch.
@@ -139,6 +146,22 @@ impl Inbox {
         self.woken.notify_one();
     }
 
+    /// Lets the connections read on while they add many commands. A larger batch needs fewer
+    /// messages and syncs for each command. Never waits for a client.
+    pub(crate) async fn gather(&self) {
+        let mut seen = 0;
+        loop {
+            let bytes = self.state.lock().bytes;
+            if !(seen + BUSY_ROUND_BYTES..GATHERED_BYTES_MAX).contains(&bytes) {
+                return;
+            }
+            seen = bytes;
+            // A busy connection itself yields once before it reads again.
+            tokio::task::yield_now().await;
+            tokio::task::yield_now().await;
+        }
+    }
+
     /// Moves all waiting events into the empty `events`, and returns the inspections.
     pub(crate) fn take(&self, events: &mut Vec<Event>) -> Vec<Inspection> {
         assert!(events.is_empty(), "the previous batch was not processed");
@@ -246,6 +269,27 @@ mod tests {
     use std::task::{Context, Poll, Waker};
 
     use super::*;
+
+    #[test]
+    fn the_driver_gathers_only_while_each_round_adds_many_commands() {
+        // Adds this many bytes before each round. Returns the size of the batch.
+        let gathered = |rounds: &[usize]| {
+            let (inbox, mut cx) = (Inbox::default(), Context::from_waker(Waker::noop()));
+            let (mut gather, mut total) = (pin!(inbox.gather()), 0);
+            for bytes in rounds.iter().flat_map(|bytes| [*bytes, 0]) {
+                drop(inbox.ask(bytes, Event::Read).unwrap());
+                total += bytes;
+                if gather.as_mut().poll(&mut cx).is_ready() {
+                    return total;
+                }
+            }
+            panic!("it waits for more than {rounds:?}");
+        };
+        assert_eq!(gathered(&[100, 64_000]), 100);
+        assert_eq!(gathered(&[64_000, 64_000, 0, 64_000]), 128_000);
+        assert_eq!(gathered(&[64_000, 100, 100, 100]), 64_100);
+        assert_eq!(gathered(&[64_000; 9]), 320_000);
+    }
 
     #[test]
     fn reads_share_a_request_only_until_the_driver_takes_it() {
