@@ -117,6 +117,9 @@ pub trait DiskFile: fmt::Debug + Send + Sync {
     /// file.
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, DiskError>;
 
+    /// Asks the kernel to read these bytes into its cache, and does not wait for that.
+    fn prefetch(&self, _bytes: std::ops::Range<u64>) {}
+
     /// Writes up to `bytes.len()` bytes and returns how many. Returns zero only if `bytes` is
     /// empty.
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<usize, DiskError>;

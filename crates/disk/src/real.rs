@@ -4,14 +4,19 @@ mod direct;
 
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io;
+use std::num::NonZeroU64;
+use std::ops::Range;
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{fdatasync, fsync};
+use rustix::fs::{Advice, fadvise, fdatasync, fsync};
 
 use self::direct::Direct;
 use crate::error::{Action, Cause, DiskError};
 use crate::{DirLock, Disk, DiskFile, OpenMode};
+
+/// The kernel's default for reading ahead, in bytes.
+const PREFETCH_BYTES_MAX: usize = 128 << 10;
 
 /// File whose lock is the lock of its directory. It is not removed on unlock: otherwise two
 /// processes could hold locks on two different files with this name.
@@ -166,6 +171,15 @@ impl DiskFile for RealFile {
         let bytes = buffer.len();
         let read = uninterrupted(|| self.file.read_at(buffer, offset));
         failed(read, || Action::Read { offset, bytes }, &self.path)
+    }
+
+    fn prefetch(&self, bytes: Range<u64>) {
+        // The kernel cuts each request off at the larger of the device's read-ahead and transfer
+        // sizes. This is only advice, so errors do not matter.
+        for at in bytes.clone().step_by(PREFETCH_BYTES_MAX) {
+            let len = NonZeroU64::new((bytes.end - at).min(PREFETCH_BYTES_MAX as u64));
+            _ = fadvise(&self.file, at, len, Advice::WillNeed);
+        }
     }
 
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<usize, DiskError> {

@@ -76,6 +76,10 @@ impl DiskFile for MeteredFile {
         self.0.read_at(offset, buffer).inspect(|bytes| self.1.advance(*bytes as u64))
     }
 
+    fn prefetch(&self, bytes: std::ops::Range<u64>) {
+        self.0.prefetch(bytes);
+    }
+
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<usize, DiskError> {
         self.0.write_at(offset, bytes).inspect(|bytes| self.1.advance(*bytes as u64))
     }

@@ -18,6 +18,9 @@ use crate::segment::{BEGINNING_SECTORS_MAX, Header, RESERVED_SECTORS};
 use crate::spare::{Leftover, Preparation, Released, Spare};
 use crate::unit::{Outcome, Unit, UnitWrite, Work, Written};
 
+/// The largest buffer that is kept between two writes, in bytes.
+const BUFFER_BYTES_MAX: usize = 4 << 20;
+
 /// The log, open for writing. A lock keeps other processes out.
 ///
 /// Invariant: `durable` describes the log on the disk, and `queued` the log after everything that
@@ -39,6 +42,8 @@ pub struct Wal {
     queued: Outline,
     queue: Queue,
     under_way: Option<UnderWay>,
+    /// The memory of the last unit, for the next one. New memory would cost page faults.
+    buffer: Vec<u8>,
     committed: BatchNumber,
     health: Health,
 }
@@ -116,6 +121,7 @@ impl Wal {
             queued: replayed.outline.clone(),
             queue: Queue::default(),
             under_way: None,
+            buffer: Vec::new(),
             committed: BatchNumber(0),
             health: Health::Sound,
         };
@@ -250,6 +256,9 @@ impl Wal {
             }
             return Err(error);
         }
+        if bytes.capacity() <= BUFFER_BYTES_MAX {
+            self.buffer = bytes;
+        }
         self.active.contents.add(&batches.steps);
         for step in &batches.steps {
             self.durable.apply(step).expect("the same steps were queued");
@@ -345,7 +354,9 @@ impl Wal {
     fn take_unit(&mut self, batches_len: usize) -> Unit {
         let (payload_len, _) = self.queue.ends[batches_len - 1];
         let at = self.active.at;
-        let mut bytes = Vec::with_capacity(sectors_for(payload_len) as usize * SECTOR_BYTES);
+        let mut bytes = std::mem::take(&mut self.buffer);
+        bytes.clear();
+        bytes.reserve(sectors_for(payload_len) as usize * SECTOR_BYTES);
         let payload = &self.queue.payload[..payload_len];
         sector::frame(&mut bytes, &mut self.active.at, Salt::of(self.id), payload);
         let batches = self.queue.remove(batches_len);

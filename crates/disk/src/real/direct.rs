@@ -20,7 +20,7 @@ use crate::SECTOR_BYTES;
 /// sectors, independent of the kernel's page size.
 const ALIGNMENT: usize = 4096;
 
-/// Most that one write copies, in bytes.
+/// Most that one write takes, in bytes.
 const PIECE_BYTES_MAX: usize = 1 << 20;
 
 /// A file opened for writes that bypass the cache.
@@ -29,7 +29,7 @@ pub(super) struct Direct {
     file: File,
     /// Whether the device has rejected pieces as small as ours.
     is_refused: AtomicBool,
-    /// Buffer with an aligned range, to which data is copied before it is written.
+    /// Buffer with an aligned range, to which data that is not aligned is copied.
     buffer: Mutex<Vec<u8>>,
 }
 
@@ -51,6 +51,10 @@ impl Direct {
         if !are_sectors || self.is_refused.load(Ordering::Relaxed) {
             return None;
         }
+        // The allocator aligns large buffers.
+        if bytes.as_ptr().addr().is_multiple_of(ALIGNMENT) {
+            return self.write_aligned(offset, bytes);
+        }
         let mut buffer = self.buffer.lock().unwrap_or_else(PoisonError::into_inner);
         let room = bytes.len() + ALIGNMENT;
         if buffer.len() < room {
@@ -59,6 +63,10 @@ impl Direct {
         let start = buffer.as_ptr().align_offset(ALIGNMENT);
         let aligned = buffer.get_mut(start..start.checked_add(bytes.len())?)?;
         aligned.copy_from_slice(bytes);
+        self.write_aligned(offset, aligned)
+    }
+
+    fn write_aligned(&self, offset: u64, aligned: &[u8]) -> Option<usize> {
         match self.file.write_at(aligned, offset) {
             Ok(written) => Some(written).filter(|written| *written > 0),
             // Any real error will occur again when the write goes through the cache.
