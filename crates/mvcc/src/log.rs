@@ -12,7 +12,7 @@
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 
-use crate::meta::{Body, Meta, Stored};
+use crate::meta::{Meta, Stored};
 use crate::revision::Change;
 use crate::slot::{Earlier, Slot, lock};
 use crate::tree::{Entry, Probe, Tree};
@@ -23,6 +23,9 @@ pub(crate) const ROWS: u64 = 64;
 
 /// Memory of a row in bytes, with its share of the chunk.
 pub(crate) const ROW_BYTES: usize = size_of::<Mutex<Option<Row>>>() + 4;
+
+/// Number of rows whose reference counts are read together.
+pub(crate) const TOUCHED_MAX: usize = 16;
 
 /// A link whose number is a multiple of one of these leads to the link that much later.
 const STRIDES: [u64; 4] = [1, 16, 256, 4096];
@@ -97,14 +100,16 @@ impl Chunk {
     }
 }
 
+/// Reads reference counts that are about to change. Changing them one by one would wait for the
+/// memory of each in turn. Reading all of them first loads them in parallel.
+pub(crate) fn touch_all(counts: impl Iterator<Item = usize>) {
+    std::hint::black_box(counts.fold(0, usize::wrapping_add));
+}
+
 impl Drop for Chunk {
     fn drop(&mut self) {
-        // Decrementing reference counts one by one would wait for the memory of each in turn.
-        // Reading all of them first loads them in parallel.
         let rows = self.rows.iter_mut().filter_map(|cell| cell.get_mut().ok()?.as_ref());
-        let touch = |stored: &Stored| stored.body.as_ref().map_or(0, Body::strong_count);
-        let read = rows.map(|row| row.slot.touch() ^ touch(&row.own) ^ touch(&row.before));
-        std::hint::black_box(read.fold(0, usize::wrapping_add));
+        touch_all(rows.map(|row| row.slot.touch() ^ row.own.touch() ^ row.before.touch()));
     }
 }
 
@@ -145,9 +150,14 @@ impl Tail {
         &link.chunk
     }
 
-    /// Iterates over copies of the rows from this position up to `end`.
-    pub(crate) fn rows(&self, end: u64) -> impl Iterator<Item = Row> {
-        rows(self.end..end, |number| self.chunk(number)).map(|(_, row)| row.clone())
+    /// Iterates over the versions that the rows from this position up to `end` have written.
+    pub(crate) fn written(&self, end: u64) -> impl Iterator<Item = (Slot, Stored)> {
+        (self.end..end).step_by(TOUCHED_MAX).flat_map(move |first| {
+            let locked = rows(first..end, |number| self.chunk(number)).take(TOUCHED_MAX);
+            let locked: Vec<Locked<'_>> = locked.map(|(_, row)| row).collect();
+            touch_all(locked.iter().map(|row| row.slot.touch() ^ row.own.touch()));
+            locked.iter().map(|row| (row.slot.clone(), row.own.clone())).collect::<Vec<_>>()
+        })
     }
 }
 

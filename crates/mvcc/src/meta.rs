@@ -186,6 +186,11 @@ impl Stored {
         self.meta.revision == Revision(0)
     }
 
+    /// Reads the reference count of the body, for [`crate::log::touch_all`].
+    pub(crate) fn touch(&self) -> usize {
+        self.body.as_ref().map_or(0, Body::strong_count)
+    }
+
     /// Returns the memory of the body in bytes; zero if it is not resident.
     pub(crate) fn resident_bytes(&self) -> usize {
         if self.body.is_some() { self.meta.body_bytes() } else { 0 }

@@ -133,10 +133,10 @@ impl Save {
         match unsaved {
             Some((from, mut died)) => {
                 died.sort_unstable();
-                let rows = from.rows(view.log.end());
-                let rows = rows.filter(|row| base.revision < row.own.meta.mod_revision());
-                let alive = rows.filter(|row| died.binary_search(&row.own.meta.change()).is_err());
-                write_all(&mut writer, alive.map(|row| view.version(&row.slot, row.own)))?;
+                let new = from.written(view.log.end());
+                let new = new.filter(|(_, own)| base.revision < own.meta.mod_revision());
+                let alive = new.filter(|(_, own)| died.binary_search(&own.meta.change()).is_err());
+                write_all(&mut writer, alive.map(|(slot, own)| view.version(&slot, own)))?;
             }
             None => write_all(&mut writer, Changes::of(view.clone()).iter_from(0))?,
         }

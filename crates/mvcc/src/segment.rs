@@ -11,6 +11,7 @@ mod scattered;
 
 use std::fmt;
 use std::io;
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
 pub use self::bytes::SegmentBytes;
@@ -44,6 +45,9 @@ pub trait SegmentFile: fmt::Debug + Send + Sync {
     ///
     /// The disk fails, or the file ends first.
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
+
+    /// Announces that these bytes will be read soon.
+    fn prefetch(&self, _bytes: Range<u64>) {}
 
     /// Says why the next start would not find this file as it was opened. Reads none of it.
     fn displacement(&self) -> Option<Finding> {

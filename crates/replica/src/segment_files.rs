@@ -72,6 +72,10 @@ impl SegmentFile for OpenSegment {
         })
     }
 
+    fn prefetch(&self, bytes: std::ops::Range<u64>) {
+        self.file.prefetch(bytes);
+    }
+
     fn displacement(&self) -> Option<Finding> {
         let (offset, found) = if self.is_recognizable && !self.file.is_at_path() {
             (0, "that it was deleted or replaced".to_owned())

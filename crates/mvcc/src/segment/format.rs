@@ -132,6 +132,22 @@ pub(crate) struct Index {
 }
 
 impl Index {
+    /// Lets the disk read the indexes of all files while the first ones are processed. Errors are
+    /// left to [`Index::read`].
+    pub(crate) fn prefetch<'f>(files: impl Iterator<Item = &'f Arc<dyn SegmentFile>> + Clone) {
+        let end_of = |file: &Arc<dyn SegmentFile>| file.size().saturating_sub(END_BYTES);
+        for file in files.clone() {
+            file.prefetch(0..HEAD.len() as u64);
+            file.prefetch(end_of(file)..file.size());
+        }
+        for file in files {
+            let mut offset = [0; 8];
+            if file.read_at(end_of(file), &mut offset).is_ok() {
+                file.prefetch(u64::from_le_bytes(offset)..file.size());
+            }
+        }
+    }
+
     /// Reads the index of the segment with this checksum.
     pub(crate) fn read(file: &dyn SegmentFile, checksum: u64) -> Result<Index, Finding> {
         let wrong = |offset, expected: &str, found: &str| Finding {

@@ -229,7 +229,10 @@ impl Loader {
                 let runs = self.spill.clone().map(|spill| Box::new(Runs::new(spill, revision)));
                 Stage::Versions(Box::new(ByKey::new(revision, compacted, digest)), runs)
             }
-            _ => Stage::Segments(Box::new(ByChange::new(revision, compacted, digest))),
+            _ => {
+                Index::prefetch(self.files.values());
+                Stage::Segments(Box::new(ByChange::new(revision, compacted, digest)))
+            }
         })
     }
 

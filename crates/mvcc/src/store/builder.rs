@@ -1,5 +1,6 @@
 //! Builds a store from versions that were written before. They are untrusted input.
 
+use std::hash::BuildHasher;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
@@ -33,35 +34,51 @@ pub(crate) struct ByKey {
 /// Builds a store from segments, oldest first. All values are cold.
 pub(crate) struct ByChange {
     store: Store,
-    #[expect(clippy::disallowed_types, reason = "the slots are sorted before they are used")]
-    slots: std::collections::HashSet<Keyed>,
+    slots: Slots,
     held: Vec<Held>,
     /// Versions that a compaction in progress had not dropped yet.
     dead: Vec<Change>,
 }
 
-/// A slot that is compared and hashed like its key.
-struct Keyed(Slot);
-
-impl std::borrow::Borrow<[u8]> for Keyed {
-    fn borrow(&self) -> &[u8] {
-        self.0.key()
-    }
+/// The slots of the keys that were seen so far.
+#[derive(Default)]
+struct Slots {
+    all: Vec<Slot>,
+    /// Positions in `all` by the hash of the key, or by the next free number if that is taken. So
+    /// the table grows without reading the slots, which are not in the processor's cache.
+    #[expect(clippy::disallowed_types, reason = "it is never iterated")]
+    positions: std::collections::HashMap<u32, u32>,
 }
 
-impl std::hash::Hash for Keyed {
-    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
-        self.0.key().hash(state);
+impl Slots {
+    fn get_or_add(&mut self, key: &[u8]) -> Slot {
+        let hash =
+            u32::try_from(self.positions.hasher().hash_one(key) >> 32).expect("half is left");
+        self.get_or_add_from(hash, key)
+    }
+
+    fn get_or_add_from(&mut self, mut number: u32, key: &[u8]) -> Slot {
+        loop {
+            let position = self.positions.entry(number).or_insert_with(|| {
+                self.all.push(Slot::new(key));
+                u32::try_from(self.all.len() - 1).expect("2^32 keys do not fit into memory")
+            });
+            let slot = &self.all[*position as usize];
+            if slot.key() == key {
+                return slot.clone();
+            }
+            number = number.wrapping_add(1);
+        }
+    }
+
+    fn into_sorted(self) -> Vec<Slot> {
+        let Slots { mut all, positions } = self;
+        drop(positions);
+        // This sort begins with neighbors, which are also neighbors in memory.
+        all.sort_by(|a, b| a.key().cmp(b.key()));
+        all
     }
 }
-
-impl PartialEq for Keyed {
-    fn eq(&self, other: &Keyed) -> bool {
-        self.0.key() == other.0.key()
-    }
-}
-
-impl Eq for Keyed {}
 
 impl Store {
     /// Creates a store with the contents of a view, and no remembered hashes. It shares values and
@@ -237,14 +254,7 @@ impl ByChange {
 
     fn add_version(&mut self, key: &[u8], meta: Meta) -> Result<(), &'static str> {
         self.store.check_revision(&meta)?;
-        let slot = match self.slots.get(key) {
-            Some(known) => known.0.clone(),
-            None => {
-                let slot = Slot::new(key);
-                self.slots.insert(Keyed(slot.clone()));
-                slot
-            }
-        };
+        let slot = self.slots.get_or_add(key);
         let mut latest = slot.lock();
         let before = (!latest.stored.is_absent()).then_some(latest.stored.meta);
         if !meta.may_follow(before.as_ref()) {
@@ -274,8 +284,21 @@ impl ByChange {
         let Store { saving, now, .. } = &mut self.store;
         let saving = saving.as_mut().expect("the store has just got its segments");
         self.dead.iter().for_each(|change| saving.on_death(*change, &now.segments));
-        let mut slots: Vec<Slot> = self.slots.into_iter().map(|keyed| keyed.0).collect();
-        slots.sort_unstable_by(|a, b| a.key().cmp(b.key()));
-        self.store.with_slots(slots.into_iter())
+        self.store.with_slots(self.slots.into_sorted().into_iter())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_with_the_same_hash_have_their_own_slots() {
+        let mut slots = Slots::default();
+        for (hash, key) in [(u32::MAX, b"c"), (u32::MAX, b"a"), (0, b"b")].repeat(2) {
+            assert_eq!(slots.get_or_add_from(hash, key).key(), key);
+        }
+        let sorted = slots.into_sorted();
+        assert_eq!(sorted.iter().map(Slot::key).collect::<Vec<_>>(), [b"a", b"b", b"c"]);
     }
 }

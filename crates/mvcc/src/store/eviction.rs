@@ -13,7 +13,8 @@
 use std::num::NonZeroUsize;
 
 use super::{Progress, Store};
-use crate::log::ROW_BYTES;
+use crate::log::{ROW_BYTES, TOUCHED_MAX, touch_all};
+use crate::meta::Body;
 use crate::segment::ENTRY_BYTES;
 
 /// The newest rows keep their values up to this fraction of the budget, and this number of bytes.
@@ -67,6 +68,8 @@ pub(super) struct Memory {
     next_key: usize,
     /// Number of keys that the sweep has visited in vain. Reset when a value may be evictable.
     fruitless: usize,
+    /// Bodies that were taken from rows, and are freed together. Empty between two evictions.
+    evicted: Vec<Body>,
 }
 
 impl Memory {
@@ -93,6 +96,11 @@ impl Memory {
 
     pub(super) fn on_freed(&mut self, bytes: usize) {
         self.value_bytes -= bytes;
+    }
+
+    fn free_evicted(&mut self) {
+        touch_all(self.evicted.iter().map(Body::strong_count));
+        self.evicted.clear();
     }
 
     /// Lets the sweep look at all keys again.
@@ -135,17 +143,15 @@ impl Store {
         }
         let values_max = budget.saturating_sub(self.footprint().index_bytes);
         let reserve = (budget / RESERVE_DIVISOR).min(RESERVE_BYTES_MAX);
-        for _ in 0..steps_max.get() {
-            let has_moved = if values_max < self.memory.value_bytes {
+        let is_unfinished = (0..steps_max.get()).all(|_| {
+            if values_max < self.memory.value_bytes {
                 (reserve < self.memory.recent_bytes && self.evict_row()) || self.sweep_key()
             } else {
                 self.move_window()
-            };
-            if !has_moved {
-                return Progress::Finished;
             }
-        }
-        Progress::Unfinished
+        });
+        self.memory.free_evicted();
+        if is_unfinished { Progress::Unfinished } else { Progress::Finished }
     }
 
     /// Drops the bodies of the next row if it has left the window. Returns whether it did.
@@ -169,7 +175,11 @@ impl Store {
         }
         self.memory.pass(at, row.own.resident_bytes());
         self.memory.on_freed(row.before.resident_bytes());
-        (row.own.body, row.before.body) = (None, None);
+        self.memory.evicted.extend(row.own.body.take().into_iter().chain(row.before.body.take()));
+        drop(row);
+        if 2 * TOUCHED_MAX <= self.memory.evicted.len() {
+            self.memory.free_evicted();
+        }
         true
     }
 
