@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use raft::{EntryId, MemberId, ProposeError, Term};
-use store::{Applied, Command, Rejection, RequestId};
+use store::{Applied, Command, Rejection, RequestId, TXN_DEPTH_MAX};
 
 use super::Replica;
 use super::change::Attempt;
@@ -44,9 +44,9 @@ impl Replica {
     pub(super) fn on_propose(&mut self, ticket: Ticket, command: &Command) {
         let encoded = command.encode(self.proposals.next_id());
         // A transaction that is nested too deeply can be encoded, but not decoded.
-        let is_readable =
-            !matches!(command.content(), Command::Txn(_)) || Command::decode(&encoded).is_ok();
-        if self.options.command_bytes_max < encoded.len() || !is_readable {
+        let is_too_deep =
+            matches!(command.content(), Command::Txn(txn) if TXN_DEPTH_MAX < txn.depth());
+        if self.options.command_bytes_max < encoded.len() || is_too_deep {
             self.out.replies.push((ticket, Reply::Unavailable(Unavailable::TooLarge)));
             return;
         }

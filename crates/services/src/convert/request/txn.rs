@@ -55,14 +55,22 @@ fn nested(
         match field {
             1 => {
                 let message = api::Compare::decode(body).map_err(|_| malformed())?;
-                txn.compare.push(compare(message)?);
+                push(&mut txn.compare, compare(message)?);
             }
-            2 => txn.success.push(operation(body, below, on_operation)?),
-            3 => txn.failure.push(operation(body, below, on_operation)?),
+            2 => push(&mut txn.success, operation(body, below, on_operation)?),
+            3 => push(&mut txn.failure, operation(body, below, on_operation)?),
             _ => {}
         }
     }
     Ok(txn)
+}
+
+/// Adds an item. Most lists have only one, for which `Vec` would allocate room for four.
+fn push<T>(list: &mut Vec<T>, item: T) {
+    if list.is_empty() {
+        list.reserve_exact(1);
+    }
+    list.push(item);
 }
 
 fn operation(
