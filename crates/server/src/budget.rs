@@ -48,6 +48,11 @@ impl Budget {
         Budget::choose(config.storage.memory_bytes.map(|bytes| bytes as u64), *LIMITS)
     }
 
+    /// Returns the number of bytes, or as many as can be addressed.
+    pub(crate) fn in_memory(self) -> usize {
+        usize::try_from(self.bytes).unwrap_or(usize::MAX)
+    }
+
     fn choose(given: Option<u64>, limits: Limits) -> Budget {
         let (bytes, source) = match (given, limits.cgroup, limits.machine) {
             (Some(given), _, _) => (given, "--memory-budget-bytes"),

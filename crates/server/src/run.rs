@@ -224,7 +224,13 @@ fn routes(
 ) -> Routes {
     let (authenticator, bytes_max) = (authenticator.clone(), config.limits.request_bytes);
     let checks = services::Admission::new(handle.clone(), authenticator, mirror.clone(), bytes_max);
-    let mut routes = services::routes(config, checks.clone(), backup.clone(), metrics);
+    let mut routes = services::routes(
+        config,
+        Budget::of(config).in_memory(),
+        checks.clone(),
+        backup.clone(),
+        metrics,
+    );
     if config.ui {
         routes = routes.add_service(InspectionService::server(checks.clone(), inspector, metrics));
     }

@@ -179,7 +179,7 @@ fn storage(config: &Config, tick_millis: u32) -> Storage {
         settings::StorageFormat::Segments => StorageFormat::Segments,
         settings::StorageFormat::Snapshots => StorageFormat::Snapshots,
     });
-    let memory_bytes = usize::try_from(Budget::of(config).bytes).unwrap_or(usize::MAX);
+    let memory_bytes = Budget::of(config).in_memory();
     Storage::new(format, memory_bytes, tick_millis)
 }
 

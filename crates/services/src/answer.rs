@@ -47,8 +47,10 @@ const COLD_VERSION_BYTES: usize = 160;
 /// The same with a key of a usual length, and its place in a list.
 const LISTED_COLD_BYTES: usize = 256;
 
-/// Memory for the lists of one transaction besides its longest, in bytes.
-const LISTS_BYTES_MAX: usize = 64 << 20;
+/// The lists of one transaction besides its longest may take this fraction of the memory budget,
+/// and at least this number of bytes.
+const LISTS_DIVISOR: usize = 4;
+const LISTS_BYTES_MIN: usize = 64 << 20;
 
 /// Creates a response, for which about `versions_len` versions are read.
 pub(crate) async fn make(
@@ -151,15 +153,18 @@ pub(crate) fn sorts_cold(view: &View, range: &Range) -> bool {
 
 /// Refuses a transaction whose lists would take too much memory. All their versions are found
 /// before the first is sent. One list of any length is allowed, as it is outside a transaction.
-pub(crate) fn check_lists(view: &View, txn: &Txn) -> Result<(), Status> {
+/// Nothing is refused in a store without segments, to which no budget applies.
+pub(crate) fn check_lists(view: &View, txn: &Txn, budget: usize) -> Result<(), Status> {
+    if !view.may_be_cold() {
+        return Ok(());
+    }
     let (all, longest) = listed(view, txn);
-    let version_bytes = if view.may_be_cold() { LISTED_COLD_BYTES } else { size_of::<Version>() };
-    let versions_max = LISTS_BYTES_MAX / version_bytes;
+    let versions_max = (budget / LISTS_DIVISOR).max(LISTS_BYTES_MIN) / LISTED_COLD_BYTES;
     if versions_max < all - longest {
         return Err(Status::resource_exhausted(format!(
             "holdfast: the ranges of the transaction list more than {versions_max} keys besides \
-             the longest one, which takes too much memory: set limits, or read them one by one at \
-             the same revision"
+             the longest one, which takes too much memory: set limits, read them one by one at the \
+             same revision, or raise --memory-budget-bytes"
         )));
     }
     Ok(())
