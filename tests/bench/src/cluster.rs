@@ -146,6 +146,11 @@ impl<'a> Cluster<'a> {
         Ok(())
     }
 
+    /// Returns the data directory of a member.
+    pub(super) fn data(&self, at: usize) -> PathBuf {
+        self.directory.join(&self.members[at].name)
+    }
+
     /// Returns the arguments of a member.
     fn words(&self, at: usize) -> Vec<String> {
         let scheme = if self.setup.tls.is_some() { "https" } else { "http" };
@@ -153,7 +158,7 @@ impl<'a> Cluster<'a> {
         let member = &self.members[at];
         let flags = Flags {
             name: &member.name,
-            data: &self.directory.join(&member.name),
+            data: &self.data(at),
             client_url: &url(member.client),
             peer_url: &url(member.peer),
             advertised_peer_url: &url(member.peer),

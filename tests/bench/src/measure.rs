@@ -2,8 +2,9 @@
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use launcher::usage::kibibytes;
@@ -87,25 +88,47 @@ pub(super) fn load_average() -> Result<f64> {
     first.context("cannot parse /proc/loadavg")
 }
 
-/// Returns the disk space of all files below `directory`, in megabytes.
-pub(super) fn directory_megabytes(directory: &Path) -> Result<f64> {
-    let mut bytes = 0;
-    let mut directories = vec![directory.to_owned()];
+/// Returns all files below `directory`, except those that are deleted meanwhile.
+fn files(directory: &Path) -> Result<Vec<(PathBuf, fs::Metadata)>> {
+    let (mut files, mut directories) = (Vec::new(), vec![directory.to_owned()]);
     while let Some(directory) = directories.pop() {
         let entries = fs::read_dir(&directory)
             .with_context(|| format!("cannot list {}", directory.display()))?;
         for entry in entries {
             let entry = entry.with_context(|| format!("cannot list {}", directory.display()))?;
-            // The file may have been deleted since the directory was listed.
             let Ok(metadata) = entry.metadata() else { continue };
             if metadata.is_dir() {
                 directories.push(entry.path());
             } else {
-                bytes += metadata.blocks() * SECTOR_BYTES;
+                files.push((entry.path(), metadata));
             }
         }
     }
-    Ok(bytes as f64 / 1e6)
+    Ok(files)
+}
+
+/// Returns the disk space of all files below `directory`, in megabytes.
+pub(super) fn directory_megabytes(directory: &Path) -> Result<f64> {
+    let blocks: u64 = files(directory)?.iter().map(|(_, metadata)| metadata.blocks()).sum();
+    Ok((blocks * SECTOR_BYTES) as f64 / 1e6)
+}
+
+/// Copies the files of a member without its log into the directory `to`, and syncs them. Returns
+/// how long that took.
+pub(super) fn copy_without_log(data: &Path, to: &Path) -> Result<Duration> {
+    let mut files = files(data)?;
+    files.retain(|(path, _)| !path.parent().is_some_and(|parent| parent.ends_with("wal")));
+    let (began, mut copies) = (Instant::now(), Vec::new());
+    for (number, (path, _)) in files.iter().enumerate() {
+        let copy = to.join(format!("copy-{number}"));
+        fs::copy(path, &copy).with_context(|| format!("cannot copy {}", path.display()))?;
+        copies.push(copy);
+    }
+    for copy in copies {
+        let synced = fs::File::open(&copy).and_then(|file| file.sync_all());
+        synced.with_context(|| format!("cannot sync {}", copy.display()))?;
+    }
+    Ok(began.elapsed())
 }
 
 /// Describes the machine: processor, memory, kernel, and file system of `directory`.

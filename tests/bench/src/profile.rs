@@ -18,7 +18,7 @@ use crate::side::Side;
 use crate::work::Bench;
 
 /// Cases that represent the load of a busy server.
-const LOADS: [&str; 10] = [
+const LOADS: [&str; 13] = [
     "put-3-1",
     "put-3-100",
     "put-3-1000",
@@ -29,6 +29,9 @@ const LOADS: [&str; 10] = [
     "watch-3",
     "keepalive-3",
     "nodes-25k",
+    "deep-lin",
+    "deep-txn",
+    "deep-put",
 ];
 const MEMBERS: usize = 3;
 

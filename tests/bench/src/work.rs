@@ -7,6 +7,7 @@ mod floods;
 mod follow;
 mod kubernetes;
 mod large;
+mod machine;
 mod memory;
 mod sweep;
 mod users;
@@ -109,7 +110,9 @@ impl Bench {
         }
         let directory = self.data.join(case.name);
         let sync_delay = matches!(case.work, Work::SlowDisks { .. }).then_some(disks::DELAY);
-        let setup = Setup { sync_delay, ..Setup::default() };
+        let has_budget = matches!(case.work, Work::Kubernetes { .. }) && side.is_holdfast();
+        let flags = has_budget.then(|| kubernetes::BUDGET.to_owned()).into_iter().collect();
+        let setup = Setup { flags, sync_delay, ..Setup::default() };
         let mut cluster = self.start(side, &directory, case.members, setup)?;
         // Work that a member does after its start must not count as cost of requests.
         std::thread::sleep(SETTLE_TIME);
@@ -152,9 +155,8 @@ impl Bench {
         }
     }
 
-    /// Runs cases of etcd's `benchmark` and of Kubernetes on one cluster, and then stops the
-    /// members with SIGTERM, because an instrumented program writes its counts only when it exits
-    /// normally.
+    /// Runs cases on one cluster, and then stops the members with SIGTERM, because an instrumented
+    /// program writes its counts only when it exits normally.
     pub(super) fn exercise(&self, side: &Side, cases: &[&Case], members_len: usize) -> Result<()> {
         let directory = self.data.join("exercise");
         let mut cluster = self.start(side, &directory, members_len, Setup::default())?;
@@ -162,6 +164,8 @@ impl Bench {
             eprintln!("bench: {}", case.title);
             if let Work::Kubernetes { nodes, seconds } = case.work {
                 self.kubernetes(&cluster, nodes, seconds)?;
+            } else if let Work::Deep { op } = case.work {
+                self.deep(&cluster, op)?;
             } else if let Work::Tool(tool) = case.work {
                 let leader = self.write_read_key(&cluster)?;
                 self.tool(&cluster, leader, tool, &[])?;

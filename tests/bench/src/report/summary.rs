@@ -43,6 +43,7 @@ const DEEP: &[Row] = &[
     ("puts", "deep-put", RATE),
     ("transactions of one put", "deep-txn", RATE),
     ("linearizable reads", "deep-lin", RATE),
+    ("bytes written per put", "deep-put", DEVICE_BYTES),
     ("server CPU per put", "deep-put", SERVER_CPU),
     ("server CPU per transaction", "deep-txn", SERVER_CPU),
     ("server CPU per linearizable read", "deep-lin", SERVER_CPU),
@@ -89,6 +90,7 @@ const LARGE: &[Row] = &[
     ("5 M keys: RSS / size of keys and values", "feed", "memory_factor"),
     ("5 M keys: restart", "feed", "restart_s"),
     ("5 M keys: snapshot to a member", "feed", "feed_s"),
+    ("5 M keys: a plain copy of its files", "feed", "file_copy_s"),
     ("5 M keys: p99 of puts before the snapshot", "feed", "quiet_p99_ms"),
     ("5 M keys: p99 of puts during the snapshot", "feed", "put_p99_ms"),
 ];
@@ -126,6 +128,9 @@ const KUBERNETES: &[Row] = &[
     ("100,000 nodes: p99 of lease renewals", "nodes-100k", P99),
     ("100,000 nodes, 1 member: p99", "nodes-alone", P99),
     ("100,000 nodes for an hour: p99", "nodes-hour", P99),
+    ("the same: p99 of a sleeping thread", "nodes-hour", "sleeper_p99_ms"),
+    ("the same: cores used by three members", "nodes-hour", "cores"),
+    ("the same: highest RSS of a member", "nodes-hour", "member_rss_mb"),
     ("100,000 nodes for an hour, 1 member: p99", "nodes-alone-hour", P99),
 ];
 

@@ -88,6 +88,11 @@ impl Bench {
         cluster.stop(away)?;
         put(&mut values, "restart_s", cluster.restart(away)?.as_secs_f64());
         ensure!(self.load.count(clients[away])? >= keys, "keys are missing after a restart");
+        // Nobody has read the files of the third member, so the kernel has not cached them.
+        let third = (away + 1) % clients.len();
+        cluster.stop(third)?;
+        let copied = measure::copy_without_log(&cluster.data(third), cluster.directory())?;
+        put(&mut values, "file_copy_s", copied.as_secs_f64());
         Ok(values)
     }
 

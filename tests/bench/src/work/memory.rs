@@ -15,6 +15,8 @@ const RESERVE_MEGABYTES: f64 = 3000.0;
 pub(super) struct Course {
     /// The highest RSS of each minute, in megabytes.
     pub(super) minutes: Vec<f64>,
+    /// The highest RSS of any one process, in megabytes.
+    pub(super) single_peak: f64,
     pub(super) is_killed: bool,
 }
 
@@ -31,7 +33,9 @@ pub(super) fn during<T: Send>(processes: &[u32], work: impl FnOnce() -> T + Send
         let (began, work, mut course) = (Instant::now(), scope.spawn(work), Course::default());
         while !work.is_finished() {
             let running = processes.iter().filter_map(|process| usage::memory(*process).ok());
-            let rss: f64 = running.map(|memory| memory.rss).sum();
+            let each: Vec<f64> = running.map(|memory| memory.rss).collect();
+            course.single_peak = each.iter().copied().fold(course.single_peak, f64::max);
+            let rss: f64 = each.iter().sum();
             let is_same_minute = began.elapsed().as_secs() < 60 * course.minutes.len() as u64;
             match course.minutes.last_mut().filter(|_| is_same_minute) {
                 Some(highest) => *highest = highest.max(rss),
