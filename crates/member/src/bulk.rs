@@ -1,6 +1,7 @@
 //! Limits for large responses and commands, so that small ones do not wait behind them.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use replica::Unavailable;
@@ -8,8 +9,15 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-/// Total memory for all large responses, in bytes.
+/// Long responses together may take this fraction of the memory budget, in addition to it.
+const BUDGET_DIVISOR: usize = 4;
+
+/// The least and the most of that, in bytes.
+const BYTES_MIN: usize = 32 << 20;
 const BYTES_MAX: usize = 256 << 20;
+
+/// Responses that are loaded at once have a pool of their own, which is this many times smaller.
+const SHORT_DIVISOR: usize = 4;
 
 /// Unit in which memory is reserved, in bytes.
 const UNIT_BYTES: usize = 4 << 10;
@@ -35,28 +43,51 @@ pub struct Bulk {
     /// Held while a large response is prepared. Only one is prepared at a time, so that they occupy
     /// at most one processor.
     turn: Semaphore,
-    memory: Arc<Semaphore>,
+    long: Pool,
+    short: Pool,
     commands: Semaphore,
+}
+
+/// Memory for responses. Clones share it.
+#[derive(Clone, Debug)]
+pub struct Pool {
+    units: Arc<Semaphore>,
+    bytes: usize,
+    /// Number of responses that wait for memory.
+    waiting: Arc<AtomicUsize>,
 }
 
 /// Memory reserved for one response. Dropping it releases the memory.
 #[derive(Debug)]
 pub struct Reservation(#[expect(dead_code, reason = "dropped")] OwnedSemaphorePermit);
 
-impl Default for Bulk {
-    fn default() -> Bulk {
-        let memory = Arc::new(Semaphore::new(BYTES_MAX / UNIT_BYTES));
+/// Counts a response as waiting until this is dropped.
+struct Waiter<'p>(&'p AtomicUsize);
+
+impl Bulk {
+    /// Creates the limits for a member with this memory budget, in bytes.
+    #[must_use]
+    pub fn new(budget: usize) -> Bulk {
+        let bytes = (budget / BUDGET_DIVISOR).clamp(BYTES_MIN, BYTES_MAX);
         Bulk {
             turn: Semaphore::new(1),
-            memory,
+            long: Pool::new(bytes),
+            short: Pool::new(bytes / SHORT_DIVISOR),
             commands: Semaphore::new(COMMANDS_BYTES_MAX as usize),
         }
     }
-}
 
-impl Bulk {
-    /// Total memory for all large responses, in bytes.
-    pub const BYTES_MAX: usize = BYTES_MAX;
+    /// Returns the memory for responses that are loaded while their clients read them.
+    #[must_use]
+    pub fn long(&self) -> &Pool {
+        &self.long
+    }
+
+    /// Returns the memory for responses that are loaded at once, such as that of one large value.
+    #[must_use]
+    pub fn short(&self) -> &Pool {
+        &self.short
+    }
 
     /// Waits until a command of this size may be proposed. The result is held until it is executed.
     pub async fn admit(&self, bytes: usize) -> Option<SemaphorePermit<'_>> {
@@ -80,6 +111,24 @@ impl Bulk {
         let _turn = self.turn.acquire().await.map_err(|_| Unavailable::Stopped)?;
         spawn_blocking(work).await.map_err(|_| Unavailable::Stopped)
     }
+}
+
+impl Pool {
+    fn new(bytes: usize) -> Pool {
+        Pool { units: Arc::new(Semaphore::new(bytes / UNIT_BYTES)), bytes, waiting: Arc::default() }
+    }
+
+    /// Returns its size in bytes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Returns whether a response waits for memory.
+    #[must_use]
+    pub fn is_wanted(&self) -> bool {
+        self.waiting.load(Ordering::Relaxed) > 0
+    }
 
     /// Waits until memory is free for a response that holds `bytes` besides its buffers. A response
     /// larger than the limit waits until it is the only one.
@@ -88,10 +137,18 @@ impl Bulk {
     ///
     /// Only if the member stops.
     pub async fn reserve(&self, bytes: usize) -> Result<Reservation, Unavailable> {
-        let units = bytes.saturating_add(BUFFERS_BYTES).min(BYTES_MAX) / UNIT_BYTES;
+        let units = bytes.saturating_add(BUFFERS_BYTES).min(self.bytes) / UNIT_BYTES;
         let units = u32::try_from(units).expect("the limit has fewer units than 2^32");
-        let permit = self.memory.clone().acquire_many_owned(units).await;
+        self.waiting.fetch_add(1, Ordering::Relaxed);
+        let _waiter = Waiter(&self.waiting);
+        let permit = self.units.clone().acquire_many_owned(units).await;
         permit.map(Reservation).map_err(|_| Unavailable::Stopped)
+    }
+}
+
+impl Drop for Waiter<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -113,7 +170,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn large_commands_wait_for_each_other_but_not_for_ever() {
-        let bulk = Bulk::default();
+        let bulk = Bulk::new(usize::MAX);
         let _first = now(bulk.admit(usize::MAX)).unwrap();
         assert!(now(bulk.admit(100)).is_some(), "a small command waits");
         let began = tokio::time::Instant::now();
@@ -123,11 +180,13 @@ mod tests {
 
     #[test]
     fn answer_waits_for_memory_that_others_hold() {
-        let bulk = Bulk::default();
-        let reserve = |bytes| now(bulk.reserve(bytes)).map(|reserved| reserved.unwrap());
+        let bulk = Bulk::new(usize::MAX);
+        let reserve = |bytes| now(bulk.long().reserve(bytes)).map(|reserved| reserved.unwrap());
         let mut held: Vec<_> = (0..BYTES_MAX / BUFFERS_BYTES).map(|_| reserve(0)).collect();
         assert!(held.iter().all(Option::is_some), "not all memory can be reserved");
         assert!(reserve(0).is_none(), "more memory was reserved than exists");
+        assert!(!bulk.long().is_wanted(), "a response that has given up still counts");
+        assert!(now(bulk.short().reserve(1 << 20)).is_some(), "a get waits for lists");
         held.pop();
         assert!(reserve(0).is_some(), "released memory is not reused");
         assert!(reserve(usize::MAX).is_none(), "a large response did not wait for the others");

@@ -51,6 +51,8 @@ pub struct Identity {
     pub election_timeout: Duration,
     /// The quota for live bytes. Zero means no quota.
     pub quota_bytes: u64,
+    /// The memory budget in bytes.
+    pub memory_bytes: usize,
 }
 
 /// State shared by the driver and all handles.
@@ -96,12 +98,12 @@ impl Shared {
     pub fn new(identity: Identity, replica: &Replica, address: Address) -> Shared {
         address.compare(identity.member_id, &replica.published());
         Shared {
+            bulk: Bulk::new(identity.memory_bytes),
             identity,
             inbox: Inbox::default(),
             peer_faults: PeerFaults::default(),
             reached: Reached::default(),
             record: Arc::new(Mutex::new(Record::new(tick_clock::now()))),
-            bulk: Bulk::default(),
             readers: Readers::default(),
             features: Features::default(),
             address,

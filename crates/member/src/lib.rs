@@ -53,7 +53,7 @@ pub mod usage;
 mod weight;
 
 pub use address::Address;
-pub use bulk::{Bulk, Reservation};
+pub use bulk::{Bulk, Pool, Reservation};
 pub use clocks::Clocks;
 pub use counters::{ColdMetrics, Metrics, RequestMetrics};
 pub use driver::{Driver, Exit, LOST_DATA_REMEDY};

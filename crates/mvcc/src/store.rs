@@ -235,14 +235,36 @@ impl Transaction<'_> {
 
     /// Deletes a range of keys and returns their last versions, in the order of keys.
     pub fn delete(&mut self, keys: KeyRange<'_>) -> Vec<Version> {
-        let now = &mut self.store.now;
-        let ranks = keys.ranks(&now.live);
-        let slots: Vec<Slot> = now.live.range(ranks.clone()).cloned().collect();
-        let last = |slot| now.version(slot, now.log.find(slot, now.log.end()).0);
-        let deleted = slots.iter().map(last).collect();
-        now.live.remove_range(ranks);
-        self.add_tombstones(slots);
+        let deleted = self.last_versions(keys);
+        self.delete_visiting(keys, |_, _| {});
         deleted
+    }
+
+    /// Returns the last versions of a range of keys, in the order of keys.
+    pub fn last_versions(&self, keys: KeyRange<'_>) -> Vec<Version> {
+        let now = &self.store.now;
+        let last = |slot| now.version(slot, now.log.find(slot, now.log.end()).0);
+        now.live.range(keys.ranks(&now.live)).map(last).collect()
+    }
+
+    /// Deletes a range of keys, and returns their number. Calls `visit` with each key and the
+    /// numbers of its last version. References to cold versions would take more memory than the
+    /// index of these keys.
+    pub fn delete_visiting(
+        &mut self,
+        keys: KeyRange<'_>,
+        mut visit: impl FnMut(&[u8], Meta),
+    ) -> usize {
+        let live = &mut self.store.now.live;
+        let ranks = keys.ranks(live);
+        let slots: Vec<Slot> = live.range(ranks.clone()).cloned().collect();
+        for slot in &slots {
+            let meta = slot.lock().stored.meta;
+            visit(slot.key(), meta);
+        }
+        live.remove_range(ranks.clone());
+        self.add_tombstones(slots);
+        ranks.len()
     }
 
     /// Deletes keys. They must exist and be in ascending order.

@@ -20,7 +20,7 @@ fn alone(settings: Settings) -> TestCluster {
 }
 
 fn verify(disk: &SimDisk) -> replica::VerifyReport {
-    replica::verify(Arc::new(disk.fork()), DIR.as_ref()).unwrap()
+    replica::verify(Arc::new(disk.fork()), DIR.as_ref()).expect("the directory can be read")
 }
 
 /// Checks that a member's files are sound, and give the same keys after a power failure.
@@ -30,7 +30,7 @@ fn check_restart(cluster: &mut TestCluster, member: u64, expected: &[String]) {
     cluster.crash(member, Survivors::None);
     cluster.restart(member);
     cluster.run(30);
-    assert_eq!(cluster.contents(member), expected);
+    assert_eq!(cluster.contents(member), expected, "member {member} after the restart");
 }
 
 #[test]

@@ -187,6 +187,7 @@ fn start(
         member_id: status.core.id.0,
         election_timeout: config.timing.election,
         quota_bytes: config.limits.quota_bytes,
+        memory_bytes: Budget::of(config).in_memory(),
     };
     let shared = Arc::new(Shared::new(identity, &replica, own_address(config)?));
     let handle = Handle::new(shared.clone());
@@ -224,13 +225,7 @@ fn routes(
 ) -> Routes {
     let (authenticator, bytes_max) = (authenticator.clone(), config.limits.request_bytes);
     let checks = services::Admission::new(handle.clone(), authenticator, mirror.clone(), bytes_max);
-    let mut routes = services::routes(
-        config,
-        Budget::of(config).in_memory(),
-        checks.clone(),
-        backup.clone(),
-        metrics,
-    );
+    let mut routes = services::routes(config, checks.clone(), backup.clone(), metrics);
     if config.ui {
         routes = routes.add_service(InspectionService::server(checks.clone(), inspector, metrics));
     }

@@ -14,6 +14,7 @@
 //! aborted if the client reads nothing for some minutes, or so slowly that its view grows large.
 
 mod ahead;
+mod idle;
 mod outgrown;
 
 use std::pin::Pin;
@@ -21,7 +22,7 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use etcd_api::Encoded;
-use member::{Handle, Reuse, refused};
+use member::{Handle, Reservation, Reuse, refused};
 use mvcc::{KeyRange, RecentViews, Revision, Version, View};
 use store::{Operation, Order, Range, Target, Txn};
 use tokio_stream::Stream;
@@ -78,7 +79,7 @@ pub(crate) async fn of_parts(handle: &Handle, parts: Parts, reuse: Reuse) -> Res
         let loaded = Loaded::load(parts, handle.readers(), reuse).await?;
         return Ok(Reply::Whole(Encoded::new(loaded)));
     }
-    Long::of(parts, reuse).answer(handle).await
+    Long::of(parts, reuse).answer(handle, None).await
 }
 
 /// A response whose length is known but which is not encoded yet.
@@ -99,13 +100,31 @@ impl Long {
     }
 
     /// Waits for memory and for the first values.
-    pub(crate) async fn answer(self, handle: &Handle) -> Result<Reply, Status> {
+    pub(crate) async fn answer(
+        self,
+        handle: &Handle,
+        reserved: Option<Reservation>,
+    ) -> Result<Reply, Status> {
         let Long { len, pieces, source } = self;
         check_len(len)?;
         let end = outgrown(handle);
-        let versions = Ahead::open(handle.bulk(), handle.readers(), source).await?;
+        let versions = Ahead::open_with(reserved, handle.bulk(), handle.readers(), source).await?;
+        let end = versions.or_in_the_way(end);
         Ok(Reply::InPieces(Piecewise::new(len, Encoding { pieces, versions }, end)))
     }
+}
+
+/// Waits for the memory of this many cold versions that are all found before the first is sent.
+/// Returns `None` at once if they take little.
+pub(crate) async fn reserve_list(
+    handle: &Handle,
+    versions_len: usize,
+) -> Result<Option<Reservation>, Status> {
+    let (pool, bytes) = (handle.bulk().long(), versions_len.saturating_mul(LISTED_COLD_BYTES));
+    if bytes < pool.bytes() / 8 {
+        return Ok(None);
+    }
+    pool.reserve(bytes.saturating_add(2 * ahead::WINDOW_BYTES)).await.map(Some).map_err(refused)
 }
 
 /// Refuses a message that no client can receive.

@@ -125,7 +125,11 @@ impl KvService {
         audit::note_txn(&txn);
         let consistency = Consistency::of(is_serializable);
         store::check_txn(&txn, self.limits.txn_operations_max).map_err(refused)?;
-        answer::check_lists(&published.view, &txn, self.limits.memory_bytes)?;
+        answer::check_lists(
+            &published.view,
+            &txn,
+            self.admission.handle().identity().memory_bytes,
+        )?;
         let kind = if txn.is_read_only() { RequestKind::ReadonlyTxn } else { RequestKind::Txn };
         let mut timed = self.metrics.requests.time(kind, begun);
         if let Some(key) = audit::first_key(&txn) {

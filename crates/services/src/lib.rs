@@ -101,8 +101,6 @@ pub struct Limits {
     pub request_bytes_max: usize,
     /// Maximum number of comparisons, and of operations, in a transaction (`--max-txn-ops`).
     pub txn_operations_max: usize,
-    /// The memory budget in bytes (`--memory-budget-bytes`).
-    pub memory_bytes: usize,
     /// Whether a member can only be added or removed if enough members have started
     /// (`--strict-reconfig-check`).
     pub strict_reconfiguration: bool,
@@ -112,11 +110,10 @@ pub struct Limits {
 }
 
 impl Limits {
-    fn of(config: &Config, memory_bytes: usize) -> Limits {
+    fn of(config: &Config) -> Limits {
         Limits {
             request_bytes_max: config.limits.request_bytes,
             txn_operations_max: config.limits.txn_ops,
-            memory_bytes,
             strict_reconfiguration: config.cluster.strict_reconfiguration,
             watch_progress_interval: config.watch_progress_interval,
         }
@@ -127,12 +124,11 @@ impl Limits {
 #[must_use]
 pub fn routes(
     config: &Config,
-    memory_bytes: usize,
     admission: Admission,
     backup: Option<Arc<Backup>>,
     metrics: &Arc<Metrics>,
 ) -> Routes {
-    let limits = Limits::of(config, memory_bytes);
+    let limits = Limits::of(config);
     let leader = admission.clone();
     tokio::spawn(async move { leader.watch_leader().await });
     let request_bytes_max = limits.request_bytes_max + GRPC_OVERHEAD_BYTES;

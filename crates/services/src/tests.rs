@@ -39,7 +39,6 @@ struct Clients {
 }
 
 const LIMITS: Limits = Limits {
-    memory_bytes: usize::MAX,
     request_bytes_max: 4_096,
     txn_operations_max: 4,
     strict_reconfiguration: true,

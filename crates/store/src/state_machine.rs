@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use mvcc::{
-    CompactError, KeyRange, Kind, Progress, Replayed, Revision, Store, Transaction, Unreadable,
-    Version, View, hash,
+    CompactError, KeyRange, Kind, Meta, Progress, Replayed, Revision, Store, Transaction,
+    Unreadable, Version, View, hash,
 };
 
 use crate::auth::Auth;
@@ -423,15 +423,6 @@ enum Growth {
 }
 
 impl Writer<'_> {
-    /// Deletes keys and detaches them from their leases.
-    fn delete_keys(&mut self, keys: KeyRange<'_>) -> Vec<Version> {
-        let deleted = self.transaction.delete(keys);
-        for version in &deleted {
-            self.leases.move_key(version.key(), version.lease(), None);
-        }
-        deleted
-    }
-
     /// Makes a change of another cluster that was checked.
     pub(crate) fn replay(&mut self, record: &Record) {
         let Replayed { key, before, lease } = self.transaction.replay(record.kind, &record.message);
@@ -467,12 +458,13 @@ impl Executor for Writer<'_> {
 
     fn delete(&mut self, delete: &DeleteRange) -> DeletedRange {
         let keys = KeyRange::of_request(&delete.key, &delete.range_end);
-        let deleted = self.delete_keys(keys);
+        let previous =
+            if delete.previous { self.transaction.last_versions(keys) } else { Vec::new() };
+        let detach = |key: &[u8], last: Meta| self.leases.move_key(key, last.lease(), None);
+        let deleted = self.transaction.delete_visiting(keys, detach);
         self.tally.deletes += 1;
-        DeletedRange {
-            deleted: i64::try_from(deleted.len()).expect("there are fewer keys than 2^63"),
-            previous: if delete.previous { deleted } else { Vec::new() },
-        }
+        let deleted = i64::try_from(deleted).expect("there are fewer keys than 2^63");
+        DeletedRange { deleted, previous }
     }
 }
 

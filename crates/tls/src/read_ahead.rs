@@ -105,7 +105,7 @@ mod tests {
             let cx = &mut Context::from_waker(Waker::noop());
             match Pin::new(&mut *stream).poll_read(cx, &mut out).map(Result::unwrap) {
                 Poll::Ready(()) if !out.filled().is_empty() => all.extend(out.filled()),
-                polled => return (all, polled.is_ready()),
+                polled @ (Poll::Ready(()) | Poll::Pending) => return (all, polled.is_ready()),
             }
         }
     }

@@ -160,7 +160,7 @@ pub fn serve(plan: Plan<'_>) -> Server {
 
 impl Acceptor {
     async fn run(mut self) {
-        if self.listener.serves != Serves::Pages {
+        if matches!(self.listener.serves, Serves::All | Serves::Calls) {
             tokio::select! {
                 // An error means that the member stops before it could serve clients.
                 _ = self.opened.wait_for(|is_open| *is_open) => {}

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use bytes::Bytes;
+use bytes::{Buf as _, Bytes};
 use etcd_api::etcdserverpb as pb;
 use etcd_api::mvccpb::KeyValue;
 use pb::request_op::Request::{RequestPut, RequestRange};
@@ -145,7 +145,7 @@ fn next_message(reader: &mut impl Read) -> Result<Value> {
             127 => reader.read_exact(&mut len)?,
             short => len[7] = short,
         }
-        reader.take(u64::from_be_bytes(len)).read_to_end(&mut text)?;
+        Read::take(&mut *reader, (&len[..]).get_u64()).read_to_end(&mut text)?;
         if head[0] & 0x80 != 0 {
             return Ok(serde_json::from_slice(&text)?);
         }
@@ -163,7 +163,11 @@ fn gateway_converts_lists_while_they_are_read() {
         let mut member = Member::start().await?;
         let found = next_line(&mut member.post("/v3/kv/range", &format!("{{{ALL}}}"))?)?;
         check_json(list(&found["kvs"]))?;
-        ensure!(found["count"] == KEYS.to_string(), "the count is {}", found["count"]);
+        ensure!(
+            found["count"].as_str() == Some(&KEYS.to_string()),
+            "the count is {}",
+            found["count"]
+        );
         member.check_memory("a list")?;
 
         let txn = format!(r#"{{"success":[{{"request_range":{{{ALL}}}}}]}}"#);
@@ -270,7 +274,61 @@ fn events_of_a_large_deletion_are_encoded_while_they_are_read() {
         }
         check_json(list(&next_line(&mut lines)?["result"]["events"]).map(|it| &it["prev_kv"]))?;
         let next = next_line(&mut lines)?;
-        ensure!(next["result"]["header"]["revision"] == after.to_string(), "{next}");
+        ensure!(
+            next["result"]["header"]["revision"].as_str() == Some(&after.to_string()),
+            "{next}"
+        );
         member.check_memory("a deletion")
+    });
+}
+
+/// Opens a connection that sends a call of the gateway, and never reads.
+fn stall(member: &Member, path: &str, document: &str) -> Result<TcpStream> {
+    let url = member.cluster.client_url(0);
+    let address = url.strip_prefix("http://").context("the URL has another scheme")?;
+    let (mut stream, len) = (TcpStream::connect(address)?, document.len());
+    write!(stream, "POST {path} HTTP/1.0\r\nContent-Length: {len}\r\n\r\n{document}")?;
+    Ok(stream)
+}
+
+#[test]
+fn lists_that_are_not_read_take_little_memory_and_give_way() {
+    run(async {
+        let mut member = Member::start().await?;
+        let stalled = (0..40).map(|_| stall(&member, "/v3/kv/range", &format!("{{{ALL}}}")));
+        let _stalled = stalled.collect::<Result<Vec<_>>>()?;
+        until_async("the first values", Duration::from_secs(60), async || {
+            let read = metric(&member.cluster, "holdfast_cold_read_values_total").ok()?;
+            (read > 200.0).then_some(())
+        })
+        .await?;
+        let mut kv = member.cluster.client(0)?.kv().max_decoding_message_size(usize::MAX);
+        check(kv.range(all()).await?.into_inner().kvs.iter())?;
+        let growth =
+            launcher::usage::memory(member.cluster.process_mut(0)?.id())?.peak - member.peak;
+        ensure!(growth < 2.0 * GROWTH_MAX, "the member has grown by {growth:.0} MB");
+        Ok(())
+    });
+}
+
+#[test]
+fn deletion_of_cold_keys_takes_memory_only_for_its_history() {
+    const DELETED: usize = 128 * 1_500;
+    run(async {
+        let mut cluster = Cluster::start(Options::new(Server::Holdfast, 1).flags(&FLAGS))?;
+        let mut kv = cluster.client(0)?.kv();
+        for first in (0..DELETED).step_by(128) {
+            let put =
+                |at| pb::PutRequest { key: format!("k/{at:030}").into(), ..Default::default() };
+            kv.txn(txn((first..first + 128).map(|at| RequestPut(put(at))))).await?;
+        }
+        cluster.stop(0)?;
+        cluster.start_all()?;
+        let peak = launcher::usage::memory(cluster.process_mut(0)?.id())?.peak;
+        let pb::RangeRequest { key, range_end, .. } = all();
+        let request = pb::DeleteRangeRequest { key, range_end, prev_kv: false };
+        let deleted = cluster.client(0)?.kv().delete_range(request).await?.into_inner().deleted;
+        ensure!(usize::try_from(deleted) == Ok(DELETED), "{deleted} keys were deleted");
+        Member { cluster, peak }.check_memory("a deletion")
     });
 }

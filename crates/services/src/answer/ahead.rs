@@ -14,15 +14,16 @@ use std::task::{Context, Poll, ready};
 use std::vec;
 
 use etcd_api::Refusal;
-use member::{Bulk, Readers, Reservation, Reuse, refused};
+use member::{Bulk, Pool, Readers, Reservation, Reuse, refused};
 use tokio::task::JoinHandle;
 use tonic::Status;
 
 use super::WHOLE_BYTES_MAX;
+use super::idle::Idle;
 use crate::convert::{Listed, Loaded};
 
 /// Length of the versions in a window, in bytes. The last one may exceed it.
-const WINDOW_BYTES: usize = 1 << 20;
+pub(super) const WINDOW_BYTES: usize = 1 << 20;
 
 /// Maximum number of versions in a window.
 const WINDOW_LEN_MAX: usize = 1024;
@@ -43,7 +44,8 @@ pub(crate) struct Ahead {
     source: Peekable<Box<dyn Iterator<Item = Listed> + Send>>,
     current: vec::IntoIter<Loaded<Listed>>,
     next: Window,
-    _reservation: Option<Reservation>,
+    reservation: Option<(Reservation, Pool)>,
+    idle: Idle,
 }
 
 enum Window {
@@ -60,6 +62,16 @@ impl Ahead {
         readers: &Readers,
         source: Source,
     ) -> Result<Ahead, Status> {
+        Ahead::open_with(None, bulk, readers, source).await
+    }
+
+    /// Like [`Ahead::open`], but uses memory that was reserved before the versions were found.
+    pub(crate) async fn open_with(
+        reserved: Option<Reservation>,
+        bulk: &Bulk,
+        readers: &Readers,
+        source: Source,
+    ) -> Result<Ahead, Status> {
         let Source { versions, held_bytes, may_be_cold, reuse } = source;
         let mut source = versions.peekable();
         let (first, first_bytes) = take_window(&mut source);
@@ -67,12 +79,15 @@ impl Ahead {
         let loaded_bytes = match (may_be_cold, is_all) {
             (false, _) => 0,
             (true, true) => first_bytes,
-            (true, false) => first_bytes.max(WINDOW_BYTES) + WINDOW_BYTES,
+            (true, false) => 2 * first_bytes.max(WINDOW_BYTES),
         };
         let reservation = if is_all && first_bytes <= WHOLE_BYTES_MAX {
             None
+        } else if let Some(reserved) = reserved {
+            Some((reserved, bulk.long().clone()))
         } else {
-            Some(bulk.reserve(held_bytes + loaded_bytes).await.map_err(refused)?)
+            let pool = if is_all { bulk.short() } else { bulk.long() };
+            Some((pool.reserve(held_bytes + loaded_bytes).await.map_err(refused)?, pool.clone()))
         };
         let mut ahead = Ahead {
             next: Window::begin(first, readers, reuse),
@@ -80,10 +95,26 @@ impl Ahead {
             reuse,
             source,
             current: vec::IntoIter::default(),
-            _reservation: reservation,
+            reservation,
+            idle: Idle::default(),
         };
         poll_fn(|context| ahead.poll_window(context)).await?;
         Ok(ahead)
+    }
+
+    /// Returns a future that is ready when `end` is, or when this must leave its memory to others.
+    pub(crate) fn or_in_the_way<E: Future<Output = ()> + Send>(
+        &self,
+        end: E,
+    ) -> impl Future<Output = ()> + Send + use<E> {
+        let yields = self.reservation.as_ref().map(|(_, pool)| self.idle.in_the_way(pool.clone()));
+        async move {
+            let Some(yields) = yields else { return end.await };
+            tokio::select! {
+                () = end => {}
+                () = yields => {}
+            }
+        }
     }
 
     /// Returns the next version. There must be one. An error is repeated by all later calls.
@@ -92,8 +123,10 @@ impl Ahead {
         context: &mut Context<'_>,
     ) -> Poll<Result<Loaded<Listed>, Status>> {
         if self.current.len() == 0 {
+            self.idle.on_asked(false);
             ready!(self.poll_window(context))?;
         }
+        self.idle.on_asked(true);
         Poll::Ready(Ok(self.current.next().expect("the source has as many versions as counted")))
     }
 

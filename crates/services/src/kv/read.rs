@@ -100,11 +100,17 @@ impl KvService {
     ) -> Result<Reply, Status> {
         let (is_past, header) = (recent.is_some(), self.admission.header(&published));
         let view = published.view.clone();
+        let is_sorted = range.target != store::Target::Key || !is_in_key_order(&range);
+        let listed = match is_sorted && view.may_be_cold() {
+            true => range_effort(&view, recent.as_ref(), &range),
+            false => 0,
+        };
+        let reserved = answer::reserve_list(self.admission.handle(), listed).await?;
         let work = move || prepare(view, recent.as_ref(), range, header);
         let (long, more) = self.admission.handle().bulk().run(work).await.map_err(refused)??;
         self.remember(&published.view, is_past, more);
         drop(published);
-        long.answer(self.admission.handle()).await
+        long.answer(self.admission.handle(), reserved).await
     }
 
     pub(super) async fn read_pages(
@@ -134,6 +140,7 @@ impl KvService {
         let (source, end) = (pages.source(range, &published, first), outgrown(handle));
         drop(published);
         let versions = Ahead::open(handle.bulk(), handle.readers(), source).await?;
+        let end = versions.or_in_the_way(end);
         Ok(self.admission.until_leader_lost(&metadata, Parts::new(pages, versions, end)))
     }
 }

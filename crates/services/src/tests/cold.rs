@@ -41,7 +41,7 @@ fn all(store: &Store) -> Vec<Version> {
 async fn list(store: &Store, readers: &Readers, form: KeyForm) -> Result<Encoding, Status> {
     let answer = RangeAnswer { header: None, versions: all(store), form, more: false, count: 0 };
     let Long { pieces, source, .. } = Long::of(answer.into(), Reuse::Unlikely);
-    Ok(Encoding { pieces, versions: Ahead::open(&Bulk::default(), readers, source).await? })
+    Ok(Encoding { pieces, versions: Ahead::open(&Bulk::new(usize::MAX), readers, source).await? })
 }
 
 async fn decoded(pieces: Encoding) -> Result<api::RangeResponse, Status> {

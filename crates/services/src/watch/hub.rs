@@ -78,7 +78,9 @@ const DUPLICATE_ID: &str = "mvcc: duplicate watch ID provided on the WatchStream
 pub(super) struct Hub {
     /// The constant parts of the response headers.
     origin: Header,
+    /// The limits in force, and those while few streams are slow.
     limits: Limits,
+    usual_limits: Limits,
     /// Seed for the random numbers in the trees of ranges.
     seed: u64,
     streams: Arena<Stream>,
@@ -131,6 +133,8 @@ pub(super) struct Limits {
     /// Distance, in revisions, up to which a watcher waits for the group behind it instead of
     /// getting its own.
     pub(super) near_revisions: u64,
+    /// Number of slow streams above which all get less at a time, to save memory.
+    pub(super) slow_streams_max: usize,
 }
 
 /// One watch of a client.
@@ -197,18 +201,38 @@ pub(super) struct Counts {
 }
 
 impl Limits {
-    /// Returns the limits for a server that fragments messages at `divide_at` bytes.
-    pub(super) fn new(divide_at: usize) -> Limits {
+    /// Returns the limits for a server that fragments messages at `divide_at` bytes, and has
+    /// `answers_bytes` of memory for long responses.
+    pub(super) fn new(divide_at: usize, answers_bytes: usize) -> Limits {
+        let encoded_bytes_max = 4 << 20;
         Limits {
             divide_at,
             queue_bytes_max: 256 << 10,
             answer_bytes_max: 128 << 10,
-            encoded_bytes_max: 4 << 20,
+            encoded_bytes_max,
             slice: EventLimits { events_max: 256, bytes_max: 128 << 10, changes_max: 256 },
             load: EventLimits { events_max: 512, bytes_max: 512 << 10, changes_max: 2048 },
             turn_steps: 2048,
             groups_max: 8,
             near_revisions: 1000,
+            // A slow stream holds one response in its connection, one taken and one queued.
+            slow_streams_max: answers_bytes / (3 * encoded_bytes_max),
+        }
+    }
+
+    /// Returns the limits while many streams are slow.
+    fn tightened(self) -> Limits {
+        const BYTES_MAX: usize = 32 << 10;
+        let tight = |limits: EventLimits| EventLimits {
+            bytes_max: limits.bytes_max.min(BYTES_MAX),
+            ..limits
+        };
+        Limits {
+            queue_bytes_max: self.queue_bytes_max.min(BYTES_MAX),
+            encoded_bytes_max: self.encoded_bytes_max.min(4 * BYTES_MAX),
+            slice: tight(self.slice),
+            load: tight(self.load),
+            ..self
         }
     }
 }
@@ -242,6 +266,7 @@ impl Hub {
         Hub {
             origin,
             limits,
+            usual_limits: limits,
             seed,
             streams: Arena::new(),
             watchers: Arena::new(),

@@ -128,7 +128,8 @@ impl Shard {
         };
         // Responses that may be fragmented are fragmented if they are longer than a request may be.
         let divide_at = limits.request_bytes_max + GRPC_OVERHEAD_BYTES;
-        let hub = Hub::new(origin, Limits::new(divide_at), random::random());
+        let answers_bytes = admission.handle().bulk().long().bytes();
+        let hub = Hub::new(origin, Limits::new(divide_at, answers_bytes), random::random());
         let state = State {
             hub,
             senders: BTreeMap::new(),

@@ -100,6 +100,7 @@ impl Open {
         Ok(())
     }
 
+    #[expect(clippy::wildcard_enum_match_arm, reason = "all other kinds are converted whole")]
     fn end_field(&self, text: &mut Vec<u8>) {
         if self.fields.last().is_some_and(FieldDescriptor::is_list) {
             text.push(b']');

@@ -27,8 +27,9 @@ async fn clients_wait_until_the_server_is_opened() {
 
 #[tokio::test]
 async fn pages_for_probes_do_not_wait() {
-    let (_open, opened) = watch::channel(false);
-    let setup = Setup { opened, serves: Serves::Pages, ..Setup::default() };
-    let harness = Harness::start(setup).await;
-    harness::page(harness.dial().await, "/health").await;
+    for serves in [Serves::Pages, Serves::Metrics] {
+        let (_open, opened) = watch::channel(false);
+        let harness = Harness::start(Setup { opened, serves, ..Setup::default() }).await;
+        harness::page(harness.dial().await, "/health").await;
+    }
 }

@@ -81,6 +81,9 @@ impl Hub {
     fn advance(&mut self, at: usize, now: &Moment<'_>) -> usize {
         let Group { id, position, index: _ } = self.groups[at];
         self.moved = id;
+        let slow_streams = self.streams.len().min(self.blocked_len + self.loading_len);
+        let usual = self.usual_limits;
+        self.limits = if usual.slow_streams_max < slow_streams { usual.tightened() } else { usual };
         let found = now.view.follow(position, &ALL, &self.limits.slice);
         let found = found.expect("groups at compacted revisions were removed");
         let next = self.stop_behind(at).map_or(found.next, |stop| stop.min(found.next));

@@ -109,6 +109,7 @@ impl World {
             turn_steps: rng.pick(&[1, 10, 2_000]),
             groups_max: rng.pick(&[1, 2, 8]),
             near_revisions: rng.pick(&[0, 5, 1_000]),
+            slow_streams_max: rng.pick(&[0, 1, 100]),
         };
         World {
             hub: Hub::new(ORIGIN, limits, seed),
@@ -525,7 +526,7 @@ fn every_watcher_is_told_what_a_filter_over_the_history_tells() {
 #[test]
 fn watcher_notices_a_compaction_only_when_what_it_wants_is_gone() {
     let mut store = Store::new();
-    let mut hub = Hub::new(Header::default(), Limits::new(1 << 20), 1);
+    let mut hub = Hub::new(Header::default(), Limits::new(1 << 20, usize::MAX), 1);
     let request = WatchCreateRequest { key: b"a".to_vec().into(), ..WatchCreateRequest::default() };
     let stream = hub.open(Duration::ZERO, INTERVAL);
     let view = store.view();
@@ -562,7 +563,7 @@ fn watcher_that_waits_for_the_disk_delays_no_other_and_keeps_its_previous_versio
     };
     put(&mut store, b"old");
     segments.evict(&mut store);
-    let mut hub = Hub::new(Header::default(), Limits::new(1 << 20), 1);
+    let mut hub = Hub::new(Header::default(), Limits::new(1 << 20, usize::MAX), 1);
     let [cold, other] = [true, false].map(|prev_kv| {
         let request = WatchCreateRequest { key: "a".into(), prev_kv, ..Default::default() };
         let (stream, now) =

@@ -98,7 +98,7 @@ impl EventPieces {
         };
         let versions = Ahead::open(handle.bulk(), handle.readers(), source).await?;
         // Unlike a range, this holds no view, so it does not grow while the client reads.
-        let end = std::future::pending();
+        let end = versions.or_in_the_way(std::future::pending());
         Ok(Reply::InPieces(Piecewise::new(len, Encoding { pieces: self, versions }, end)))
     }
 
