@@ -5,11 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use disk::{Call, Disk, Fault as DiskFault, SimDisk, Survivors};
-use replica::{Fault, Replica};
+use raft::{MemberId, Membership};
+use replica::{Bootstrap, Fault, Replica};
+use store::{Command, Put};
 
 use crate::crash::{Run, WRITES, create, open, settings};
 use crate::draw;
-use crate::test_cluster::{DIR, empty_disk, founded};
+use crate::test_cluster::{DIR, TestCluster, attributes, empty_disk, founded};
 
 /// Returns the disk of a member that has run and was closed.
 fn used_disk() -> SimDisk {
@@ -94,6 +96,33 @@ fn older_snapshot_is_never_taken_for_the_newest() {
     let swapped = |disk: &SimDisk| disk.put(newest, &contents);
     let fault = refused(open_changed(&disk, swapped), "an older snapshot");
     assert!(matches!(fault, Fault::DamagedSnapshot(_)), "{fault}");
+}
+
+#[test]
+fn log_of_another_cluster_does_not_continue_an_older_snapshot() {
+    let mut other = TestCluster::new(settings());
+    let (membership, members) = (Membership::of_voters([MemberId(2)]), [(2, attributes(2))].into());
+    other.create(2, Bootstrap::NewCluster { cluster_id: 99, membership, members });
+    other.elect(2);
+    while snapshots(&other.disk(2)).len() < 2 {
+        let put = Put { key: "key".into(), value: "foreign".into(), ..Put::default() };
+        other.propose(2, Command::Put(put));
+        other.run(2);
+    }
+    let (own, other) = (empty_disk(1), other.disk(2));
+    drop(create(&own, founded(1)).expect("it can be created"));
+    let log = |disk: &SimDisk| {
+        let paths = disk.paths().into_iter();
+        paths.filter(|path| path.extension().is_some_and(|it| it == "wal")).collect::<Vec<_>>()
+    };
+    let swap = |disk: &SimDisk| {
+        log(disk).iter().for_each(|path| disk.take_away(path));
+        for path in log(&other) {
+            disk.put(&path, &other.contents(&path).expect("it is there"));
+        }
+    };
+    let fault = refused(open_changed(&own, swap), "the log of another cluster");
+    assert!(fault.to_string().contains("another cluster"), "{fault}");
 }
 
 /// Ways to lose the newer one of two snapshots.

@@ -127,7 +127,8 @@ pub(super) const STEPS: &[Step] = &[
     }),
     background("read-bugs", "the planted bugs of shared reads", |job| {
         job.check(cargo("xtask mutants --reads"))
-    }),
+    })
+    .long(),
     background("go-tools", "go vet on the sources of tools", |job| {
         job.check(cargo("xtask tools --vet"))
     })

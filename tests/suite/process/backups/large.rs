@@ -111,7 +111,7 @@ fn check_restore_without_space(url: &str, dir: &Path) -> Result<()> {
         .args(["backup", "restore", url, "--accept-loss", "--data-dir", &shown(&dir.join("new"))])
         .output()?;
     let said = String::from_utf8_lossy(&output.stderr);
-    let cause = format!("a temporary file in {} cannot be written", shown(dir));
+    let cause = format!("a temporary file in {} cannot be written", shown(&dir.join("new")));
     ensure!(said.contains(&cause) && said.contains("--temp-dir"), "{output:?}");
     ensure!(fs::read_dir(dir)?.count() == 0, "files are left in {}", dir.display());
     Ok(())
