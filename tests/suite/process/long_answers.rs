@@ -19,7 +19,9 @@ use tonic::{Code, Streaming};
 use super::cold::metric;
 use super::run;
 
-const FLAGS: [&str; 2] = ["--memory-budget-bytes=4000000", "--unsafe-no-fsync"];
+/// The election timeout also sets how long a write may take, and some here read all values.
+const FLAGS: [&str; 3] =
+    ["--memory-budget-bytes=4000000", "--unsafe-no-fsync", "--election-timeout=30000"];
 
 /// Number of keys. Their values take 100 MB.
 const KEYS: usize = 1_000;

@@ -100,7 +100,6 @@ impl Open {
         Ok(())
     }
 
-    #[expect(clippy::wildcard_enum_match_arm, reason = "all other kinds are converted whole")]
     fn end_field(&self, text: &mut Vec<u8>) {
         if self.fields.last().is_some_and(FieldDescriptor::is_list) {
             text.push(b']');
@@ -120,6 +119,7 @@ impl Conversion {
     }
 
     /// Converts and removes the beginning of `input`. Returns false if it is done, or needs more.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "all other kinds are converted whole")]
     pub(super) fn step(&mut self, input: &mut BytesMut) -> Result<bool, Status> {
         if let Some(end) = self.bytes_end {
             return Ok(self.step_in_bytes(input, end));
