@@ -12,7 +12,7 @@ use tokio::time::timeout;
 /// Long responses together may take this fraction of the memory budget, in addition to it.
 const BUDGET_DIVISOR: usize = 4;
 
-/// The least and the most of that, in bytes.
+/// Lower and upper limit of that memory, in bytes.
 const BYTES_MIN: usize = 32 << 20;
 const BYTES_MAX: usize = 256 << 20;
 

@@ -15,8 +15,7 @@ const WAITING_MAX: usize = 200_000;
 /// long requests to less than this, so only a large number of short requests is ever refused.
 const BYTES_MAX: usize = 512 << 20;
 
-/// Commands of this size from one round of the connections show that more are waiting in sockets,
-/// in bytes.
+/// If the connections add this many bytes of commands in one round, more are probably waiting.
 const BUSY_ROUND_BYTES: usize = 32 << 10;
 /// Size of the commands at which the driver stops gathering, in bytes. Larger batches are no
 /// cheaper.

@@ -20,7 +20,7 @@ use crate::SECTOR_BYTES;
 /// sectors, independent of the kernel's page size.
 const ALIGNMENT: usize = 4096;
 
-/// Most that one write takes, in bytes.
+/// Maximum length of one write, in bytes.
 const PIECE_BYTES_MAX: usize = 1 << 20;
 
 /// A file opened for writes that bypass the cache.

@@ -74,7 +74,7 @@ impl Slots {
     fn into_sorted(self) -> Vec<Slot> {
         let Slots { mut all, positions } = self;
         drop(positions);
-        // This sort begins with neighbors, which are also neighbors in memory.
+        // A merge sort first compares slots that were allocated together, which is cache-friendly.
         all.sort_by(|a, b| a.key().cmp(b.key()));
         all
     }

@@ -102,7 +102,7 @@ impl Ahead {
         Ok(ahead)
     }
 
-    /// Returns a future that is ready when `end` is, or when this must leave its memory to others.
+    /// Returns a future that is ready when `end` is, or when this is idle and others need memory.
     pub(crate) fn or_in_the_way<E: Future<Output = ()> + Send>(
         &self,
         end: E,

@@ -1,4 +1,4 @@
-//! Decides when a response that is not read must leave its memory to others.
+//! Decides when a response that is not read is aborted to free its memory.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -23,7 +23,7 @@ impl Idle {
         self.0.store(if is_given { 0 } else { LOADING }, Ordering::Relaxed);
     }
 
-    /// Returns a future that is ready once the response is idle and its pool is wanted.
+    /// Returns a future that is ready once the response is idle and another waits for memory.
     pub(super) fn in_the_way(&self, pool: Pool) -> impl Future<Output = ()> + Send + use<> {
         let seconds = Arc::clone(&self.0);
         async move {

@@ -133,7 +133,7 @@ pub(super) struct Limits {
     /// Distance, in revisions, up to which a watcher waits for the group behind it instead of
     /// getting its own.
     pub(super) near_revisions: u64,
-    /// Number of slow streams above which all get less at a time, to save memory.
+    /// Number of slow streams above which all streams get smaller batches, to save memory.
     pub(super) slow_streams_max: usize,
 }
 
