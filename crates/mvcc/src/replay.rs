@@ -148,7 +148,11 @@ impl Transaction<'_> {
         let lease = Some(fields.lease).filter(|lease| *lease != 0);
         let before = match kind {
             Kind::Put => self.put(fields.key, fields.value, lease),
-            Kind::Delete => self.delete(KeyRange::Single(fields.key)).first().map(Version::meta),
+            Kind::Delete => {
+                let mut before = None;
+                self.delete_visiting(KeyRange::Single(fields.key), |_, meta| before = Some(meta));
+                before
+            }
         };
         Replayed { key: fields.key, before, lease }
     }

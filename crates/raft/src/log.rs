@@ -165,7 +165,9 @@ impl Log {
     pub(crate) fn slice(&self, from: Index, entries_max: usize, bytes_max: usize) -> Vec<Entry> {
         let Some(start) = self.position(from) else { return Vec::new() };
         let mut bytes = 0;
-        self.entries
+        // Counted first, so that the result is allocated once.
+        let len = self
+            .entries
             .range(start..)
             .take(entries_max)
             .enumerate()
@@ -173,8 +175,8 @@ impl Log {
                 bytes += entry.size();
                 *position == 0 || bytes <= bytes_max
             })
-            .map(|(_, entry)| entry.clone())
-            .collect()
+            .count();
+        self.entries.range(start..start + len).cloned().collect()
     }
 
     /// Returns the size of the entries after `after`, up to and including `through`, in bytes.

@@ -70,6 +70,7 @@
 //!  3    removed
 //! ```
 
+mod lengths;
 mod read;
 #[cfg(test)]
 mod tests;
@@ -83,7 +84,7 @@ pub(crate) use self::read::{PutRef, Reader};
 pub(crate) use self::write::{
     alarm_kind, attributes, bytes, history, length, permission, permission_kind,
 };
-use crate::command::{CallerRef, Command, FollowChange, MembershipContext, RequestId};
+use crate::command::{CallerRef, Command, FollowChange, MembershipContext, Range, RequestId};
 
 /// Format of commands. No other format is supported.
 const COMMAND_FORMAT: u8 = 2;
@@ -264,6 +265,18 @@ pub enum DecodeError {
         /// Number of bytes after the end.
         left: usize,
     },
+}
+
+/// Returns the numbers of a range in the order of their encoding.
+fn numbers_of(range: &Range) -> [i64; 6] {
+    [
+        range.limit,
+        range.revision,
+        range.mod_revision_min,
+        range.mod_revision_max,
+        range.create_revision_min,
+        range.create_revision_max,
+    ]
 }
 
 impl Command {

@@ -3,6 +3,9 @@
 use bytes::{Buf, Bytes};
 use thiserror::Error;
 
+/// Number of items for which a list gets room before they are read. Its length may be wrong.
+const RESERVED_ITEMS_MAX: usize = 4096;
+
 /// Why a peer's message cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum WireError {
@@ -102,9 +105,13 @@ impl Reader {
         mut item: impl FnMut(&mut Reader) -> Result<T, WireError>,
     ) -> Result<Vec<T>, WireError> {
         let len = self.u32()? as usize;
-        // Each item has at least one byte, so a wrong length cannot allocate much memory.
+        // Each item has at least one byte.
         self.need(len)?;
-        (0..len).map(|_| item(self)).collect()
+        let mut items = Vec::with_capacity(len.min(RESERVED_ITEMS_MAX));
+        for _ in 0..len {
+            items.push(item(self)?);
+        }
+        Ok(items)
     }
 
     /// Checks that nothing is left.

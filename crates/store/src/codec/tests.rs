@@ -22,6 +22,9 @@ fn check(command: &Command, kind: u8, body: &str) {
     bytes.extend_from_slice(&unhex(body));
     let encoded = command.encode(ID);
     assert_eq!(encoded, bytes, "{command:?}");
+    if matches!(command, Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_)) {
+        assert_eq!(write::len_hint(command), bytes.len(), "{command:?}");
+    }
     assert_eq!(Command::decode(&encoded), Ok((ID, command.clone())));
     assert_eq!(RequestId::of_encoded(&encoded), Ok(ID));
     for len in 0..bytes.len() {
@@ -295,7 +298,6 @@ fn counts_have_one_form() {
         let put = Command::Put(Put { key: bytes_of("k"), value, ..Put::default() });
         let body = format!(r#"00  01 "k"  {count}  "{}""#, "v".repeat(value_len));
         check(&put, 1, &body);
-        assert_eq!(put.encode(ID).len(), write::len_hint(&put));
     }
     assert_eq!(refused(1, "00  81 00 6b  00"), DecodeError::Count { at: 21 });
     assert_eq!(refused(7, "ff ff ff ff 10"), DecodeError::Count { at: 23 });

@@ -4,8 +4,8 @@ mod follow;
 
 pub(super) use self::follow::write as follow_change;
 use super::{
-    COMMAND_FORMAT, CONTEXT_FORMAT, GROUP_BITS, MORE, auth_change, caller, change, kind, operation,
-    put_flag, range_flag,
+    COMMAND_FORMAT, CONTEXT_FORMAT, GROUP_BITS, MORE, auth_change, caller, change, kind, lengths,
+    numbers_of, operation, put_flag, range_flag,
 };
 use crate::command::{
     AlarmAction, AlarmKind, AuthChange, Caller, Command, Compare, CompareResult, CompareWith,
@@ -18,19 +18,17 @@ use crate::members::MemberAttributes;
 /// Number of bytes before the body of a command.
 const HEAD_BYTES: usize = 18;
 
-/// Returns the exact length of an encoded put, and an estimate for other commands.
+/// Returns the exact length of an encoded put, deletion or transaction, and an estimate for other
+/// commands.
 pub(super) fn len_hint(command: &Command) -> usize {
     let body = match command {
-        Command::Put(put) => {
-            let lease = if put.lease == 0 { 0 } else { 8 };
-            1 + lease + counted_len(&put.key) + counted_len(&put.value)
+        Command::Put(put) => lengths::put(put),
+        Command::DeleteRange(delete) => lengths::delete_range(delete),
+        Command::Txn(txn) => lengths::txn(txn),
+        Command::LeaseExpire { ids } => lengths::count(ids.len()) + 8 * ids.len(),
+        Command::LeaseCheckpoint { remaining } => {
+            lengths::count(remaining.len()) + 16 * remaining.len()
         }
-        Command::DeleteRange(delete) => {
-            1 + counted_len(&delete.key) + counted_len(&delete.range_end)
-        }
-        Command::Txn(_) => 256,
-        Command::LeaseExpire { ids } => count_len(ids.len()) + 8 * ids.len(),
-        Command::LeaseCheckpoint { remaining } => count_len(remaining.len()) + 16 * remaining.len(),
         Command::Compact { .. }
         | Command::LeaseGrant { .. }
         | Command::LeaseRevoke { .. }
@@ -286,18 +284,6 @@ fn range(out: &mut Vec<u8>, range: &Range) {
     counted(out, &range.range_end);
 }
 
-/// Returns the numbers of a range in the order of their encoding.
-fn numbers_of(range: &Range) -> [i64; 6] {
-    [
-        range.limit,
-        range.revision,
-        range.mod_revision_min,
-        range.mod_revision_max,
-        range.create_revision_min,
-        range.create_revision_max,
-    ]
-}
-
 fn compare(out: &mut Vec<u8>, compare: &Compare) {
     out.push(match compare.with {
         CompareWith::Version(_) => 1,
@@ -410,21 +396,10 @@ fn count(out: &mut Vec<u8>, count: usize) {
     out.push(u8::try_from(rest).expect("the rest is below 128"));
 }
 
-/// Returns the number of bytes that [`count`] writes.
-fn count_len(count: usize) -> usize {
-    let bits = usize::BITS - (count | 1).leading_zeros();
-    bits.div_ceil(GROUP_BITS) as usize
-}
-
 /// Encodes a key or a value after its variable-size length.
 fn counted(out: &mut Vec<u8>, bytes: &[u8]) {
     count(out, bytes.len());
     out.extend_from_slice(bytes);
-}
-
-/// Returns the number of bytes that [`counted`] writes.
-fn counted_len(bytes: &[u8]) -> usize {
-    count_len(bytes.len()) + bytes.len()
 }
 
 fn list<T>(out: &mut Vec<u8>, items: &[T], mut write: impl FnMut(&mut Vec<u8>, &T)) {
