@@ -107,9 +107,8 @@ impl Long {
     ) -> Result<Reply, Status> {
         let Long { len, pieces, source } = self;
         check_len(len)?;
-        let end = outgrown(handle);
-        let versions = Ahead::open_with(reserved, handle.bulk(), handle.readers(), source).await?;
-        let end = versions.or_in_the_way(end);
+        let pools = (handle.bulk(), handle.readers());
+        let (versions, end) = Ahead::open(pools, source, reserved, outgrown(handle)).await?;
         Ok(Reply::InPieces(Piecewise::new(len, Encoding { pieces, versions }, end)))
     }
 }

@@ -14,7 +14,7 @@ use std::task::{Context, Poll, ready};
 use std::vec;
 
 use etcd_api::Refusal;
-use member::{Bulk, Pool, Readers, Reservation, Reuse, refused};
+use member::{Bulk, Readers, Reservation, Reuse, refused};
 use tokio::task::JoinHandle;
 use tonic::Status;
 
@@ -44,7 +44,7 @@ pub(crate) struct Ahead {
     source: Peekable<Box<dyn Iterator<Item = Listed> + Send>>,
     current: vec::IntoIter<Loaded<Listed>>,
     next: Window,
-    reservation: Option<(Reservation, Pool)>,
+    _reservation: Option<Reservation>,
     idle: Idle,
 }
 
@@ -55,23 +55,17 @@ enum Window {
 }
 
 impl Ahead {
-    /// Reserves memory and loads the first window. So most failures are known before the response
-    /// begins.
-    pub(crate) async fn open(
-        bulk: &Bulk,
-        readers: &Readers,
+    /// Reserves memory, unless that was done before the versions were found, and loads the first
+    /// window. So most failures are known before the response begins.
+    ///
+    /// The future is ready when the response must be aborted: when `end` is ready, or when the
+    /// response is idle and others need its memory.
+    pub(crate) async fn open<E: Future<Output = ()> + Send>(
+        (bulk, readers): (&Bulk, &Readers),
         source: Source,
-    ) -> Result<Ahead, Status> {
-        Ahead::open_with(None, bulk, readers, source).await
-    }
-
-    /// Like [`Ahead::open`], but uses memory that was reserved before the versions were found.
-    pub(crate) async fn open_with(
         reserved: Option<Reservation>,
-        bulk: &Bulk,
-        readers: &Readers,
-        source: Source,
-    ) -> Result<Ahead, Status> {
+        end: E,
+    ) -> Result<(Ahead, impl Future<Output = ()> + Send + use<E>), Status> {
         let Source { versions, held_bytes, may_be_cold, reuse } = source;
         let mut source = versions.peekable();
         let (first, first_bytes) = take_window(&mut source);
@@ -81,40 +75,32 @@ impl Ahead {
             (true, true) => first_bytes,
             (true, false) => 2 * first_bytes.max(WINDOW_BYTES),
         };
-        let reservation = if is_all && first_bytes <= WHOLE_BYTES_MAX {
-            None
-        } else if let Some(reserved) = reserved {
-            Some((reserved, bulk.long().clone()))
-        } else {
-            let pool = if is_all { bulk.short() } else { bulk.long() };
-            Some((pool.reserve(held_bytes + loaded_bytes).await.map_err(refused)?, pool.clone()))
+        let pool = if is_all && reserved.is_none() { bulk.short() } else { bulk.long() };
+        let reservation = match reserved {
+            _ if is_all && first_bytes <= WHOLE_BYTES_MAX => None,
+            Some(reserved) => Some(reserved),
+            None => Some(pool.reserve(held_bytes + loaded_bytes).await.map_err(refused)?),
         };
+        let idle = Idle::default();
+        let yields = reservation.as_ref().map(|_| idle.in_the_way(pool.clone()));
         let mut ahead = Ahead {
-            next: Window::begin(first, readers, reuse),
+            next: Window::begin(first, readers, reuse, &idle),
             readers: readers.clone(),
             reuse,
             source,
             current: vec::IntoIter::default(),
-            reservation,
-            idle: Idle::default(),
+            _reservation: reservation,
+            idle,
         };
         poll_fn(|context| ahead.poll_window(context)).await?;
-        Ok(ahead)
-    }
-
-    /// Returns a future that is ready when `end` is, or when this is idle and others need memory.
-    pub(crate) fn or_in_the_way<E: Future<Output = ()> + Send>(
-        &self,
-        end: E,
-    ) -> impl Future<Output = ()> + Send + use<E> {
-        let yields = self.reservation.as_ref().map(|(_, pool)| self.idle.in_the_way(pool.clone()));
-        async move {
+        let end = async move {
             let Some(yields) = yields else { return end.await };
             tokio::select! {
                 () = end => {}
                 () = yields => {}
             }
-        }
+        };
+        Ok((ahead, end))
     }
 
     /// Returns the next version. There must be one. An error is repeated by all later calls.
@@ -123,10 +109,9 @@ impl Ahead {
         context: &mut Context<'_>,
     ) -> Poll<Result<Loaded<Listed>, Status>> {
         if self.current.len() == 0 {
-            self.idle.on_asked(false);
             ready!(self.poll_window(context))?;
         }
-        self.idle.on_asked(true);
+        self.idle.on_taken();
         Poll::Ready(Ok(self.current.next().expect("the source has as many versions as counted")))
     }
 
@@ -140,7 +125,8 @@ impl Ahead {
         if let Window::Failed(status) = &self.next {
             return Poll::Ready(Err(status.clone()));
         }
-        let after = Window::begin(take_window(&mut self.source).0, &self.readers, self.reuse);
+        let (versions, _) = take_window(&mut self.source);
+        let after = Window::begin(versions, &self.readers, self.reuse, &self.idle);
         if let Window::Resident(window) = std::mem::replace(&mut self.next, after) {
             self.current = window.into_each().into_iter();
         }
@@ -149,12 +135,14 @@ impl Ahead {
 }
 
 impl Window {
-    fn begin(versions: Vec<Listed>, readers: &Readers, reuse: Reuse) -> Window {
+    fn begin(versions: Vec<Listed>, readers: &Readers, reuse: Reuse, idle: &Idle) -> Window {
         Loaded::check(versions).map_or_else(
             |cold| {
-                let readers = readers.clone();
-                let load = async move { Loaded::load(cold, &readers, reuse).await };
-                Window::Loading(tokio::spawn(load))
+                let (readers, loading) = (readers.clone(), idle.loading());
+                Window::Loading(tokio::spawn(async move {
+                    let _loading = loading;
+                    Loaded::load(cold, &readers, reuse).await
+                }))
             },
             Window::Resident,
         )

@@ -100,8 +100,7 @@ impl KvService {
     ) -> Result<Reply, Status> {
         let (is_past, header) = (recent.is_some(), self.admission.header(&published));
         let view = published.view.clone();
-        let is_sorted = range.target != store::Target::Key || !is_in_key_order(&range);
-        let listed = match is_sorted && view.may_be_cold() {
+        let listed = match is_sorted_or_filtered(&range) && view.may_be_cold() {
             true => range_effort(&view, recent.as_ref(), &range),
             false => 0,
         };
@@ -139,8 +138,8 @@ impl KvService {
         let pages = Pages::new(&range, &first, header, self.limits.request_bytes_max);
         let (source, end) = (pages.source(range, &published, first), outgrown(handle));
         drop(published);
-        let versions = Ahead::open(handle.bulk(), handle.readers(), source).await?;
-        let end = versions.or_in_the_way(end);
+        let pools = (handle.bulk(), handle.readers());
+        let (versions, end) = Ahead::open(pools, source, None, end).await?;
         Ok(self.admission.until_leader_lost(&metadata, Parts::new(pages, versions, end)))
     }
 }
@@ -148,6 +147,11 @@ impl KvService {
 /// Returns whether a range must be read on another thread than that of its client.
 fn is_slow(view: &View, recent: Option<&RecentViews>, range: &Range) -> bool {
     sorts_cold(view, range) || VERSIONS_AT_ONCE < range_effort(view, recent, range)
+}
+
+/// Returns whether all versions of a range must be found before the first can be sent.
+fn is_sorted_or_filtered(range: &Range) -> bool {
+    range.target != store::Target::Key || !is_in_key_order(range)
 }
 
 fn answer_of(header: Header, range: &Range, found: store::RangeAnswer) -> RangeAnswer {
@@ -168,7 +172,7 @@ fn prepare(
     range: Range,
     header: Header,
 ) -> Result<(Long, bool), Status> {
-    if recent.is_some() || range.target != store::Target::Key || !is_in_key_order(&range) {
+    if recent.is_some() || is_sorted_or_filtered(&range) {
         let found = store::range(&view, recent, &range).map_err(refused)?;
         let more = found.more;
         return Ok((Long::of(answer_of(header, &range, found).into(), Reuse::Unlikely), more));

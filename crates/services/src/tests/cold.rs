@@ -41,7 +41,9 @@ fn all(store: &Store) -> Vec<Version> {
 async fn list(store: &Store, readers: &Readers, form: KeyForm) -> Result<Encoding, Status> {
     let answer = RangeAnswer { header: None, versions: all(store), form, more: false, count: 0 };
     let Long { pieces, source, .. } = Long::of(answer.into(), Reuse::Unlikely);
-    Ok(Encoding { pieces, versions: Ahead::open(&Bulk::new(usize::MAX), readers, source).await? })
+    let pools = (&Bulk::new(usize::MAX), readers);
+    let (versions, _end) = Ahead::open(pools, source, None, std::future::pending()).await?;
+    Ok(Encoding { pieces, versions })
 }
 
 async fn decoded(pieces: Encoding) -> Result<api::RangeResponse, Status> {

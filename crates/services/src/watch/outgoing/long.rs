@@ -4,14 +4,14 @@
 //! Watchers share references to the versions, which a compaction cannot invalidate. Each stream
 //! loads and encodes them while its client reads, as for a long range.
 
-use std::pin::Pin;
+use std::future::pending;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Poll, ready};
 
 use bytes::Bytes;
+use futures_util::stream::poll_fn;
 use member::{Handle, Reuse};
 use mvcc::Version;
-use tokio_stream::Stream;
 use tonic::Status;
 use transport::{Piecewise, Reply};
 
@@ -86,7 +86,7 @@ impl EventPieces {
     }
 
     /// Waits for memory and for the first values.
-    pub(in super::super) async fn answer(self, handle: Handle) -> Result<Reply, Status> {
+    pub(in super::super) async fn answer(mut self, handle: Handle) -> Result<Reply, Status> {
         let len = self.piece.len() + self.events.len;
         check_len(len)?;
         // The references are shared, and exist whether this stream waits or not.
@@ -96,10 +96,11 @@ impl EventPieces {
             may_be_cold: self.events.has_cold,
             reuse: Reuse::Unlikely,
         };
-        let versions = Ahead::open(handle.bulk(), handle.readers(), source).await?;
         // Unlike a range, this holds no view, so it does not grow while the client reads.
-        let end = versions.or_in_the_way(std::future::pending());
-        Ok(Reply::InPieces(Piecewise::new(len, Encoding { pieces: self, versions }, end)))
+        let pools = (handle.bulk(), handle.readers());
+        let (mut versions, end) = Ahead::open(pools, source, None, pending()).await?;
+        let pieces = poll_fn(move |context| self.poll_next(|| versions.poll_version(context)));
+        Ok(Reply::InPieces(Piecewise::new(len, pieces, end)))
     }
 
     /// Returns the versions in the order in which they are needed.
@@ -148,19 +149,5 @@ impl EventPieces {
         }
         assert_eq!(bytes.len(), len);
         bytes
-    }
-}
-
-struct Encoding {
-    pieces: EventPieces,
-    versions: Ahead,
-}
-
-impl Stream for Encoding {
-    type Item = Result<Bytes, Status>;
-
-    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let Encoding { pieces, versions } = self.get_mut();
-        pieces.poll_next(|| versions.poll_version(context))
     }
 }
