@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use disk::Disk;
 use mvcc::Revision;
-use raft::{EntryId, Index};
+use raft::{EntryId, Index, SnapshotMeta};
 
 use crate::fault::Fault;
 use crate::replica::Identity;
 use crate::segment_files::SegmentDir;
-use crate::snapshot_file::{list, load, name_of, named_by};
+use crate::snapshot_file::{Head, list, load, name_of, named_by, read_head};
 
 /// The contents of a member's directory.
 #[derive(Debug)]
@@ -64,7 +64,13 @@ pub fn verify(shared: Arc<dyn Disk>, dir: &Path) -> Result<VerifyReport, Fault> 
     let snapshots: Vec<_> = indexes.iter().map(check).collect();
     let sound = snapshots.iter().filter_map(|(_, found)| Some(found.as_ref().ok()?.at));
     let gap = match &wal.verdict {
-        Ok(log) => gap(sound, log.base, log.last),
+        Ok(log) => {
+            let heads =
+                indexes.iter().filter_map(|it| read_head(disk, &dir.join(name_of(*it))).ok());
+            let foreign =
+                wal.mark.as_ref().and_then(|mark| foreign_log(&Vec::from_iter(heads), mark));
+            foreign.or_else(|| gap(sound, log.base, log.last))
+        }
         Err(_) => None,
     };
     // A damaged snapshot may not say which segments it uses.
@@ -104,6 +110,15 @@ fn check(
         keys: view.sizes().keys,
         digest: loaded.state_machine.digest(),
     })
+}
+
+/// Returns a message if the log names none of these snapshots, and cannot continue them either.
+fn foreign_log(heads: &[Head], mark: &SnapshotMeta) -> Option<String> {
+    if heads.iter().any(|head| head.meta == *mark) {
+        return None;
+    }
+    let found = heads.iter().find_map(|head| head.foreign_log(mark))?;
+    Some(format!("the directory holds {found}"))
 }
 
 /// Returns a message if the log, which holds the entries after `base` up to `last`, continues none

@@ -123,6 +123,9 @@ fn log_of_another_cluster_does_not_continue_an_older_snapshot() {
     };
     let fault = refused(open_changed(&own, swap), "the log of another cluster");
     assert!(fault.to_string().contains("another cluster"), "{fault}");
+    swap(&own);
+    let report = replica::verify(Arc::new(own), Path::new(DIR)).expect("the files can be read");
+    assert!(!report.is_sound() && report.to_string().contains("another cluster"), "{report}");
 }
 
 /// Ways to lose the newer one of two snapshots.

@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use disk::{Disk, OpenMode, SECTOR_BYTES};
-use raft::{EntryId, HardState};
+use raft::{EntryId, HardState, SnapshotMeta};
 
 use crate::error::WalError;
 use crate::recovery::{Start, replay};
@@ -18,6 +18,8 @@ pub struct Report {
     pub segments: Vec<SegmentReport>,
     /// The state in which a member would start, or the error that would keep it from starting.
     pub verdict: Result<Verdict, WalError>,
+    /// The snapshot that the log names; `None` if it names none, or is damaged.
+    pub mark: Option<SnapshotMeta>,
 }
 
 /// The state in which a member would start.
@@ -66,7 +68,9 @@ pub fn verify(disk: &dyn Disk, dir: &Path) -> Result<Report, WalError> {
     for number in numbers {
         segments.push(check_segment(disk, &dir.join(crate::segment::name(number)), number, salt)?);
     }
-    let verdict = replay(disk, dir, &names).map(|replayed| match replayed {
+    let replayed = replay(disk, dir, &names);
+    let mark = replayed.as_ref().ok().and_then(|replayed| replayed.as_ref()?.outline.mark.clone());
+    let verdict = replayed.map(|replayed| match replayed {
         Some(replayed) => Verdict {
             base: replayed.outline.base,
             last: replayed.outline.last,
@@ -80,7 +84,7 @@ pub fn verify(disk: &dyn Disk, dir: &Path) -> Result<Report, WalError> {
             start: Start::Created,
         },
     });
-    Ok(Report { segments, verdict })
+    Ok(Report { segments, verdict, mark })
 }
 
 fn check_segment(

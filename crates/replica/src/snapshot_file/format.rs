@@ -107,6 +107,15 @@ enum State {
 }
 
 impl Head {
+    /// Describes a log that names the snapshot `mark`, if it cannot continue this older one. The
+    /// first entries of all clusters have the same indexes and terms, so those prove little.
+    pub(crate) fn foreign_log(&self, mark: &SnapshotMeta) -> Option<String> {
+        let member = MemberId(self.member_id);
+        (self.meta.membership.contains(member) && !mark.membership.contains(member)).then(|| {
+            "the log of another cluster, or of one that has removed this member".to_owned()
+        })
+    }
+
     /// Encodes the head, and returns it with the framer for the frames after it.
     pub(crate) fn encode(&self) -> (Vec<u8>, Framer) {
         let Head { cluster_id, member_id, meta } = self;

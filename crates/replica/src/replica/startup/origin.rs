@@ -5,7 +5,7 @@ use std::path::Path;
 
 use disk::Disk;
 use mvcc::SegmentFiles;
-use raft::{EntryId, Index, MemberId, SnapshotMeta};
+use raft::{EntryId, Index, SnapshotMeta};
 
 use crate::fault::Fault;
 use crate::segment_files::{SegmentDir, files_of};
@@ -53,7 +53,9 @@ impl Candidates<'_> {
         for index in self.files.iter().rev().filter(|file| **file < mark.id.index) {
             match load(self.disk, self.dir, self.segments, *index) {
                 Ok(loaded) if holds(loaded.head.meta.id) => {
-                    check_cluster(self.dir, &loaded.head, mark)?;
+                    if let Some(found) = loaded.head.foreign_log(mark) {
+                        return Err(Fault::Incomplete { dir: self.dir.to_owned(), found });
+                    }
                     return self.origin(loaded, Some(fault.finding()));
                 }
                 Ok(_) => break,
@@ -105,17 +107,6 @@ impl Candidates<'_> {
         }
         new.find_map(|segment| Some(self.segments.damage(segment.checksum(), segment.verify()?)))
     }
-}
-
-/// Checks that the log can continue an older snapshot. The first entries of all clusters have the
-/// same indexes and terms, so those prove little.
-fn check_cluster(dir: &Path, older: &Head, mark: &SnapshotMeta) -> Result<(), Fault> {
-    let member = MemberId(older.member_id);
-    if older.meta.membership.contains(member) && !mark.membership.contains(member) {
-        let found = "the log of another cluster, or of one that has removed this member".to_owned();
-        return Err(Fault::Incomplete { dir: dir.to_owned(), found });
-    }
-    Ok(())
 }
 
 /// Checks that a snapshot is the one that the log names.
