@@ -9,8 +9,6 @@ use store::MemberAttributes;
 /// The usual [`Options::executed_keys_max`]: executing that many keys takes a few milliseconds.
 pub const EXECUTED_KEYS_MAX: usize = 2000;
 
-/// The index may always have this size, however small the budget of memory is.
-const INDEX_BYTES_MIN: usize = 64 << 20;
 const SEGMENT_BYTES_MIN: u64 = 1 << 10;
 pub(crate) const SEGMENT_BYTES_MAX: u64 = 64 << 20;
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
@@ -87,13 +85,14 @@ impl StorageFormat {
 }
 
 impl Storage {
-    /// Returns the usual settings for a budget of memory and a length of ticks.
+    /// Returns the usual settings for a budget of memory and a length of ticks, with no limit for
+    /// the index.
     #[must_use]
     pub fn new(format: Option<StorageFormat>, memory_bytes: usize, tick_millis: u32) -> Storage {
         Storage {
             format,
             memory_bytes,
-            index_bytes_max: memory_bytes.max(INDEX_BYTES_MIN),
+            index_bytes_max: usize::MAX,
             // Only saved values can be evicted, so the others must be a small part of the budget.
             segment_bytes: (memory_bytes as u64 / 8).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX),
             verify_ticks: DAY_MILLIS / u64::from(tick_millis.max(1)),

@@ -17,6 +17,13 @@ const BYTES_DEFAULT: u64 = 2 * QUOTA_BYTES_DEFAULT;
 /// A budget below this was probably meant in another unit, in bytes.
 const BYTES_SMALL: u64 = 16 << 20;
 
+/// The index may take this fraction of the memory that the process can have. A member that is fed
+/// holds two indexes until the new one is complete, and needs room for the log and for requests.
+const INDEX_DIVISOR: u64 = 3;
+
+/// An index below this size never raises the alarm about space, in bytes.
+const INDEX_BYTES_MIN: u64 = 64 << 20;
+
 /// How often a member that joins looks whether it knows its format.
 const FORMAT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -30,6 +37,8 @@ type Read<'r> = &'r dyn Fn(&Path) -> Option<String>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Budget {
     pub(crate) bytes: u64,
+    /// The size of the index that raises the alarm about space, in bytes.
+    pub(crate) index_bytes_max: u64,
     /// Why it has this size.
     source: &'static str,
 }
@@ -62,13 +71,14 @@ impl Budget {
             }
             (None, None, _) => (BYTES_DEFAULT, "the default without a memory limit"),
         };
-        Budget { bytes, source }
+        let room = limits.cgroup.or(limits.machine).map_or(u64::MAX, |limit| limit / INDEX_DIVISOR);
+        Budget { bytes, index_bytes_max: bytes.min(room).max(INDEX_BYTES_MIN), source }
     }
 
     /// Logs the budget, and warns if it is tiny or the process cannot have that much.
     pub(crate) fn log(self) {
-        let Budget { bytes, source } = self;
-        info!(bytes, source, "chose the memory budget");
+        let Budget { bytes, index_bytes_max, source } = self;
+        info!(bytes, source, index_bytes_max, "chose the memory budget");
         if bytes < BYTES_SMALL {
             warn!(
                 bytes,
@@ -203,5 +213,17 @@ mod tests {
         assert_eq!(bytes(None, None, Some(64 * GIB)), 4 * GIB);
         assert_eq!(bytes(None, None, Some(2 * GIB)), GIB);
         assert_eq!(bytes(None, None, None), 4 * GIB);
+    }
+
+    #[test]
+    fn index_must_fit_into_the_budget_and_three_times_into_the_memory() {
+        let limit = |given, cgroup, machine| {
+            Budget::choose(given, Limits { cgroup, machine }).index_bytes_max
+        };
+        assert_eq!(limit(None, Some(3 * GIB), Some(64 * GIB)), GIB);
+        assert_eq!(limit(Some(2 * GIB), Some(3 * GIB), Some(64 * GIB)), GIB);
+        assert_eq!(limit(None, None, Some(6 * GIB)), 2 * GIB);
+        assert_eq!(limit(Some(GIB), None, Some(64 * GIB)), GIB);
+        assert_eq!(limit(Some(1), None, None), 64 << 20);
     }
 }

@@ -79,6 +79,8 @@ impl Metrics {
         parts.map_or(&no_reads, |parts| parts.handle.readers().metrics()).describe(&mut page);
         let help = "Memory for index and values, in bytes. It has an effect only with segments.";
         page.value("holdfast_memory_budget_bytes", help, self.budget.bytes);
+        let help = "Size of the index that raises the alarm NOSPACE with segments, in bytes.";
+        page.value("holdfast_index_limit_bytes", help, self.budget.index_bytes_max);
         self.services.describe(&mut page);
         self.clients.describe(&mut page);
         if let Some(mirror) = parts.and_then(|parts| parts.mirror.as_ref()) {

@@ -179,8 +179,9 @@ fn storage(config: &Config, tick_millis: u32) -> Storage {
         settings::StorageFormat::Segments => StorageFormat::Segments,
         settings::StorageFormat::Snapshots => StorageFormat::Snapshots,
     });
-    let memory_bytes = Budget::of(config).in_memory();
-    Storage::new(format, memory_bytes, tick_millis)
+    let budget = Budget::of(config);
+    let index_bytes_max = usize::try_from(budget.index_bytes_max).unwrap_or(usize::MAX);
+    Storage { index_bytes_max, ..Storage::new(format, budget.in_memory(), tick_millis) }
 }
 
 /// Largest size of a preallocated log segment, in bytes. A larger command gets a segment of its

@@ -125,7 +125,7 @@ impl Replica {
         let footprint = self.state_machine.store().footprint();
         let bytes_max = self.options.storage.index_bytes_max;
         // Only a compaction at a later revision frees these, and the alarm refuses the writes that
-        // would make one. The index still stays below twice the budget, the usual memory limit.
+        // would make one. The index still stays below twice its limit.
         let excused = footprint.lingering_bytes.min(bytes_max - bytes_max / 8);
         let bytes = footprint.index_bytes.saturating_sub(excused);
         match is_raised {
