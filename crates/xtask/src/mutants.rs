@@ -18,6 +18,7 @@ mod copy;
 mod format;
 mod hunt;
 mod patch;
+mod seeds;
 mod table;
 
 use std::collections::BTreeMap;
@@ -56,8 +57,8 @@ const SIMULATOR_OPTIONS: [&str; 4] = ["check", "starts", "seeds_max", "build"];
 pub(crate) struct Options {
     /// Planted bugs to search for (default: all)
     names: Vec<String>,
-    /// Simulate without a bug first, then search from one start only, and change no file, as `ci`
-    /// does
+    /// Simulate without a bug first, then try the seed that last found each bug, search from one
+    /// start if that fails, and change no file, as `ci` does
     #[arg(long)]
     check: bool,
     /// Search from N different starts (default 5)
@@ -136,10 +137,12 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
         );
     }
     let starts: Vec<u64> = (1..=starts).map(|start| start * START_STRIDE).collect();
-    let results = hunt.run_all(&mutants, &chosen, &starts, seeds_max)?;
+    let known = if check { seeds::read(workspace)? } else { seeds::Seeds::new() };
+    let results = hunt.run_all(&mutants, &chosen, (&known, &starts), seeds_max)?;
 
     if publish {
         table::write(workspace, &table::render(&mutants, &results, starts.len(), seeds_max))?;
+        seeds::write(workspace, &seeds::of(&mutants, &results, starts[0]))?;
     }
     let missed: Vec<&str> = chosen
         .iter()

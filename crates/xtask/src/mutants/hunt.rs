@@ -16,6 +16,7 @@ use anyhow::{Context, Result};
 
 use crate::mutants::VARIABLE;
 use crate::mutants::format::{Hunter, Mutant};
+use crate::mutants::seeds::Seeds;
 
 /// Time limit of a search.
 const TIME_MAX: Duration = Duration::from_secs(15 * 60);
@@ -85,13 +86,13 @@ impl Hunt {
         Ok(Hunt { simulator, log })
     }
 
-    /// Searches for each of the `chosen` bugs from each start, on all processors. Prints each
-    /// result as soon as it is known.
+    /// Searches for each of the `chosen` bugs from each start, on all processors, unless its
+    /// `known` seed finds it. Prints each result as soon as it is there.
     pub(crate) fn run_all(
         &self,
         mutants: &[Mutant],
         chosen: &[usize],
-        starts: &[u64],
+        (known, starts): (&Seeds, &[u64]),
         seeds_max: u64,
     ) -> Result<Results> {
         let jobs = chosen.iter().flat_map(|bug| {
@@ -110,7 +111,13 @@ impl Hunt {
                         let job = jobs.lock().expect("no worker panics with the lock").pop_front();
                         let Some(Job { bug, nth }) = job else { break };
                         let (number, hunter) = (super::number(bug), mutants[bug].hunter);
-                        let outcome = self.run(hunter, number, starts[nth], seeds_max);
+                        let seed = known.get(&mutants[bug].name);
+                        let outcome = match seed.map(|seed| self.run(hunter, number, *seed, 1)) {
+                            None | Some(Ok(Outcome::Survived)) => {
+                                self.run(hunter, number, starts[nth], seeds_max)
+                            }
+                            Some(outcome) => outcome,
+                        };
                         if sender.send((bug, nth, outcome)).is_err() {
                             break;
                         }
