@@ -20,6 +20,7 @@ mod crashes;
 mod descriptors;
 mod disk;
 mod etcd_files;
+mod feeding;
 pub(crate) mod follow;
 mod follow_large;
 mod follow_users;

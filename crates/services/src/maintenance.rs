@@ -139,7 +139,9 @@ impl MaintenanceService {
             .await?;
         let header = Some(self.admission.header(&published).message());
         // An empty store has the digest 0, which clients of the JSON gateway would not see.
+        let begun = Instant::now();
         let hash = folded(published.view.digest()).max(1);
+        self.metrics.member.mvcc.hash.observe(begun.elapsed());
         Ok(api::HashResponse { header, hash })
     }
 

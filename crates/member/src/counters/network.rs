@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use metrics::{Counter, Gauge, Histogram, Page, Type, Unit};
 use parking_lot::RwLock;
@@ -32,22 +32,59 @@ pub struct PeerMetrics {
     pub round_trip: Histogram,
     /// By how many milliseconds the member's clock differs from this one's.
     pub clock_skew_millis: Gauge,
-    /// Snapshots sent completely.
-    pub snapshots_sent: Counter,
-    /// Snapshots that could not be sent.
-    pub snapshots_send_failures: Counter,
-    /// Snapshots being sent.
-    pub snapshots_sending: Gauge,
-    /// Time to send a snapshot.
-    pub snapshot_send_time: Histogram,
-    /// Snapshots received completely.
-    pub snapshots_received: Counter,
-    /// Snapshots that could not be received.
-    pub snapshots_receive_failures: Counter,
-    /// Snapshots being received.
-    pub snapshots_receiving: Gauge,
-    /// Time to receive a snapshot.
-    pub snapshot_receive_time: Histogram,
+    /// Snapshots for the member.
+    pub sent_snapshots: TransferMetrics,
+    /// Snapshots from the member.
+    pub received_snapshots: TransferMetrics,
+}
+
+/// Metrics of the snapshots that travel in one direction.
+#[derive(Debug)]
+pub struct TransferMetrics {
+    successes: Counter,
+    failures: Counter,
+    under_way: Gauge,
+    /// Durations of the successful transfers.
+    time: Histogram,
+}
+
+/// A transfer that is under way. If it is dropped without a success, it counts as failed.
+pub(crate) struct Transfer<'m> {
+    metrics: &'m TransferMetrics,
+    began: Instant,
+    is_success: bool,
+}
+
+impl TransferMetrics {
+    fn new() -> TransferMetrics {
+        let (successes, failures, under_way) = Default::default();
+        let time = Histogram::doubling(Unit::Seconds, 0.1, 10);
+        TransferMetrics { successes, failures, under_way, time }
+    }
+
+    /// Counts a transfer that begins now.
+    pub(crate) fn begin(&self) -> Transfer<'_> {
+        self.under_way.increment();
+        Transfer { metrics: self, began: Instant::now(), is_success: false }
+    }
+}
+
+impl Transfer<'_> {
+    pub(crate) fn end(mut self, is_success: bool) {
+        self.is_success = is_success;
+    }
+}
+
+impl Drop for Transfer<'_> {
+    fn drop(&mut self) {
+        self.metrics.under_way.decrement();
+        if self.is_success {
+            self.metrics.time.observe(self.began.elapsed());
+            self.metrics.successes.increment();
+        } else {
+            self.metrics.failures.increment();
+        }
+    }
 }
 
 impl PeerMetrics {
@@ -61,14 +98,8 @@ impl PeerMetrics {
             received_failures: Counter::default(),
             round_trip: Histogram::doubling(Unit::Seconds, 0.0001, 16),
             clock_skew_millis: Gauge::default(),
-            snapshots_sent: Counter::default(),
-            snapshots_send_failures: Counter::default(),
-            snapshots_sending: Gauge::default(),
-            snapshot_send_time: Histogram::doubling(Unit::Seconds, 0.1, 10),
-            snapshots_received: Counter::default(),
-            snapshots_receive_failures: Counter::default(),
-            snapshots_receiving: Gauge::default(),
-            snapshot_receive_time: Histogram::doubling(Unit::Seconds, 0.1, 10),
+            sent_snapshots: TransferMetrics::new(),
+            received_snapshots: TransferMetrics::new(),
         }
     }
 }
@@ -147,27 +178,31 @@ impl PeerSeries {
     fn describe_snapshots(&self, page: &mut Page) {
         use Direction::{From, To};
         let help = "Snapshots sent to members.";
-        self.counters(page, "snapshot_send_success", help, To, |p| &p.snapshots_sent);
+        self.counters(page, "snapshot_send_success", help, To, |p| &p.sent_snapshots.successes);
         let help = "Snapshots that could not be sent.";
-        self.counters(page, "snapshot_send_failures", help, To, |p| &p.snapshots_send_failures);
+        self.counters(page, "snapshot_send_failures", help, To, |p| &p.sent_snapshots.failures);
         let help = "Snapshots being sent.";
-        self.gauges(page, "snapshot_send_inflights_total", help, To, |p| &p.snapshots_sending);
+        self.gauges(page, "snapshot_send_inflights_total", help, To, |p| {
+            &p.sent_snapshots.under_way
+        });
         let (name, help) =
             ("snapshot_send_total_duration_seconds", "Time to send a snapshot, in seconds.");
-        self.histograms(page, name, help, To, |p| &p.snapshot_send_time);
+        self.histograms(page, name, help, To, |p| &p.sent_snapshots.time);
         let help = "Snapshots received from members.";
-        self.counters(page, "snapshot_receive_success", help, From, |p| &p.snapshots_received);
+        self.counters(page, "snapshot_receive_success", help, From, |p| {
+            &p.received_snapshots.successes
+        });
         let help = "Snapshots that could not be received.";
         self.counters(page, "snapshot_receive_failures", help, From, |p| {
-            &p.snapshots_receive_failures
+            &p.received_snapshots.failures
         });
         let help = "Snapshots being received.";
         self.gauges(page, "snapshot_receive_inflights_total", help, From, |p| {
-            &p.snapshots_receiving
+            &p.received_snapshots.under_way
         });
         let (name, help) =
             ("snapshot_receive_total_duration_seconds", "Time to receive a snapshot, in seconds.");
-        self.histograms(page, name, help, From, |p| &p.snapshot_receive_time);
+        self.histograms(page, name, help, From, |p| &p.received_snapshots.time);
     }
 
     fn counters(

@@ -19,7 +19,7 @@ pub struct DiskMetrics {
     pub snapshot_send: Histogram,
     /// Time to write a snapshot file, from the start until it is durable.
     pub snapshot: Histogram,
-    /// Time of the last sync of a snapshot file.
+    /// Time to complete and sync a snapshot from a peer.
     pub snapshot_fsync: Histogram,
     /// Sizes of snapshot files in bytes.
     pub snapshot_bytes: Histogram,
@@ -86,7 +86,7 @@ impl DiskMetrics {
             ),
             (
                 "etcd_snap_db_fsync_duration_seconds",
-                "Time to sync a snapshot file, in seconds.",
+                "Time to complete and sync a received snapshot, in seconds.",
                 &self.snapshot_fsync,
             ),
             ("holdfast_checkpoint_bytes", "Size of snapshot files in bytes.", &self.snapshot_bytes),

@@ -395,7 +395,8 @@ impl Caller<'_> {
         let mut events = Vec::with_capacity(bodies.len());
         for body in bodies {
             self.metrics.received_bytes.add(body.len() as u64);
-            let frame = read_frame(body)?;
+            let frame =
+                read_frame(body).inspect_err(|_| self.metrics.received_failures.increment())?;
             self.note_support(&frame);
             match frame {
                 PeerFrame::Ping(number) => self.on_ping(number),

@@ -340,7 +340,7 @@ impl Link {
         let mut events = Vec::new();
         for body in bodies {
             let len = body.len() as u64;
-            match read_frame(body)? {
+            match read_frame(body).inspect_err(|_| self.metrics.received_failures.increment())? {
                 PeerFrame::Pong(SUPPORTS_USERS | SUPPORTS_HISTORIES) => {}
                 PeerFrame::Pong(SUPPORTS_REPORTS) => local.on_connection(peer, false),
                 PeerFrame::Pong(SUPPORTS_REPORTS_TOO) => {

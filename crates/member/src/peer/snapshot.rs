@@ -61,7 +61,11 @@ pub(crate) fn send(local: &Arc<Local>, link: &Arc<Link>, announced: Message) {
     tokio::spawn(async move {
         let to = announced.to;
         let peer = format!("{:x}", to.0);
-        match send_whole(&local, &link, announced).await {
+        let metrics = local.metrics.network.peer(to.0);
+        let transfer = metrics.sent_snapshots.begin();
+        let sent = send_whole(&local, &link, announced).await;
+        transfer.end(sent.is_ok());
+        match sent {
             Ok(bytes) => info!(peer, bytes, "sent a snapshot to a peer"),
             Err(error) => {
                 // The fault's own advice is for a member that stops. This one repairs the value.
@@ -187,7 +191,13 @@ pub(super) fn fetch(local: &Arc<Local>, urls: Vec<Url>, from: MemberId) {
 
 /// Receives a snapshot, and passes it to the replica once it is on disk.
 pub(crate) async fn receive(local: &Arc<Local>, mut stream: Stream, from: u64) -> Result<()> {
+    let (metrics, peer) = (local.metrics.network.peer(from), format!("{from:x}"));
+    let transfer = metrics.received_snapshots.begin();
     let received = receive_from(local, &mut stream, from).await;
+    transfer.end(received.is_ok());
+    if received.is_ok() {
+        info!(peer, "received a snapshot from a peer");
+    }
     if received.as_ref().is_err_and(|error| error.downcast_ref().is_some_and(Fault::is_full)) {
         sleep(FULL_DISK_PAUSE).await;
     }
@@ -221,7 +231,9 @@ async fn receive_from(local: &Arc<Local>, stream: &mut Stream, from: u64) -> Res
                     stream.flush().await?;
                 }
                 Some(&END) => {
+                    let began = Instant::now();
                     let message = spawn_blocking(move || receiver.finish()).await??;
+                    local.metrics.disk.snapshot_fsync.observe(began.elapsed());
                     local.shared.inbox.push(Event::SnapshotReceived { message });
                     let mut receipt = Vec::new();
                     put_frame(&mut receipt, |out| out.push(RECEIVED));
