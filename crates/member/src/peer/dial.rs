@@ -149,9 +149,10 @@ impl<'a> Race<'a> {
                 }
                 Some(ended) = self.attempts.join_next() => {
                     let ended = ended.expect("an attempt does not panic");
-                    let answer = timeout_at(deadline, self.on_ended(ended)).await;
-                    if let Ok(Some(answer)) = answer {
-                        return Ok(answer);
+                    match timeout_at(deadline, self.on_ended(ended)).await {
+                        Ok(Some(answer)) => return Ok(answer),
+                        Ok(None) => {}
+                        Err(_) => self.on_error(CallError::Timeout { urls: joined(self.urls) }),
                     }
                     next_attempt = Instant::now();
                 }
@@ -178,8 +179,8 @@ impl<'a> Race<'a> {
                 let others = targets.into_iter().filter(|target| Some(target) != answered.as_ref());
                 self.waiting.extend(others.map(|target| Candidate { url: url.clone(), target }));
             }
-            Err(source) => {
-                self.on_error(CallError::Unresolved { url: url.as_str().to_owned(), source });
+            Err(cause) => {
+                self.on_error(CallError::Unresolved { url: url.as_str().to_owned(), cause });
             }
         }
     }

@@ -55,19 +55,19 @@ pub(crate) enum Target {
     Unix,
 }
 
-/// Why a call to a peer failed.
+/// Why a call to a peer failed. The messages include their causes, so they have no `source`.
 #[derive(Debug, Error)]
 #[expect(missing_docs, reason = "the messages explain the fields")]
 pub enum CallError {
     /// The name in the URL has no address, or the resolver does not answer.
-    #[error("the name in {url} cannot be resolved: {source}")]
-    Unresolved { url: String, source: io::Error },
+    #[error("the name in {url} cannot be resolved: {cause}")]
+    Unresolved { url: String, cause: io::Error },
     /// No process listens there, or the network does not reach it.
-    #[error("{url} cannot be reached: {source}")]
-    Unreachable { url: String, source: io::Error },
+    #[error("{url} cannot be reached: {cause}")]
+    Unreachable { url: String, cause: io::Error },
     /// The connection failed.
-    #[error("the connection to {url} failed: {source}")]
-    Connection { url: String, source: io::Error },
+    #[error("the connection to {url} failed: {cause}")]
+    Connection { url: String, cause: io::Error },
     /// The peer aborted the TLS handshake.
     #[error(
         "{url} refuses this member's certificate or TLS settings, with the alert {alert:?}: check \
@@ -78,11 +78,11 @@ pub enum CallError {
     #[error("{urls} did not answer within {} s", HELLO_TIMEOUT.as_secs())]
     Timeout { urls: String },
     /// TLS is needed but not configured, or its files cannot be used.
-    #[error("cannot use TLS for {url}: {source:#}")]
-    Tls { url: String, source: anyhow::Error },
+    #[error("cannot use TLS for {url}: {cause:#}")]
+    Tls { url: String, cause: anyhow::Error },
     /// The other side does not speak the peer protocol.
-    #[error("{url} does not answer like a Holdfast member: {source}")]
-    Foreign { url: String, source: WireError },
+    #[error("{url} does not answer like a Holdfast member: {cause}")]
+    Foreign { url: String, cause: WireError },
     /// There is no URL to connect to.
     #[error("the peer has no known address")]
     NoAddress,
@@ -90,19 +90,19 @@ pub enum CallError {
 
 impl CallError {
     /// Converts an error of the connection to `url`.
-    fn connection(url: &Url, source: io::Error) -> CallError {
+    fn connection(url: &Url, cause: io::Error) -> CallError {
         let url = url.as_str().to_owned();
-        match source.get_ref().and_then(|error| error.downcast_ref()) {
+        match cause.get_ref().and_then(|error| error.downcast_ref()) {
             Some(rustls::Error::AlertReceived(alert)) => CallError::Refused { url, alert: *alert },
-            Some(_) | None => CallError::Connection { url, source },
+            Some(_) | None => CallError::Connection { url, cause },
         }
     }
 
     /// Returns whether nothing listens at the address, so the peer's process does not run.
     pub fn is_not_listening(&self) -> bool {
         match self {
-            CallError::Unreachable { source, .. } => {
-                matches!(source.kind(), io::ErrorKind::ConnectionRefused | io::ErrorKind::NotFound)
+            CallError::Unreachable { cause, .. } => {
+                matches!(cause.kind(), io::ErrorKind::ConnectionRefused | io::ErrorKind::NotFound)
             }
             CallError::Unresolved { .. }
             | CallError::Connection { .. }
@@ -137,8 +137,8 @@ pub(crate) async fn connect(
     target: Target,
     tls: Option<&ClientTls>,
 ) -> Result<Stream, CallError> {
-    let failed = |source| CallError::connection(url, source);
-    let unreachable = |source| CallError::Unreachable { url: url.as_str().to_owned(), source };
+    let failed = |cause| CallError::connection(url, cause);
+    let unreachable = |cause| CallError::Unreachable { url: url.as_str().to_owned(), cause };
     let stream: Stream = match target {
         Target::Unix => Box::new(UnixStream::connect(url.host()).await.map_err(unreachable)?),
         Target::Tcp(address) => {
@@ -151,7 +151,7 @@ pub(crate) async fn connect(
     if !url.scheme().is_tls() {
         return Ok(stream);
     }
-    let unusable = |source| CallError::Tls { url: url.as_str().to_owned(), source };
+    let unusable = |cause| CallError::Tls { url: url.as_str().to_owned(), cause };
     let config = match tls {
         Some(config) => config().map_err(unusable)?,
         None => {
@@ -171,14 +171,13 @@ pub(crate) async fn greet(
     url: &Url,
     hello: &Hello,
 ) -> Result<Verdict, CallError> {
-    let failed = |source| CallError::connection(url, source);
+    let failed = |cause| CallError::connection(url, cause);
     let mut first = Vec::new();
     put_frame(&mut first, |out| hello::put_hello(out, hello));
     stream.write_all(&first).await.map_err(failed)?;
     stream.flush().await.map_err(failed)?;
-    let body = read_hello(stream).await.map_err(|source| source.at(url))?;
-    hello::verdict(body)
-        .map_err(|source| CallError::Foreign { url: url.as_str().to_owned(), source })
+    let body = read_hello(stream).await.map_err(|cause| cause.at(url))?;
+    hello::verdict(body).map_err(|cause| CallError::Foreign { url: url.as_str().to_owned(), cause })
 }
 
 /// Why a greeting or its answer could not be read.
@@ -186,17 +185,23 @@ pub(crate) async fn greet(
 pub(crate) enum HelloError {
     /// The connection failed.
     #[error("the connection failed: {0}")]
-    Connection(#[from] io::Error),
+    Connection(io::Error),
     /// The bytes are not a valid frame.
     #[error(transparent)]
     Wire(#[from] WireError),
 }
 
+impl From<io::Error> for HelloError {
+    fn from(cause: io::Error) -> HelloError {
+        HelloError::Connection(cause)
+    }
+}
+
 impl HelloError {
     fn at(self, url: &Url) -> CallError {
         match self {
-            HelloError::Connection(source) => CallError::connection(url, source),
-            HelloError::Wire(source) => CallError::Foreign { url: url.as_str().to_owned(), source },
+            HelloError::Connection(cause) => CallError::connection(url, cause),
+            HelloError::Wire(cause) => CallError::Foreign { url: url.as_str().to_owned(), cause },
         }
     }
 }

@@ -99,6 +99,14 @@ async fn error_is_that_of_the_address_that_came_furthest() {
     assert!(matches!(error, CallError::Tls { .. }), "{error}");
 }
 
+#[tokio::test]
+async fn silent_peer_is_a_timeout_also_for_a_greeting_that_is_sent_only_once() {
+    let (silent, _) = peer(Behaviour::Silent).await;
+    let error =
+        Dialer::new(None).call(&[silent], &greeting(Purpose::Snapshot)).await.err().unwrap();
+    assert!(matches!(error, CallError::Timeout { .. }), "{error}");
+}
+
 #[test]
 fn addresses_alternate_between_ipv6_and_ipv4() {
     let addresses = |texts: &[&str]| -> Vec<SocketAddr> {
