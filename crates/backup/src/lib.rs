@@ -190,7 +190,7 @@ impl Backup {
     pub async fn flush(&self) {
         match timeout(FLUSH_MAX, self.host.request(None)).await {
             Ok(Ok(_)) => info!("stored the last changes"),
-            Ok(Err(_)) | Err(_) => warn!("the last changes are not in the backups"),
+            Ok(Err(_)) | Err(_) => warn!("the last changes may be missing from the backups"),
         }
     }
 }

@@ -189,7 +189,7 @@ impl Context<'_> {
         let listing = Listing::read(self.store, Depth::Recent, now).await?;
         let observation = self.observe().await?;
         if !observation.mark.is_confirmed {
-            return Err(StoreError::new(Cause::Other, "waiting for a leader to begin a history"));
+            return Err(StoreError::new(Cause::Other, "waiting for a majority of the members"));
         }
         let may_be_ours = |history: &&History| {
             history.cluster_id == cluster_id
