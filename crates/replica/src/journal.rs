@@ -1,12 +1,17 @@
 //! The log on the disk, and the effects that wait for it to be durable.
 
 use std::collections::VecDeque;
+use std::path::Path;
 
+use disk::{Cause, Disk};
 use raft::{Durable, Entry, Index, Message, Persist, SnapshotMeta};
 use wal::{Batch, BatchNumber, Preparation, Spare, UnitWrite, Wal, Written};
 
 use crate::fault::Fault;
 use crate::status::Shortage;
+
+/// The name of the log's directory within the member's.
+pub(crate) const WAL: &str = "wal";
 
 /// The log, with the effects that wait for it to be durable.
 ///
@@ -274,5 +279,14 @@ impl Journal {
             Err(error) if !error.is_temporary() => Err(error.into()),
             Ok(_) | Err(_) => Ok(()),
         }
+    }
+}
+
+/// Returns whether the directory of a member has files of a log.
+pub(crate) fn has_log(disk: &dyn Disk, dir: &Path) -> Result<bool, Fault> {
+    match disk.list(&dir.join(WAL)) {
+        Ok(names) => Ok(names.iter().any(|name| name.ends_with(".wal"))),
+        Err(error) if matches!(error.cause(), Cause::NotFound) => Ok(false),
+        Err(error) => Err(error.into()),
     }
 }

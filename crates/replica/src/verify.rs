@@ -10,6 +10,7 @@ use mvcc::Revision;
 use raft::{EntryId, Index, SnapshotMeta};
 
 use crate::fault::Fault;
+use crate::journal::{WAL, has_log};
 use crate::replica::Identity;
 use crate::segment_files::SegmentDir;
 use crate::snapshot_file::{Head, list, load, name_of, named_by, read_head};
@@ -55,10 +56,12 @@ pub fn verify(shared: Arc<dyn Disk>, dir: &Path) -> Result<VerifyReport, Fault> 
     let disk = &*Arc::clone(&shared);
     let indexes = list(disk, dir)?;
     if indexes.is_empty() {
-        return Err(Fault::NoMember(dir.to_owned()));
+        let (has_log, dir) = (has_log(disk, dir)?, dir.to_owned());
+        let found = "a log, but no checkpoint".to_owned();
+        return Err(if has_log { Fault::Incomplete { dir, found } } else { Fault::NoMember(dir) });
     }
     // The log comes first: its lock proves that no process writes here.
-    let wal = wal::verify(disk, &dir.join("wal"))?;
+    let wal = wal::verify(disk, &dir.join(WAL))?;
     let (segments, mut sound) = (SegmentDir::open(shared, dir)?, BTreeSet::new());
     let check = |index: &Index| (name_of(*index), check(disk, dir, &segments, *index, &mut sound));
     let snapshots: Vec<_> = indexes.iter().map(check).collect();

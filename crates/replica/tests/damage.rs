@@ -203,6 +203,8 @@ fn parts_that_are_missing_are_missed() {
     // Such a log is not mistaken for an unused one either.
     let disk = disk.fork();
     without_snapshots(&disk);
+    let fault = replica::verify(Arc::new(disk.fork()), Path::new(DIR)).unwrap_err();
+    assert!(fault.to_string().contains("a log, but no checkpoint"), "{fault}");
     let fault = refused(create(&disk, founded(1)), "a log alone");
     assert!(matches!(fault, Fault::Incomplete { .. }), "{fault}");
 }

@@ -335,6 +335,20 @@ fn command_that_needs_a_lost_value_waits_for_the_repair() {
 }
 
 #[test]
+fn damage_in_one_segment_has_the_others_verified_at_once() {
+    let mut cluster = filled(never_verified());
+    let disk = cluster.disk(2);
+    let damaged = segments(&disk);
+    assert!(2 < damaged.len(), "there are only {} segments", damaged.len());
+    damaged.iter().for_each(|path| flip(&disk, path));
+    cluster.propose(1, swap());
+    cluster.run(100);
+    cluster.close(2);
+    let report = replica::verify(Arc::new(disk), DIR.as_ref()).unwrap();
+    assert!(report.is_sound(), "{report}");
+}
+
+#[test]
 fn member_stops_if_a_command_needs_a_value_that_nobody_has() {
     let mut cluster = filled(never_verified());
     (1..=3).for_each(|member| flip(&cluster.disk(member), &segments(&cluster.disk(member))[0]));

@@ -15,7 +15,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use disk::{Cause, Disk};
+use disk::Disk;
 use raft::{
     DurableState, EntryId, HardState, Index, Membership, Raft, RoleKind, SnapshotMeta, Term,
 };
@@ -34,7 +34,7 @@ use super::upkeep::Upkeep;
 use super::{Identity, Replica};
 use crate::clients::Clients;
 use crate::fault::Fault;
-use crate::journal::Journal;
+use crate::journal::{Journal, WAL, has_log};
 use crate::lease::LeaseRequests;
 use crate::options::{Bootstrap, Options, StorageFormat};
 use crate::output::Output;
@@ -225,17 +225,6 @@ fn check_member(dir: &Path, found: Identity, options: &Options) -> Result<(), Fa
     }
     Ok(())
 }
-
-fn has_log(disk: &dyn Disk, dir: &Path) -> Result<bool, Fault> {
-    match disk.list(&dir.join(WAL)) {
-        Ok(names) => Ok(names.iter().any(|name| name.ends_with(".wal"))),
-        Err(error) if matches!(error.cause(), Cause::NotFound) => Ok(false),
-        Err(error) => Err(error.into()),
-    }
-}
-
-/// The name of the log's directory within the member's.
-const WAL: &str = "wal";
 
 fn open_wal(disk: Arc<dyn Disk>, options: &Options) -> Result<(Wal, Recovered), WalError> {
     let new_id = spread(options.core.seed ^ spread(options.core.id.0));

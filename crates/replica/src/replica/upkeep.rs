@@ -42,6 +42,10 @@ pub(super) struct Upkeep {
     warming: Option<Box<Warming>>,
     /// The position of the next segment to verify, and the tick at which the last one was begun.
     verified: (u64, u64),
+    /// The number of segments that are verified without a pause, because one was found damaged.
+    suspect: usize,
+    /// Whether records were lost at the last tick.
+    was_damaged: bool,
     /// The tick from which a segment with lost records is read again.
     reread_from: u64,
     /// The tick from which the next check for missing files is due.
@@ -60,6 +64,8 @@ impl Upkeep {
             unwarmed: usize::MAX,
             warming: None,
             verified,
+            suspect: 0,
+            was_damaged: false,
             reread_from: 0,
             place_from: PLACE_TICKS,
             received_at: 0,
@@ -144,6 +150,7 @@ impl Replica {
             self.snapshot_store.release_spare();
         }
         self.plan_cleaning()?;
+        self.suspect_others();
         self.start_reading();
         let names = self.snapshot_store.segments.take_unused();
         if names.is_empty() {
@@ -151,6 +158,16 @@ impl Replica {
         }
         let store = self.snapshot_store.clone();
         self.remove_files(RemovalJob { store, names, named: mvcc::SegmentFiles::new() })
+    }
+
+    /// Makes all segments due for verification when damage is found, since it rarely comes alone.
+    /// Otherwise a backup or a transfer would fail once for each damaged segment.
+    fn suspect_others(&mut self) {
+        let is_damaged = self.repair.lost_len > 0;
+        let was_damaged = std::mem::replace(&mut self.upkeep.was_damaged, is_damaged);
+        if is_damaged && !was_damaged && self.upkeep.suspect == 0 {
+            self.upkeep.suspect = self.state_machine.view_now().segments().len();
+        }
     }
 
     /// Starts the job that warms or verifies a segment, if one is due.
@@ -205,9 +222,10 @@ impl Replica {
         let segments = self.state_machine.view_now().segments();
         let (next, begun) = self.upkeep.verified;
         let pause = self.options.storage.verify_ticks.checked_div(segments.len() as u64)?;
-        if self.now < begun.saturating_add(pause) {
+        if self.upkeep.suspect == 0 && self.now < begun.saturating_add(pause) {
             return None;
         }
+        self.upkeep.suspect = self.upkeep.suspect.saturating_sub(1);
         self.upkeep.verified = (next + 1, self.now);
         Some(Job::Verification(in_turn(segments, next)?.clone()))
     }
