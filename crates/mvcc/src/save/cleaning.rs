@@ -11,6 +11,14 @@ const DEAD_DIVISOR: u64 = 3;
 /// neighbors are merged, so that the number of files follows the size of the store.
 const SMALL_DIVISOR: u64 = 4;
 
+/// A small segment is only merged with at least this fraction of its own size. Otherwise each save
+/// of a few versions would write it again.
+const MERGED_DIVISOR: u64 = 2;
+
+/// A merge is worth a save of its own from this number of segments on. Each save adds a segment, so
+/// with two, a trickle of writes would cause one save after the other.
+const URGENT_MERGE_LEN_MIN: usize = 8;
+
 /// What the decision needs to know of a segment.
 #[derive(Clone, Copy, Debug)]
 struct Candidate {
@@ -31,6 +39,16 @@ enum Health {
 /// Returns the neighbors to write again, which are none if no cleaning is due. Together they have
 /// about one segment of live records at most.
 pub(crate) fn choose(held: &[Held], segment_bytes: u64) -> Range<usize> {
+    choose_among(&candidates(held), segment_bytes)
+}
+
+/// Returns whether the cleaning should not wait for the next save that has another reason.
+pub(crate) fn is_urgent(held: &[Held], segment_bytes: u64) -> bool {
+    let all = candidates(held);
+    most_urgent(&all).is_some() || URGENT_MERGE_LEN_MIN <= choose_among(&all, segment_bytes).len()
+}
+
+fn candidates(held: &[Held]) -> Vec<Candidate> {
     let candidate = |held: &Held| {
         let health = match held.segment.finding() {
             None => Health::Sound,
@@ -39,15 +57,11 @@ pub(crate) fn choose(held: &[Held], segment_bytes: u64) -> Range<usize> {
         };
         Candidate { live: held.live_bytes(), dead: held.dead_bytes, health }
     };
-    choose_among(&held.iter().map(candidate).collect::<Vec<_>>(), segment_bytes)
+    held.iter().map(candidate).collect()
 }
 
-fn choose_among(all: &[Candidate], segment_bytes: u64) -> Range<usize> {
-    let is_small = |at: usize| {
-        let fits =
-            |it: &Candidate| it.health != Health::Lost && it.live < segment_bytes / SMALL_DIVISOR;
-        all.get(at).is_some_and(fits)
-    };
+/// Returns a segment that is repaired, or else the emptiest one if too much is dead.
+fn most_urgent(all: &[Candidate]) -> Option<usize> {
     let (live, dead) = all.iter().fold((0, 0), |sum, it| (sum.0 + it.live, sum.1 + it.dead));
     let emptiest = || {
         let movable = all.iter().enumerate().filter(|(_, it)| it.health != Health::Lost);
@@ -56,13 +70,22 @@ fn choose_among(all: &[Candidate], segment_bytes: u64) -> Range<usize> {
             wasteful.min_by_key(|(_, it)| (u128::from(it.live) << 32) / u128::from(it.dead));
         emptiest.map(|(at, _)| at).filter(|_| is_wasteful(live, dead))
     };
-    let repaired = all.iter().position(|it| it.health == Health::Repaired);
-    let small_pair = || (0..all.len()).find(|at| is_small(*at) && is_small(at + 1));
-    let Some(at) = repaired.or_else(emptiest).or_else(small_pair) else { return 0..0 };
+    all.iter().position(|it| it.health == Health::Repaired).or_else(emptiest)
+}
+
+fn choose_among(all: &[Candidate], segment_bytes: u64) -> Range<usize> {
+    let is_small = |at: usize| {
+        let fits =
+            |it: &Candidate| it.health != Health::Lost && it.live < segment_bytes / SMALL_DIVISOR;
+        all.get(at).is_some_and(fits)
+    };
+    let joins = |at: usize, bytes: u64| is_small(at) && all[at].live / MERGED_DIVISOR <= bytes;
+    let later_of_pair = || (1..all.len()).find(|at| is_small(*at) && joins(at - 1, all[*at].live));
+    let Some(at) = most_urgent(all).or_else(later_of_pair) else { return 0..0 };
     let (mut run, mut bytes) = (at..at + 1, all[at].live);
     loop {
         let mut neighbors = run.start.checked_sub(1).into_iter().chain([run.end]);
-        let fits = |at: &usize| is_small(*at) && bytes + all[*at].live <= segment_bytes;
+        let fits = |at: &usize| joins(*at, bytes) && bytes + all[*at].live <= segment_bytes;
         let Some(next) = neighbors.find(fits) else { return run };
         run = run.start.min(next)..run.end.max(next + 1);
         bytes += all[next].live;
@@ -95,6 +118,13 @@ mod tests {
         assert_eq!(chosen(&[(10, 0, Sound), (100, 0, Sound), (10, 0, Sound)]), 0..0);
         assert_eq!(chosen(&[(24, 0, Sound); 6]), 0..4);
         assert_eq!(chosen(&[(10, 0, Sound), (5, 95, Sound), (10, 0, Lost)]), 0..2);
+    }
+
+    #[test]
+    fn small_segment_is_not_written_again_for_a_much_smaller_one() {
+        assert_eq!(chosen(&[(24, 0, Sound), (1, 0, Sound)]), 0..0);
+        assert_eq!(chosen(&[(24, 0, Sound), (1, 0, Sound), (1, 0, Sound)]), 1..3);
+        assert_eq!(chosen(&[(24, 0, Sound), (8, 0, Sound), (5, 0, Sound)]), 0..3);
     }
 
     #[test]
