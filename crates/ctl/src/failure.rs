@@ -154,7 +154,8 @@ fn remedy(cause: &(dyn Error + 'static)) -> Option<&'static str> {
         return TLS_REMEDIES.iter().find(|(end, _)| text.ends_with(end)).map(|(_, remedy)| *remedy);
     }
     let message = cause.downcast_ref::<Status>()?.message();
-    if message == "connection error" {
+    let mut causes = std::iter::successors(cause.source(), |&cause| cause.source());
+    if message == "connection error" && !causes.any(|cause| cause.to_string().contains("TLS")) {
         return Some("if the members use TLS, write https:// in --endpoints");
     }
     let found = REMEDIES.iter().find(|(refusal, _)| message.starts_with(refusal.text()));
