@@ -11,11 +11,11 @@ use std::fmt;
 use std::sync::Arc;
 
 pub use self::base::Base;
-pub(crate) use self::cleaning::choose;
+pub(crate) use self::cleaning::{choose, is_urgent};
 use crate::changes::Changes;
 use crate::log::Tail;
 use crate::revision::Change;
-use crate::segment::{Entry, Segment, SegmentSink, Writer};
+use crate::segment::{Entry, Segment, SegmentSink, Unreadable, Writer};
 use crate::version::{Resident, Version};
 use crate::view::View;
 
@@ -36,6 +36,8 @@ pub struct Save {
     pub(crate) held: Vec<Held>,
     /// The neighbors among them to clean.
     pub(crate) cleaned: std::ops::Range<usize>,
+    /// Whether these are written again even if some of their values are lost.
+    pub(crate) is_salvage: bool,
     /// The first row that is not saved, and the versions since then that have died. `None` if
     /// nothing is saved yet.
     pub(crate) unsaved: Option<(Tail, Vec<Change>)>,
@@ -100,6 +102,14 @@ impl Save {
         self.cleaned = 0..0;
     }
 
+    /// Makes the cleaning write one of [`crate::Store::ruined`] again, without its lost values. A
+    /// start can then open the store, and only those values stay lost.
+    pub fn salvage(&mut self, checksum: u64) {
+        if let Some(at) = self.held.iter().position(|held| held.segment.checksum() == checksum) {
+            (self.cleaned, self.is_salvage) = (at..at + 1, true);
+        }
+    }
+
     /// Restricts a save for a peer to the versions after its base. A deletion that is compacted
     /// here would never reach the peer, so after a later compaction the base must list its changes.
     /// Otherwise this does nothing.
@@ -128,7 +138,7 @@ impl Save {
     /// The sink fails, or a record that is to be moved cannot be read. The next save does not try
     /// to move that record again until it is repaired.
     pub fn run<S: SegmentSink>(self, sink: &mut S) -> Result<Saved, S::Error> {
-        let Save { view, mut held, cleaned, unsaved, segment_bytes, base } = self;
+        let Save { view, mut held, cleaned, is_salvage, unsaved, segment_bytes, base } = self;
         let mut writer = Writer::new(sink, segment_bytes);
         match unsaved {
             Some((from, mut died)) => {
@@ -142,16 +152,36 @@ impl Save {
         }
         let added = writer.finish()?;
         let mut writer = Writer::new(sink, segment_bytes);
+        let all = is_salvage.then(|| Changes::of(view.clone()));
         for old in &held[cleaned.clone()] {
             let table = old.segment.table();
             let alive: Vec<usize> = (0..table.len()).filter(|at| !old.is_dead(*at)).collect();
-            old.segment.read(&alive, |at, record| {
-                writer.add(table[at].change().revision, table[at].word(), record?)
+            old.segment.read(&alive, |at, record| match (record, &all) {
+                (Err(lost), Some(all)) => salvage(&mut writer, &table[at], all.find(lost.0)),
+                (record, _) => writer.add(table[at].change().revision, table[at].word(), record?),
             })?;
         }
-        held.splice(cleaned, writer.finish()?.into_iter().map(Held::new));
+        let moved = writer.finish()?;
+        if is_salvage {
+            // So the lost values stay known.
+            moved.iter().for_each(|segment| _ = segment.verify());
+        }
+        held.splice(cleaned, moved.into_iter().map(Held::new));
         held.extend(added.iter().cloned().map(Held::new));
         Ok(Saved { view, held, added, base })
+    }
+}
+
+/// Writes a record that its segment has lost: from memory if it is there, or else without a value.
+fn salvage<S: SegmentSink>(
+    writer: &mut Writer<'_, S>,
+    entry: &Entry,
+    version: Option<Version>,
+) -> Result<(), S::Error> {
+    let version = version.ok_or(Unreadable(entry.change()))?;
+    match version.load() {
+        Ok(loaded) => writer.add(loaded.mod_revision(), loaded.word(), loaded.record()),
+        Err(_) => writer.add_lost(entry, version.meta().fields(version.key())),
     }
 }
 

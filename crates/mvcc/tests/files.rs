@@ -3,10 +3,13 @@
 use std::io;
 use std::sync::{Arc, Mutex};
 
-use mvcc::{LoadError, Loader, Saved, SegmentFile, SegmentFiles, SegmentSink, Store, Unreadable};
+use mvcc::{
+    Finding, LoadError, Loader, Saved, SegmentFile, SegmentFiles, SegmentSink, Store, Unreadable,
+};
 
+/// The bytes of a file, and how many it had when it was finished as a segment.
 #[derive(Debug)]
-pub(crate) struct File(pub(crate) Mutex<Vec<u8>>);
+pub(crate) struct File(pub(crate) Mutex<Vec<u8>>, pub(crate) Option<u64>);
 
 /// All files that were written, oldest first.
 #[derive(Default)]
@@ -26,6 +29,11 @@ impl SegmentFile for File {
         buffer.copy_from_slice(found);
         Ok(())
     }
+
+    fn displacement(&self) -> Option<Finding> {
+        let (expected, found) = ("its old size".to_owned(), "another one".to_owned());
+        (self.size() != self.1?).then_some(Finding { offset: 0, expected, found })
+    }
 }
 
 impl SegmentSink for Files {
@@ -37,7 +45,8 @@ impl SegmentSink for Files {
     }
 
     fn finish(&mut self, checksum: u64) -> Result<Arc<dyn SegmentFile>, Unreadable> {
-        let file = Arc::new(File(Mutex::new(std::mem::take(&mut self.pending))));
+        let size = self.pending.len() as u64;
+        let file = Arc::new(File(Mutex::new(std::mem::take(&mut self.pending)), Some(size)));
         self.written.push((checksum, Arc::clone(&file)));
         Ok(file)
     }

@@ -7,6 +7,7 @@ mod contract;
 mod files;
 mod model;
 mod random;
+mod salvage;
 mod segments;
 mod snapshot;
 mod spill;

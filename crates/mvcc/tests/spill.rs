@@ -35,7 +35,7 @@ impl Scratch for Disk {
         if self.0 < self.used() + bytes.len() {
             return Err(ScratchError("full".to_owned()));
         }
-        let file = Arc::new(File(Mutex::new(bytes)));
+        let file = Arc::new(File(Mutex::new(bytes), None));
         self.1.lock().unwrap().push(Arc::downgrade(&file));
         Ok(file)
     }
@@ -159,7 +159,7 @@ fn full_disk_is_not_taken_for_damage() {
 
 /// Returns the records of a store, and their file. They stay there if `is_placed`.
 fn records(store: &Store, is_placed: bool) -> (Records, Arc<File>) {
-    let file = Arc::new(File(Mutex::default()));
+    let file = Arc::new(File(Mutex::default(), None));
     let mut records = Records::in_file(file.clone());
     for version in Changes::of(store.view()).iter_from(0) {
         let (version, mut bytes) = (version.load().unwrap(), file.0.lock().unwrap());

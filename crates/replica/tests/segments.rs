@@ -1,5 +1,6 @@
 //! Members that keep their keys in segments: power failures, feeding, space, and damage.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -138,6 +139,36 @@ fn single_member_undoes_damage_in_its_newest_segment_by_the_log() {
     next.check_contents();
 }
 
+/// Returns a single member whose oldest segment has lost its index and the value of `key0`.
+fn with_ruined_segment() -> TestCluster {
+    let mut cluster = TestCluster::new(settings(None));
+    cluster.found(1);
+    cluster.elect(1);
+    fill(&mut cluster, 0..60);
+    cluster.run(2);
+    let (disk, oldest) = (cluster.disk(1), segments(&cluster.disk(1)).swap_remove(0));
+    flip(&disk, &oldest);
+    disk.flip(&oldest, 8 * (disk.contents(&oldest).unwrap().len() as u64 - 20));
+    cluster
+}
+
+#[test]
+fn single_member_starts_again_after_a_segment_has_lost_its_index_and_a_value() {
+    let mut cluster = with_ruined_segment();
+    cluster.run(200);
+    assert_eq!(cluster.status(1).lost_len, 1);
+    let files = segments(&cluster.disk(1));
+    cluster.run(200);
+    assert_eq!(segments(&cluster.disk(1)), files, "the segment is written again and again");
+    cluster.crash(1, Survivors::None);
+    cluster.restart(1);
+    cluster.elect(1);
+    assert!(cluster.published(1).view.get(b"key0").unwrap().load().is_err());
+    for key in (1..60).map(|number| format!("key{number}")) {
+        assert_eq!(cluster.value(1, &key).as_bytes(), put(&key).value);
+    }
+}
+
 /// Damages the first value of a segment.
 pub(crate) fn flip(disk: &SimDisk, path: &Path) {
     disk.flip(path, 100 * 8);
@@ -271,6 +302,23 @@ fn log_on_the_disk_is_short_even_if_it_has_few_entries() {
     let report = replica::verify(Arc::new(cluster.disk(2)), DIR.as_ref()).unwrap();
     let log = report.wal.verdict.unwrap();
     assert!(log.last.index.0 - log.base.index.0 < 100, "{log:?}");
+}
+
+#[test]
+fn trickle_of_writes_causes_no_checkpoints_beside_two_small_segments() {
+    let storage = Storage::new(None, 64 << 20, 100);
+    let settings = Settings { snapshot_log_bytes_min: 30_000, storage, ..crash::settings() };
+    let mut cluster = TestCluster::new(settings);
+    cluster.found(1);
+    cluster.elect(1);
+    let mut checkpoints = BTreeSet::new();
+    for key in 0..300 {
+        cluster.propose(1, Command::Put(put(&format!("key{key}"))));
+        cluster.run(1);
+        checkpoints.insert(cluster.status(1).snapshot);
+    }
+    // The log has 300 times 550 bytes, which is enough for five.
+    assert!((4..=8).contains(&checkpoints.len()), "checkpoints at {checkpoints:?}");
 }
 
 #[test]

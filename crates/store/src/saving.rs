@@ -58,6 +58,11 @@ impl Save {
         self.keys.skip_cleaning();
     }
 
+    /// Writes a ruined segment again: see [`mvcc::Save::salvage`].
+    pub fn salvage(&mut self, checksum: u64) {
+        self.keys.salvage(checksum);
+    }
+
     /// Restricts a save for a peer: see [`mvcc::Save::continue_from`].
     pub fn continue_from(&mut self, base: Base) {
         self.keys.continue_from(base);

@@ -45,7 +45,7 @@ impl Corruption {
     /// The remedy. It is the same for all damage, because this member may have acknowledged data
     /// that it cannot read.
     pub const ADVICE: &str = "keep the directory for inspection, and replace this member by one \
-         with a new ID and an empty directory";
+         with a new ID and an empty directory, or restore a backup if it is the only member";
 }
 
 impl WalError {

@@ -307,7 +307,7 @@ fn segment_of_another_log_is_refused() {
         "the log is damaged in data/wal/00000002.wal at offset 0, from index 1 on: expected a \
          segment of the log 0000000000000063, found one of the log 1122334455667788; keep the \
          directory for inspection, and replace this member by one with a new ID and an empty \
-         directory"
+         directory, or restore a backup if it is the only member"
     );
 }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::sync::Arc;
 
+use super::format::Failure;
 use super::{Index, Segment, Unreadable};
 use crate::slot::lock;
 
@@ -12,6 +13,8 @@ use crate::slot::lock;
 pub(super) struct Damage {
     /// The first damage that was found.
     finding: Option<Finding>,
+    /// Whether it is certain that a start could not open the file.
+    is_ruined: bool,
     /// The records that cannot be read.
     lost: BTreeSet<usize>,
     /// Verified bytes of records that the file has lost.
@@ -39,8 +42,19 @@ impl Segment {
     /// read, so a save writes the segment again from that.
     pub fn check_place(&self) {
         if let Some(finding) = self.file.displacement() {
-            lock(&self.damage).finding.get_or_insert(finding);
+            self.on_ruined(finding);
         }
+    }
+
+    fn on_ruined(&self, finding: Finding) {
+        let mut damage = lock(&self.damage);
+        damage.finding.get_or_insert(finding);
+        damage.is_ruined = true;
+    }
+
+    /// Returns whether it is certain that a start could not open the file.
+    pub(crate) fn is_ruined(&self) -> bool {
+        lock(&self.damage).is_ruined
     }
 
     /// Reads the whole file and checks it. Returns the first damage that was ever found.
@@ -61,8 +75,12 @@ impl Segment {
 
     /// Reads the index again. Records its damage.
     pub(crate) fn read_index(&self) -> Option<Index> {
-        let index = Index::read(&*self.file, self.checksum);
-        index.map_err(|finding| _ = lock(&self.damage).finding.get_or_insert(finding)).ok()
+        match Index::read_from(&*self.file, self.checksum) {
+            Ok(index) => return Some(index),
+            Err(Failure::Disk(finding)) => _ = lock(&self.damage).finding.get_or_insert(finding),
+            Err(Failure::Contents(finding)) => self.on_ruined(finding),
+        }
+        None
     }
 
     /// Returns the numbers of the records that cannot be read.

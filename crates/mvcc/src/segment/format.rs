@@ -27,7 +27,7 @@ use crate::crc::RecordCrc;
 use crate::encoding::KeyValue;
 use crate::hash::hash;
 use crate::meta::{Kind, Meta, split_word};
-use crate::revision::Revision;
+use crate::revision::{Change, Revision};
 
 pub(super) const HEAD: &[u8; 16] = b"HOLDFSEG\x01\0\0\0\0\0\0\0";
 const END_BYTES: u64 = 16;
@@ -79,6 +79,25 @@ impl<'s, S: SegmentSink> Writer<'s, S> {
         word: u32,
         record: &[u8],
     ) -> Result<(), S::Error> {
+        let (sub, kind) = split_word(word);
+        let crc = RecordCrc::of(Change { revision, sub }, kind, record).crc;
+        let fields = KeyValue::decode(record).expect("the bytes of a version are well formed");
+        self.append(word, crc, KeyValue { value: &[], mod_revision: revision.0, ..fields }, record)
+    }
+
+    /// Appends a record whose value is lost. It keeps its CRC, so reading it still fails, and the
+    /// right bytes still repair it.
+    pub(crate) fn add_lost(&mut self, entry: &Entry, fields: KeyValue<'_>) -> Result<(), S::Error> {
+        self.append(entry.word, entry.crc, fields, &vec![0; entry.record_len()])
+    }
+
+    fn append(
+        &mut self,
+        word: u32,
+        crc: u32,
+        fields: KeyValue<'_>,
+        record: &[u8],
+    ) -> Result<(), S::Error> {
         if self.segment_bytes <= self.offset + self.index.len() as u64 {
             self.end_segment()?;
         }
@@ -88,12 +107,10 @@ impl<'s, S: SegmentSink> Writer<'s, S> {
         }
         let short = |len: usize| u32::try_from(len).expect("a version is shorter than 4 GiB");
         let offset = u32::try_from(self.offset).expect("a segment ends after 1 GiB");
-        let mut entry = Entry { revision, word, crc: 0, offset, len: short(record.len()) };
-        entry.crc = RecordCrc::of(entry.change(), entry.kind(), record).crc;
+        let revision = Revision(fields.mod_revision);
+        let entry = Entry { revision, word, crc, offset, len: short(record.len()) };
         let is_next = self.table.last().is_none_or(|last| last.change() < entry.change());
         assert!(is_next, "{entry:?} is out of order");
-        let fields = KeyValue::decode(record).expect("the bytes of a version are well formed");
-        let fields = KeyValue { value: &[], mod_revision: revision.0, ..fields };
         let at = self.index.len();
         self.index.extend([word, entry.crc, entry.len, 0].into_iter().flat_map(u32::to_le_bytes));
         fields.encode(&mut self.index);
@@ -131,6 +148,14 @@ pub(crate) struct Index {
     bytes: Vec<u8>,
 }
 
+/// Why an index cannot be read.
+pub(super) enum Failure {
+    /// A read has failed, which may pass.
+    Disk(Finding),
+    /// The file has other bytes.
+    Contents(Finding),
+}
+
 impl Index {
     /// Lets the disk read the indexes of all files while the first ones are processed. Errors are
     /// left to [`Index::read`].
@@ -150,14 +175,20 @@ impl Index {
 
     /// Reads the index of the segment with this checksum.
     pub(crate) fn read(file: &dyn SegmentFile, checksum: u64) -> Result<Index, Finding> {
-        let wrong = |offset, expected: &str, found: &str| Finding {
+        Index::read_from(file, checksum).map_err(|(Failure::Disk(it) | Failure::Contents(it))| it)
+    }
+
+    pub(super) fn read_from(file: &dyn SegmentFile, checksum: u64) -> Result<Index, Failure> {
+        let finding = |offset, expected: &str, found: &str| Finding {
             offset,
             expected: expected.to_owned(),
             found: found.to_owned(),
         };
+        let wrong =
+            |offset, expected: &str, found| Failure::Contents(finding(offset, expected, found));
         let read = |offset, expected, buffer: &mut [u8]| {
             file.read_at(offset, buffer)
-                .map_err(|error| wrong(offset, expected, &error.to_string()))
+                .map_err(|error| Failure::Disk(finding(offset, expected, &error.to_string())))
         };
         let (mut head, mut end) = ([0; 16], [[0; 8]; 2]);
         read(0, "the head of a segment", &mut head)?;

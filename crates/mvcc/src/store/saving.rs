@@ -6,7 +6,7 @@ use super::{Footprint, Store};
 use crate::log::Tail;
 use crate::meta::Meta;
 use crate::revision::{Change, Revision};
-use crate::save::{Base, Held, Save, Saved, choose};
+use crate::save::{Base, Held, Save, Saved, choose, is_urgent};
 use crate::segment::Segments;
 
 /// The segments of a store, and what the next save has to write.
@@ -96,6 +96,7 @@ impl Store {
             view: self.view(),
             held,
             cleaned: 0..0,
+            is_salvage: false,
             unsaved,
             segment_bytes,
             base: Base::default(),
@@ -137,12 +138,11 @@ impl Store {
         Some(Base { revision: self.saved_upto()?, segments, changes: Vec::new() })
     }
 
-    /// Returns whether a save would free space or replace a damaged file, even without new
-    /// versions.
+    /// Returns whether a save would free space, merge many files or replace a damaged one, even
+    /// without new versions.
     pub fn is_cleaning_due(&self, segment_bytes: u64) -> bool {
         self.saving.as_ref().is_some_and(|Saving { held, .. }| {
-            held.iter().any(|held| held.live_bytes() == 0)
-                || !choose(held, segment_bytes).is_empty()
+            held.iter().any(|held| held.live_bytes() == 0) || is_urgent(held, segment_bytes)
         })
     }
 
@@ -154,6 +154,15 @@ impl Store {
             held.lost().into_iter().map(|record| table[record].change()).collect::<Vec<_>>()
         };
         held.flat_map(of).collect()
+    }
+
+    /// Returns the checksums of the segments that a start could not open, and that no save writes
+    /// again by itself, because they have lost values. See [`Save::salvage`], which must not be
+    /// used during a compaction.
+    pub fn ruined(&self) -> impl Iterator<Item = u64> {
+        let held = self.saving.iter().flat_map(|saving| &saving.held);
+        let ruined = held.filter(|held| held.segment.is_ruined() && !held.lost().is_empty());
+        ruined.map(|held| held.segment.checksum())
     }
 
     /// Makes segments that were just loaded the store's own.

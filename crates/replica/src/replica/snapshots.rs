@@ -214,6 +214,8 @@ impl Replica {
             let mut save = self.state_machine.begin_save(segment_bytes);
             if self.snapshots.shortages[0].is_some() {
                 save.skip_cleaning();
+            } else if let Some(checksum) = self.segment_to_salvage() {
+                save.salvage(checksum);
             }
             (save, self.snapshot_store.segments.writer())
         });

@@ -42,8 +42,8 @@ pub(super) struct Upkeep {
     warming: Option<Box<Warming>>,
     /// The position of the next segment to verify, and the tick at which the last one was begun.
     verified: (u64, u64),
-    /// The number of segments that are verified without a pause, because one was found damaged.
-    suspect: usize,
+    /// The checksums of the segments that are verified next, because one was found damaged.
+    suspect: Vec<u64>,
     /// Whether records were lost at the last tick.
     was_damaged: bool,
     /// The tick from which a segment with lost records is read again.
@@ -64,7 +64,7 @@ impl Upkeep {
             unwarmed: usize::MAX,
             warming: None,
             verified,
-            suspect: 0,
+            suspect: Vec::new(),
             was_damaged: false,
             reread_from: 0,
             place_from: PLACE_TICKS,
@@ -165,8 +165,9 @@ impl Replica {
     fn suspect_others(&mut self) {
         let is_damaged = self.repair.lost_len > 0;
         let was_damaged = std::mem::replace(&mut self.upkeep.was_damaged, is_damaged);
-        if is_damaged && !was_damaged && self.upkeep.suspect == 0 {
-            self.upkeep.suspect = self.state_machine.view_now().segments().len();
+        if is_damaged && !was_damaged && self.upkeep.suspect.is_empty() {
+            let segments = self.state_machine.view_now().segments();
+            self.upkeep.suspect = segments.iter().map(|segment| segment.checksum()).collect();
         }
     }
 
@@ -220,12 +221,16 @@ impl Replica {
 
     fn verify(&mut self) -> Option<Job> {
         let segments = self.state_machine.view_now().segments();
+        while let Some(checksum) = self.upkeep.suspect.pop() {
+            if let Some(segment) = segments.iter().find(|segment| segment.checksum() == checksum) {
+                return Some(Job::Verification(segment.clone()));
+            }
+        }
         let (next, begun) = self.upkeep.verified;
         let pause = self.options.storage.verify_ticks.checked_div(segments.len() as u64)?;
-        if self.upkeep.suspect == 0 && self.now < begun.saturating_add(pause) {
+        if self.now < begun.saturating_add(pause) {
             return None;
         }
-        self.upkeep.suspect = self.upkeep.suspect.saturating_sub(1);
         self.upkeep.verified = (next + 1, self.now);
         Some(Job::Verification(in_turn(segments, next)?.clone()))
     }

@@ -34,11 +34,22 @@ impl Replica {
         self.snapshots.is_cleaning_due = self.plan_stock()
             || is_wasteful
             || has_dropped_pieces
+            || self.segment_to_salvage().is_some()
             || (is_oldest_costly && has_applied);
         if is_oldest_costly && !has_applied {
             self.remove_oldest(1)?;
         }
         Ok(())
+    }
+
+    /// Returns a segment that would keep this member from starting, if nothing can bring back its
+    /// lost values: there is no peer, and no checkpoint from which the log would write it again.
+    pub(super) fn segment_to_salvage(&self) -> Option<u64> {
+        if 1 < self.core.membership().members().len() || self.state_machine.is_compacting() {
+            return None;
+        }
+        let oldest = self.snapshots.named.values().next()?;
+        self.state_machine.store().ruined().find(|checksum| oldest.contains_key(checksum))
     }
 
     /// Returns whether the oldest checkpoint alone keeps a damaged segment, or much space.
