@@ -314,7 +314,8 @@ fn trickle_of_writes_causes_no_checkpoints_beside_two_small_segments() {
     let mut checkpoints = BTreeSet::new();
     for key in 0..300 {
         cluster.propose(1, Command::Put(put(&format!("key{key}"))));
-        cluster.run(1);
+        cluster.stabilize();
+        cluster.run(key % 2);
         checkpoints.insert(cluster.status(1).snapshot);
     }
     // The log has 300 times 550 bytes, which is enough for five.
