@@ -148,7 +148,8 @@ fn with_ruined_segment() -> TestCluster {
     cluster.run(2);
     let (disk, oldest) = (cluster.disk(1), segments(&cluster.disk(1)).swap_remove(0));
     flip(&disk, &oldest);
-    disk.flip(&oldest, 8 * (disk.contents(&oldest).unwrap().len() as u64 - 20));
+    let len = disk.contents(&oldest).expect("it is there").len() as u64;
+    disk.flip(&oldest, 8 * (len - 20));
     cluster
 }
 
