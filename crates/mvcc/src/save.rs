@@ -163,7 +163,7 @@ impl Save {
         }
         let moved = writer.finish()?;
         if is_salvage {
-            // So the lost values stay known.
+            // Marks the lost values in the new segments too, so that they are still reported.
             moved.iter().for_each(|segment| _ = segment.verify());
         }
         held.splice(cleaned, moved.into_iter().map(Held::new));

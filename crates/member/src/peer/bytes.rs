@@ -3,7 +3,7 @@
 use bytes::{Buf, Bytes};
 use thiserror::Error;
 
-/// Number of items for which a list gets room before they are read. Its length may be wrong.
+/// Maximum number of items to allocate in advance, because the length of a list is untrusted.
 const RESERVED_ITEMS_MAX: usize = 4096;
 
 /// Why a peer's message cannot be decoded.

@@ -150,9 +150,9 @@ pub(crate) struct Index {
 
 /// Why an index cannot be read.
 pub(super) enum Failure {
-    /// A read has failed, which may pass.
+    /// A read has failed. The error may be temporary.
     Disk(Finding),
-    /// The file has other bytes.
+    /// The file was read, but its contents are wrong.
     Contents(Finding),
 }
 

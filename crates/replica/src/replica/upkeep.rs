@@ -160,7 +160,7 @@ impl Replica {
         self.remove_files(RemovalJob { store, names, named: mvcc::SegmentFiles::new() })
     }
 
-    /// Makes all segments due for verification when damage is found, since it rarely comes alone.
+    /// Schedules all segments for verification when one is damaged, because others may be too.
     /// Otherwise a backup or a transfer would fail once for each damaged segment.
     fn suspect_others(&mut self) {
         let is_damaged = self.repair.lost_len > 0;

@@ -1,7 +1,7 @@
 //! The seed that last found each planted bug. The gate tries it first, which saves most searches.
 //!
-//! A change of the simulator or of the product can make a seed take another course. The gate then
-//! searches as usual, and only takes longer.
+//! A change of the simulator or of the product can make a seed miss its bug. The gate then
+//! searches as usual, which only takes longer.
 
 use std::collections::BTreeMap;
 

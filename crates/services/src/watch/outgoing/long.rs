@@ -96,8 +96,8 @@ impl EventPieces {
             may_be_cold: self.events.has_cold,
             reuse: Reuse::Unlikely,
         };
-        // Unlike a range, this holds no view, so it does not grow while the client reads.
         let pools = (handle.bulk(), handle.readers());
+        // Unlike a range, this holds no view, so it does not grow while the client reads.
         let (mut versions, end) = Ahead::open(pools, source, None, pending()).await?;
         let pieces = poll_fn(move |context| self.poll_next(|| versions.poll_version(context)));
         Ok(Reply::InPieces(Piecewise::new(len, pieces, end)))
