@@ -9,42 +9,20 @@
 //! Rows are appended in place. A slot may have a later version than a view, so the view must be
 //! able to go back through the later rows. It reaches them by links, and **keeps them all alive**.
 
-use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
+mod chunk;
 
+use std::ops::Range;
+use std::sync::{Arc, OnceLock, Weak};
+
+use self::chunk::Chunk;
+pub(crate) use self::chunk::{ROW_BYTES, ROWS, Row, Side, touch_all};
 use crate::meta::{Meta, Stored};
 use crate::revision::Change;
-use crate::slot::{Earlier, Slot, lock};
+use crate::slot::Slot;
 use crate::tree::{Entry, Probe, Tree};
-
-/// Number of rows in a chunk. A chunk is freed as a whole, so up to this many versions stay in
-/// memory at each end of the log after a compaction.
-pub(crate) const ROWS: u64 = 64;
-
-/// Memory of a row in bytes, with its share of the chunk.
-pub(crate) const ROW_BYTES: usize = size_of::<Mutex<Option<Row>>>() + 4;
-
-/// Number of rows whose reference counts are read together.
-pub(crate) const TOUCHED_MAX: usize = 16;
 
 /// A link whose number is a multiple of one of these leads to the link that much later.
 const STRIDES: [u64; 4] = [1, 16, 256, 4096];
-
-/// One change.
-#[derive(Clone)]
-pub(crate) struct Row {
-    pub(crate) slot: Slot,
-    pub(crate) own: Stored,
-    pub(crate) before: Stored,
-    back: u32,
-    skip: u32,
-}
-
-struct Chunk {
-    first: Change,
-    /// `None` until the row is written. Afterwards only its bodies change, by being dropped.
-    rows: Box<[Mutex<Option<Row>>]>,
-}
 
 /// A chunk in the chain of all chunks.
 struct Link {
@@ -72,46 +50,6 @@ pub(crate) struct Tail {
 /// What only the writer of a log needs: the last link of each stride, if a view still holds it.
 #[derive(Default)]
 pub(crate) struct Appender([Weak<Link>; STRIDES.len()]);
-
-/// A row that is locked.
-pub(crate) struct Locked<'l>(MutexGuard<'l, Option<Row>>);
-
-impl std::ops::Deref for Locked<'_> {
-    type Target = Row;
-
-    fn deref(&self) -> &Row {
-        self.0.as_ref().expect("rows are written before they are named")
-    }
-}
-
-impl std::ops::DerefMut for Locked<'_> {
-    fn deref_mut(&mut self) -> &mut Row {
-        self.0.as_mut().expect("rows are written before they are named")
-    }
-}
-
-impl Chunk {
-    fn cell(&self, row: u64) -> &Mutex<Option<Row>> {
-        &self.rows[usize::try_from(row % ROWS).expect("a chunk is short")]
-    }
-
-    fn row(&self, row: u64) -> Locked<'_> {
-        Locked(lock(self.cell(row)))
-    }
-}
-
-/// Reads reference counts that are about to change. Changing them one by one would wait for the
-/// memory of each in turn. Reading all of them first loads them in parallel.
-pub(crate) fn touch_all(counts: impl Iterator<Item = usize>) {
-    std::hint::black_box(counts.fold(0, usize::wrapping_add));
-}
-
-impl Drop for Chunk {
-    fn drop(&mut self) {
-        let rows = self.rows.iter_mut().filter_map(|cell| cell.get_mut().ok()?.as_ref());
-        touch_all(rows.map(|row| row.slot.touch() ^ row.own.touch() ^ row.before.touch()));
-    }
-}
 
 impl Entry for Arc<Chunk> {
     fn probe(&self) -> Probe<'_> {
@@ -151,30 +89,18 @@ impl Tail {
     }
 
     /// Iterates over the versions that the rows from this position up to `end` have written.
-    pub(crate) fn written(&self, end: u64) -> impl Iterator<Item = (Slot, Stored)> {
-        (self.end..end).step_by(TOUCHED_MAX).flat_map(move |first| {
-            let locked = rows(first..end, |number| self.chunk(number)).take(TOUCHED_MAX);
-            let locked: Vec<Locked<'_>> = locked.map(|(_, row)| row).collect();
-            touch_all(locked.iter().map(|row| row.slot.touch() ^ row.own.touch()));
-            locked.iter().map(|row| (row.slot.clone(), row.own.clone())).collect::<Vec<_>>()
-        })
+    pub(crate) fn written(&self, end: u64) -> impl Iterator<Item = (&Slot, Stored)> {
+        let chunks = (self.end / ROWS..end.div_ceil(ROWS)).map(move |number| {
+            let rows = self.end.max(number * ROWS)..end.min((number + 1) * ROWS);
+            self.chunk(number).written(rows)
+        });
+        chunks.flatten()
     }
-}
-
-fn rows<'l>(
-    rows: Range<u64>,
-    chunk: impl Fn(u64) -> &'l Chunk,
-) -> impl Iterator<Item = (u64, Locked<'l>)> {
-    let mut held = None;
-    rows.map(move |row| {
-        held.take_if(|_| row.is_multiple_of(ROWS));
-        (row, held.get_or_insert_with(|| chunk(row / ROWS)).row(row))
-    })
 }
 
 impl Log {
     pub(crate) fn new() -> Log {
-        let chunk = Arc::new(Chunk { first: Change::MIN, rows: Box::default() });
+        let chunk = Arc::new(Chunk::empty());
         let link = Arc::new(Link { number: 0, chunk, next: Default::default() });
         Log { chunks: Tree::new(), tail: Tail { link, end: ROWS }, start: ROWS }
     }
@@ -205,14 +131,17 @@ impl Log {
         self.chunks.nth(rank).expect("the tree has the chunks up to the tail")
     }
 
-    /// Locks a row of this log, or a later one. No slot may be locked while it is held.
-    pub(crate) fn row(&self, row: u64) -> Locked<'_> {
+    /// Returns a row of this log, or a later one.
+    pub(crate) fn row(&self, row: u64) -> Row<'_> {
         self.chunk(row / ROWS).row(row)
     }
 
-    /// Locks rows one after the other.
-    pub(crate) fn rows(&self, range: Range<u64>) -> impl Iterator<Item = (u64, Locked<'_>)> {
-        rows(range, |number| self.chunk(number))
+    pub(crate) fn rows(&self, rows: Range<u64>) -> impl Iterator<Item = Row<'_>> {
+        let mut held = None;
+        rows.map(move |row| {
+            held.take_if(|_| row.is_multiple_of(ROWS));
+            held.get_or_insert_with(|| self.chunk(row / ROWS)).row(row)
+        })
     }
 
     /// Returns the first row that is not before a change.
@@ -226,7 +155,7 @@ impl Log {
             (self.start.max(number * ROWS), self.end().min(ROWS * (number + 1)));
         while low < high {
             let middle = low.midpoint(high);
-            if chunk.row(middle).own.meta.change() < change {
+            if chunk.row(middle).own().change() < change {
                 low = middle + 1;
             } else {
                 high = middle;
@@ -247,12 +176,22 @@ impl Log {
         };
         loop {
             let row = self.row(at);
-            let [back, skip] = [row.back, row.skip].map(|far| at.saturating_sub(far.into()));
+            let [back, skip] = row.earlier();
             if back < end {
-                return (row.before.clone(), back);
+                return (row.stored(Side::Before), back);
             }
             at = if end <= skip { skip } else { back };
         }
+    }
+
+    /// Like [`Log::find`], for the numbers alone. It does not touch the body of the latest version.
+    pub(crate) fn meta(&self, slot: &Slot, end: u64) -> Meta {
+        let latest = slot.lock();
+        if latest.row < end {
+            return latest.stored.meta;
+        }
+        drop(latest);
+        self.find(slot, end).0.meta
     }
 
     /// Like [`Log::find`], and protects the latest value from the next eviction.
@@ -269,7 +208,7 @@ impl Log {
     /// Returns the version before the one that a row wrote, and its row.
     pub(crate) fn before(&self, at: u64) -> (Stored, u64) {
         let row = self.row(at);
-        (row.before.clone(), at.saturating_sub(row.back.into()))
+        (row.stored(Side::Before), row.earlier()[0])
     }
 
     /// Appends a version of a key, and returns the previous one.
@@ -280,17 +219,15 @@ impl Log {
         }
         // The row must exist before a reader can see the slot's new version.
         let mut latest = slot.lock();
-        let Earlier { before, back, skip } = latest.replace(own.clone(), at);
-        let previous = before.meta;
-        assert!(previous.change() < own.meta.change(), "{:?} follows {previous:?}", own.meta);
-        let row = Row { slot: slot.clone(), own, before, back, skip };
-        *lock(self.tail.link.chunk.cell(at)) = Some(row);
+        let earlier = latest.replace(own.clone(), at);
+        let previous = earlier.before.meta;
+        self.tail.link.chunk.write(at, slot, own, earlier);
         self.tail.end += 1;
         previous
     }
 
     fn begin_chunk(&mut self, appender: &mut Appender, first: Change) {
-        let chunk = Arc::new(Chunk { first, rows: (0..ROWS).map(|_| Mutex::default()).collect() });
+        let chunk = Arc::new(Chunk::new(first));
         self.chunks.push(Arc::clone(&chunk));
         let number = self.tail.link.number + 1;
         let link = Arc::new(Link { number, chunk, next: Default::default() });
@@ -316,14 +253,7 @@ impl Log {
     /// Replaces the full chunk with this row by a copy without the bodies that earlier transactions
     /// wrote. Older views keep the original.
     pub(crate) fn copy_without_earlier(&mut self, row: u64) {
-        let chunk = self.chunk(row / ROWS);
-        let copy = |cell: &Mutex<Option<Row>>| {
-            let mut row = Locked(lock(cell)).clone();
-            let is_earlier = row.before.meta.mod_revision() < row.own.meta.mod_revision();
-            row.before.body.take_if(|_| is_earlier);
-            Mutex::new(Some(row))
-        };
-        let copy = Chunk { first: chunk.first, rows: chunk.rows.iter().map(copy).collect() };
+        let copy = self.chunk(row / ROWS).without_earlier();
         self.chunks.insert(Arc::new(copy));
     }
 }

@@ -12,8 +12,13 @@ pub(crate) const TOMBSTONE: u32 = 1 << 31;
 /// count the same, so this value must never change.
 const OVERHEAD_BYTES: usize = 80;
 
-/// Bytes that a [`Body`] takes in addition to its message, with the allocator's rounding.
-const BODY_OVERHEAD_BYTES: usize = 40;
+/// Bytes of a [`Body`] before its message.
+const BODY_HEAD_BYTES: usize = 24;
+/// Bytes that the log needs to point to a body.
+const BODY_POINTER_BYTES: usize = 16;
+/// The allocator has four sizes from one power of two to the next. Of a large allocation, only the
+/// pages that are used take memory.
+const ROUNDING_BYTES_MAX: usize = 32 << 10;
 
 /// A version in one immutable allocation: its word, and the encoded `mvccpb.KeyValue` as ranges and
 /// watches send it. A tombstone has only its key and `mod_revision`.
@@ -45,6 +50,19 @@ pub(crate) struct Stored {
     pub(crate) meta: Meta,
     /// `None` for a tombstone, and for a put that is only in a segment.
     pub(crate) body: Option<Body>,
+}
+
+/// The numbers of two successive versions of a key, in less memory than two [`Meta`]s.
+#[derive(Clone)]
+pub(crate) struct Step {
+    revisions: [Revision; 2],
+    words: [u32; 2],
+    lens: [u32; 2],
+    /// Of the later version that is a put. Those of the other one follow from them.
+    create_revision: Revision,
+    version: u64,
+    /// `None` if neither has a lease.
+    leases: Option<Box<[i64; 2]>>,
 }
 
 /// Returns the number of a change and its kind in one word.
@@ -125,7 +143,9 @@ impl Meta {
 
     /// Returns the memory that the version's body takes while it is resident, in bytes.
     pub(crate) fn body_bytes(&self) -> usize {
-        self.encoded_len() + BODY_OVERHEAD_BYTES
+        let bytes = self.encoded_len() + BODY_HEAD_BYTES;
+        let rounding = (bytes.next_power_of_two() / 8).min(ROUNDING_BYTES_MAX);
+        bytes.next_multiple_of(rounding) + BODY_POINTER_BYTES
     }
 
     /// Returns the fields of the message, without the value.
@@ -161,6 +181,42 @@ impl Meta {
     }
 }
 
+impl Step {
+    pub(crate) fn new(before: &Meta, after: &Meta) -> Step {
+        let put = if after.is_tombstone() { before } else { after };
+        let leases = [before.lease, after.lease];
+        let step = Step {
+            revisions: [before.revision, after.revision],
+            words: [before.word, after.word],
+            lens: [before.len, after.len],
+            create_revision: put.create_revision,
+            version: put.version,
+            leases: (leases != [0; 2]).then(|| Box::new(leases)),
+        };
+        let is_whole = (step.before(), step.after()) == (*before, *after);
+        assert!(is_whole && before.change() < after.change(), "{after:?} follows {before:?}");
+        step
+    }
+
+    pub(crate) fn before(&self) -> Meta {
+        let is_updated = self.words[1] & TOMBSTONE == 0;
+        self.meta(0, self.version.wrapping_sub(is_updated.into()))
+    }
+
+    pub(crate) fn after(&self) -> Meta {
+        self.meta(1, self.version)
+    }
+
+    fn meta(&self, at: usize, version: u64) -> Meta {
+        let (revision, word, len) = (self.revisions[at], self.words[at], self.lens[at]);
+        let is_put = word & TOMBSTONE == 0;
+        let (create_revision, version) =
+            if is_put { (self.create_revision, version) } else { (Revision(0), 0) };
+        let lease = self.leases.as_ref().map_or(0, |leases| leases[at]);
+        Meta { revision, word, len, create_revision, version, lease }
+    }
+}
+
 impl Stored {
     /// What precedes the first version of a key. It looks like a tombstone at revision 0.
     pub(crate) const ABSENT: Stored = Stored {
@@ -184,11 +240,6 @@ impl Stored {
 
     pub(crate) fn is_absent(&self) -> bool {
         self.meta.revision == Revision(0)
-    }
-
-    /// Reads the reference count of the body, for [`crate::log::touch_all`].
-    pub(crate) fn touch(&self) -> usize {
-        self.body.as_ref().map_or(0, Body::strong_count)
     }
 
     /// Returns the memory of the body in bytes; zero if it is not resident.

@@ -103,7 +103,8 @@ impl Save {
     }
 
     /// Makes the cleaning write one of [`crate::Store::ruined`] again, without its lost values. A
-    /// start can then open the store, and only those values stay lost.
+    /// start can then open the store, and only those values stay lost. That includes values that
+    /// the disk cannot read right now: waiting for them would put all others at risk.
     pub fn salvage(&mut self, checksum: u64) {
         if let Some(at) = self.held.iter().position(|held| held.segment.checksum() == checksum) {
             (self.cleaned, self.is_salvage) = (at..at + 1, true);
@@ -146,7 +147,7 @@ impl Save {
                 let new = from.written(view.log.end());
                 let new = new.filter(|(_, own)| base.revision < own.meta.mod_revision());
                 let alive = new.filter(|(_, own)| died.binary_search(&own.meta.change()).is_err());
-                write_all(&mut writer, alive.map(|(slot, own)| view.version(&slot, own)))?;
+                write_all(&mut writer, alive.map(|(slot, own)| view.version(slot, own)))?;
             }
             None => write_all(&mut writer, Changes::of(view.clone()).iter_from(0))?,
         }

@@ -1,6 +1,6 @@
 //! Segments: immutable files with versions in the order of their changes.
 //!
-//! The address of a version is its change. A binary search in the table of a segment, which is in
+//! The address of a version is its change. A search in the table of a segment, which is in
 //! memory, finds the record. So records can move to another file without any change to the keys.
 
 mod bytes;
@@ -150,7 +150,7 @@ impl Segment {
 
     /// Returns the number of the record of a change.
     pub(crate) fn find(&self, change: Change) -> Option<usize> {
-        self.table.binary_search_by_key(&change, Entry::change).ok()
+        search(&self.table, change)
     }
 
     /// Reads and verifies records, given by their numbers in ascending order. Neighbors are read
@@ -187,6 +187,23 @@ impl Segment {
     }
 }
 
+/// Finds a change in a table that is not empty. Revisions are spread evenly in most tables, so it
+/// begins at a guess. Each step of a binary search would wait for memory.
+fn search(table: &[Entry], change: Change) -> Option<usize> {
+    let (first, last) = (table[0].revision.0, table[table.len() - 1].revision.0);
+    let passed = change.revision.0.min(last).checked_sub(first)?;
+    let guess = passed.saturating_mul(table.len() as u64) / (last - first).saturating_add(1);
+    let guess = usize::try_from(guess).ok()?.min(table.len() - 1);
+    let (mut low, mut high, mut stride) = (guess, guess, 1);
+    while 0 < low && change < table[low].change() {
+        (low, high, stride) = (low.saturating_sub(stride), low, 4 * stride);
+    }
+    while high < table.len() - 1 && table[high].change() < change {
+        (low, high, stride) = (high, (high + stride).min(table.len() - 1), 4 * stride);
+    }
+    Some(low + table[low..=high].binary_search_by_key(&change, Entry::change).ok()?)
+}
+
 impl fmt::Debug for Segment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (file, records) = (&self.file, self.table.len());
@@ -194,5 +211,28 @@ impl fmt::Debug for Segment {
             .field("file", file)
             .field("records", &records)
             .finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn search_finds_exactly_the_changes_of_a_table_however_they_are_spread() {
+        let mut rng = fastrand::Rng::with_seed(1);
+        for len in 1..200 {
+            let mut revision = || Revision(rng.u64(..) >> rng.u32(..64));
+            let mut changes: Vec<Change> = (0..len).map(|_| Change::first_of(revision())).collect();
+            changes.extend((1..len / 2).map(|sub| Change { revision: Revision(7), sub }));
+            changes.sort_unstable();
+            changes.dedup();
+            let entry =
+                |it: &Change| Entry { revision: it.revision, word: it.sub, crc: 0, offset: 0, len };
+            let table: Vec<Entry> = changes.iter().step_by(2).map(entry).collect();
+            for (at, change) in changes.iter().enumerate() {
+                assert_eq!(search(&table, *change), (at % 2 == 0).then_some(at / 2), "{changes:?}");
+            }
+        }
     }
 }

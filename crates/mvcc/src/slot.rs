@@ -26,7 +26,7 @@ pub(crate) struct Latest {
     /// Distances from that row back to the last landmark of each level.
     landmarks: [u32; 2],
     writes: u16,
-    /// Whether the value was read since the last sweep.
+    /// Whether the value was read or updated since the last sweep.
     pub(crate) is_used: bool,
 }
 
@@ -63,6 +63,11 @@ impl Slot {
         lock(&self.0.header.header)
     }
 
+    /// Returns the number of clones.
+    pub(crate) fn holders(&self) -> usize {
+        ThinArc::strong_count(&self.0)
+    }
+
     /// Returns the memory of the slot without the value, in bytes.
     pub(crate) fn index_bytes(&self) -> usize {
         SLOT_BYTES + self.key().len()
@@ -79,6 +84,8 @@ impl Latest {
         let is_landmark = LANDMARK_EVERY.map(|every| self.writes.is_multiple_of(every));
         self.landmarks = [0, 1].map(|level| if is_landmark[level] { 0 } else { landmarks[level] });
         let before = std::mem::replace(&mut self.stored, stored);
+        // A watcher will want this value as the previous one of the next update.
+        self.is_used = !before.meta.is_tombstone();
         Earlier { before, back, skip: landmarks[usize::from(is_landmark[0])] }
     }
 }
@@ -89,6 +96,6 @@ impl Entry for Slot {
     }
 
     fn touch(&self) -> usize {
-        ThinArc::strong_count(&self.0)
+        self.holders()
     }
 }

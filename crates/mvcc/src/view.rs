@@ -8,7 +8,7 @@ use triomphe::Arc;
 
 pub use self::hash_kv::{CompactionHash, HashKv, Other};
 use crate::key_range::KeyRange;
-use crate::log::Log;
+use crate::log::{Log, Side};
 use crate::meta::{Meta, Stored};
 use crate::offers::Offers;
 use crate::retained::is_kept;
@@ -143,7 +143,7 @@ impl View {
     /// Returns the numbers of the latest version of a key, if the key exists.
     pub fn meta(&self, key: &[u8]) -> Option<Meta> {
         let slot = self.live.get(Probe::key(key))?;
-        Some(self.log.find(slot, self.log.end()).0.meta)
+        Some(self.log.meta(slot, self.log.end()))
     }
 
     /// Returns the version of a key at a revision, if the key existed then.
@@ -263,7 +263,7 @@ impl View {
 
     /// Iterates over the versions that some rows wrote.
     pub(crate) fn written(&self, rows: std::ops::Range<u64>) -> impl Iterator<Item = Version> {
-        self.log.rows(rows).map(|(_, row)| self.version(&row.slot, row.own.clone()))
+        self.log.rows(rows).map(|row| self.version(row.slot(), row.stored(Side::Own)))
     }
 
     /// Turns a version that is kept into the form for readers.

@@ -6,6 +6,7 @@
 //! gradually, and a watcher that started before it may read them until they are dropped.
 
 use crate::key_range::KeyRange;
+use crate::log::{Row, Side};
 use crate::meta::Kind;
 use crate::revision::{Change, Revision};
 use crate::version::{Resident, Version};
@@ -106,8 +107,8 @@ impl View {
         let mut bytes = 0;
         let mut revision = from;
         let start = self.log.position(Change::first_of(from));
-        for (seen, (at, row)) in self.log.rows(start..self.log.end()).enumerate() {
-            let meta = row.own.meta;
+        for (seen, row) in self.log.rows(start..self.log.end()).enumerate() {
+            let meta = row.own();
             assert!(revision <= meta.mod_revision(), "the log went back to {meta:?}");
             if revision < meta.mod_revision() {
                 let is_full = limits.events_max <= events.len()
@@ -119,12 +120,11 @@ impl View {
                 }
                 revision = meta.mod_revision();
             }
-            if filter.admits(meta.kind(), row.slot.key()) {
-                let version = self.version(&row.slot, row.own.clone());
-                drop(row);
-                let mut event = Event { version, previous: None, row: at };
+            if filter.admits(meta.kind(), row.slot().key()) {
+                let version = self.version(row.slot(), row.stored(Side::Own));
+                let mut event = Event { version, previous: None, row: row.number };
                 if filter.previous == Previous::Wanted {
-                    event.previous = self.before(&event);
+                    event.previous = self.before_row(row);
                 }
                 bytes +=
                     meta.encoded_len() + event.previous.as_ref().map_or(0, Version::encoded_len);
@@ -164,7 +164,7 @@ impl View {
     pub fn first_left(&self) -> Revision {
         let Some(compacted) = self.compacted else { return Revision::FIRST };
         let mut rows = self.log.rows(self.log.start()..self.log.end());
-        let first = rows.next().map(|(_, row)| row.own.meta.change());
+        let first = rows.next().map(|row| row.own().change());
         first.map_or(compacted, |first| {
             let is_whole = first == Change::first_of(first.revision);
             let first = if is_whole { first.revision } else { first.revision.next() };
@@ -175,19 +175,19 @@ impl View {
     /// Returns the version of the key before the transaction of an event of this view. `None` if
     /// the key did not exist, was created again by the transaction, or that revision is compacted.
     pub fn before(&self, event: &Event) -> Option<Version> {
-        let (slot, own) = {
-            let row = self.log.row(event.row);
-            (row.slot.clone(), row.own.meta)
-        };
+        self.before_row(self.log.row(event.row))
+    }
+
+    fn before_row<'v>(&'v self, mut row: Row<'v>) -> Option<Version> {
+        let own = row.own();
         if own.create_revision() == own.mod_revision() {
             return None;
         }
         self.admit(Revision(own.mod_revision().0 - 1)).ok()?;
-        let (mut before, mut row) = self.log.before(event.row);
-        while before.meta.mod_revision() == own.mod_revision() {
-            (before, row) = self.log.before(row);
+        while row.before().mod_revision() == own.mod_revision() {
+            row = self.log.row(row.earlier()[0]);
         }
-        (!before.meta.is_tombstone()).then(|| self.version(&slot, before))
+        (!row.before().is_tombstone()).then(|| self.version(row.slot(), row.stored(Side::Before)))
     }
 }
 

@@ -54,6 +54,9 @@ fn segment_that_is_cut_at_any_byte_loses_only_the_values_behind_the_cut() {
             let saved = save.run(&mut files).unwrap();
             store.end_save(Some(&saved));
             assert_eq!(store.ruined().count(), 0, "cut at {len}");
+            let puts = versions(&peer).into_iter().filter(|version| !version.is_tombstone());
+            let lost_puts = puts.map(|version| version.change()).filter(|put| lost.contains(put));
+            assert_eq!(store.lost(), Vec::from_iter(lost_puts), "cut at {len}");
 
             let again = load(&saved).unwrap();
             assert_eq!(again.now().hash_kv(None), peer.now().hash_kv(None), "cut at {len}");

@@ -114,7 +114,7 @@ fn offers_are_limited_and_never_replace_a_later_value() {
     }
     put(&mut store, "0", "later");
     assert!(store.get(b"1").unwrap().is_cold());
-    assert_eq!(adopt(&mut store), 8);
+    assert_eq!(adopt(&mut store), 9, "8 MiB, and the allocator's rounding");
     assert_eq!(store.get(b"0").unwrap().value(), Some(&b"later"[..]));
     assert_eq!(["1", "119"].map(|key| store.get(key.as_bytes()).unwrap().is_cold()), [false, true]);
 }

@@ -15,6 +15,9 @@ const SMALL_DIVISOR: u64 = 4;
 /// of a few versions would write it again.
 const MERGED_DIVISOR: u64 = 2;
 
+/// One save reads at most this many full segments, so that its new versions do not wait long.
+const READ_SEGMENTS_MAX: u64 = 3;
+
 /// A merge is worth a save of its own from this number of segments on. Each save adds a segment, so
 /// with two, a trickle of writes would cause one save after the other.
 const URGENT_MERGE_LEN_MIN: usize = 8;
@@ -25,6 +28,12 @@ struct Candidate {
     live: u64,
     dead: u64,
     health: Health,
+}
+
+impl Candidate {
+    fn bytes(&self) -> u64 {
+        self.live + self.dead
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,15 +89,22 @@ fn choose_among(all: &[Candidate], segment_bytes: u64) -> Range<usize> {
         all.get(at).is_some_and(fits)
     };
     let joins = |at: usize, bytes: u64| is_small(at) && all[at].live / MERGED_DIVISOR <= bytes;
-    let later_of_pair = || (1..all.len()).find(|at| is_small(*at) && joins(at - 1, all[*at].live));
+    // A large file with few live records is left to `most_urgent`. By then, more of them have died.
+    let is_short = |at: usize| is_small(at) && all[at].bytes() < segment_bytes / SMALL_DIVISOR;
+    let is_pair = |at: &usize| is_short(*at) && is_short(at - 1) && joins(at - 1, all[*at].live);
+    let later_of_pair = || (1..all.len()).find(is_pair);
     let Some(at) = most_urgent(all).or_else(later_of_pair) else { return 0..0 };
-    let (mut run, mut bytes) = (at..at + 1, all[at].live);
+    let (mut run, mut bytes, mut read) = (at..at + 1, all[at].live, all[at].bytes());
     loop {
         let mut neighbors = run.start.checked_sub(1).into_iter().chain([run.end]);
-        let fits = |at: &usize| joins(*at, bytes) && bytes + all[*at].live <= segment_bytes;
+        let fits = |at: &usize| {
+            joins(*at, bytes)
+                && bytes + all[*at].live <= segment_bytes
+                && read + all[*at].bytes() <= READ_SEGMENTS_MAX.saturating_mul(segment_bytes)
+        };
         let Some(next) = neighbors.find(fits) else { return run };
         run = run.start.min(next)..run.end.max(next + 1);
-        bytes += all[next].live;
+        (bytes, read) = (bytes + all[next].live, read + all[next].bytes());
     }
 }
 
@@ -125,6 +141,13 @@ mod tests {
         assert_eq!(chosen(&[(24, 0, Sound), (1, 0, Sound)]), 0..0);
         assert_eq!(chosen(&[(24, 0, Sound), (1, 0, Sound), (1, 0, Sound)]), 1..3);
         assert_eq!(chosen(&[(24, 0, Sound), (8, 0, Sound), (5, 0, Sound)]), 0..3);
+    }
+
+    #[test]
+    fn large_files_with_few_live_records_wait_until_enough_is_dead() {
+        let (full, sparse) = ([(100, 0, Sound); 4], [(5, 95, Sound); 8]);
+        assert_eq!(chosen(&[&sparse[..2], &full].concat()), 0..0);
+        assert_eq!(chosen(&[&sparse[..], &full].concat()), 0..3, "one save reads only three");
     }
 
     #[test]

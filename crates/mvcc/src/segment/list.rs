@@ -11,6 +11,8 @@ use crate::revision::{Change, Revision};
 pub(crate) struct Segments {
     /// In the order of their changes, without overlaps.
     list: Arc<[Arc<Segment>]>,
+    /// The first change of each, so that a search does not wait for the memory of many tables.
+    firsts: Arc<[Change]>,
     /// The last revision that the list is responsible for.
     upto: Revision,
     later: Arc<Later>,
@@ -30,15 +32,17 @@ impl Drop for Later {
     }
 }
 
-/// Returns the position of the only segment that can have a change, and its record there.
-fn search(list: &[Arc<Segment>], change: Change) -> Option<(usize, usize)> {
-    let at = list.partition_point(|segment| segment.first() <= change).checked_sub(1)?;
-    Some((at, list[at].find(change)?))
+/// Returns the segment of a list that has a change, and its record there.
+fn search(list: &[Arc<Segment>], change: Change) -> Option<(&Arc<Segment>, usize)> {
+    let segment =
+        &list[list.partition_point(|segment| segment.first() <= change).checked_sub(1)?];
+    Some((segment, segment.find(change)?))
 }
 
 impl Segments {
     pub(crate) fn new(list: Vec<Arc<Segment>>, upto: Revision) -> Segments {
-        Segments { list: list.into(), upto, later: Arc::default() }
+        let firsts = list.iter().map(|segment| segment.first()).collect();
+        Segments { list: list.into(), firsts, upto, later: Arc::default() }
     }
 
     pub(crate) fn list(&self) -> &[Arc<Segment>] {
@@ -55,7 +59,11 @@ impl Segments {
 
     /// Returns the position of a change in the list: segment and record.
     pub(crate) fn position(&self, change: Change) -> Option<(usize, usize)> {
-        if change.revision <= self.upto { search(&self.list, change) } else { None }
+        if self.upto < change.revision {
+            return None;
+        }
+        let at = self.firsts.partition_point(|first| *first <= change).checked_sub(1)?;
+        Some((at, self.list[at].find(change)?))
     }
 
     /// Returns the segment and the record of a change, if it was saved.
@@ -63,7 +71,7 @@ impl Segments {
         if let Some((at, record)) = self.position(change) {
             return Some((&self.list[at], record));
         }
-        self.added().find_map(|list| search(list, change).map(|(at, record)| (&list[at], record)))
+        self.added().find_map(|list| search(list, change))
     }
 
     fn added(&self) -> impl Iterator<Item = &Vec<Arc<Segment>>> {

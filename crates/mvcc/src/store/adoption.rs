@@ -61,15 +61,13 @@ impl Store {
         let (rows, log) = (&mut self.foreign.rows, &self.now.log);
         rows.start = rows.start.max(log.start());
         let at = rows.next()?;
-        let slot = log.row(at).slot.clone();
-        let mut latest = slot.lock();
+        let row = log.row(at);
+        let mut latest = row.slot().lock();
         // A value that is superseded leaves memory with the window of history.
         let is_latest = latest.row == at;
         let Some(body) = latest.stored.body.as_mut().filter(|_| is_latest) else { return Some(0) };
         *body = copy(body);
-        if let Some(own) = &mut log.row(at).own.body {
-            *own = body.clone();
-        }
+        row.bodies().exchange_own(body);
         Some(body.slice.len())
     }
 

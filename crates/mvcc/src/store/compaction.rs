@@ -18,7 +18,7 @@ use std::fmt;
 use std::num::NonZeroUsize;
 
 use super::Store;
-use crate::log::{ROW_BYTES, ROWS};
+use crate::log::{ROW_BYTES, ROWS, Side};
 use crate::meta::Meta;
 use crate::revision::Revision;
 use crate::segment::ENTRY_BYTES;
@@ -100,7 +100,7 @@ impl Store {
         for _ in 0..changes_max.get() {
             let first = self.now.log.start();
             let revision_of = |row| {
-                (row < self.now.log.end()).then(|| self.now.log.row(row).own.meta.mod_revision())
+                (row < self.now.log.end()).then(|| self.now.log.row(row).own().mod_revision())
             };
             // Changes at the target are kept for watches that start there.
             if revision_of(first).is_some_and(|revision| revision < target) {
@@ -122,17 +122,18 @@ impl Store {
     }
 
     fn release_next(&mut self) {
-        let mut row = self.now.log.row(self.released);
-        let (own, before, resident) = (row.own.meta, row.before.meta, row.before.resident_bytes());
-        self.memory.pass(self.released, row.own.resident_bytes());
+        let row = self.now.log.row(self.released);
+        let (own, before, mut bodies) = (row.own(), row.before(), row.bodies());
+        let resident = bodies.bytes(Side::Before, &before);
+        self.memory.pass(self.released, bodies.bytes(Side::Own, &own));
         if own.is_tombstone() {
-            self.memory.lingering_bytes += tombstone_bytes(&row.slot);
+            self.memory.lingering_bytes += tombstone_bytes(row.slot());
         }
         let dies = !before.is_tombstone() && before.mod_revision() < own.mod_revision();
         if dies && self.is_saved(own.mod_revision()) {
-            row.before.body = None;
+            bodies.take(Side::Before);
         }
-        drop(row);
+        drop(bodies);
         self.released += 1;
         if dies {
             self.bury(&before, resident);
@@ -141,14 +142,16 @@ impl Store {
 
     fn remove_first(&mut self) {
         let at = self.now.log.start();
-        let mut row = self.now.log.row(at);
-        let (own, before, resident) = (row.own.meta, row.before.meta, row.before.resident_bytes());
-        let deleted = own.is_tombstone().then(|| row.slot.clone());
+        let row = self.now.log.row(at);
+        let (own, before, mut bodies) = (row.own(), row.before(), row.bodies());
+        let resident = bodies.bytes(Side::Before, &before);
+        let deleted = own.is_tombstone().then(|| row.slot().clone());
         if self.is_saved(own.mod_revision()) {
             // An old view may keep the row for long. It finds these in the segments.
-            (row.own.body, row.before.body) = (None, None);
+            bodies.take(Side::Own);
+            bodies.take(Side::Before);
         }
-        drop(row);
+        drop(bodies);
         self.now.log.remove_first();
         if !before.is_tombstone() && before.mod_revision() == own.mod_revision() {
             self.bury(&before, resident);

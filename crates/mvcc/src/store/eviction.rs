@@ -5,7 +5,7 @@
 //! memory would cost more in page faults than the whole update.
 //!
 //! Above the budget, more bodies of rows go, down to a reserve for watchers. Then a sweep goes
-//! round the keys, and drops the latest values that were not read since it last came by.
+//! round the keys, and drops the latest values that were not used since it last came by.
 //!
 //! A value has up to three holders: its own row, and its slot or the row that superseded it. Its
 //! own row always lets go first. So each value is counted once, until its last holder drops it.
@@ -13,7 +13,7 @@
 use std::num::NonZeroUsize;
 
 use super::{Progress, Store};
-use crate::log::{ROW_BYTES, TOUCHED_MAX, touch_all};
+use crate::log::{ROW_BYTES, Side, touch_all};
 use crate::meta::Body;
 use crate::segment::ENTRY_BYTES;
 
@@ -29,6 +29,9 @@ const WINDOW_BYTES_MIN: usize = 128 << 20;
 const WINDOW_BYTES_MAX: usize = 256 << 20;
 /// It then shrinks by this fraction of what is written.
 const WINDOW_DECAY_DIVISOR: usize = 16;
+
+/// Number of evicted bodies whose reference counts are read together.
+const FREED_TOGETHER: usize = 32;
 
 /// What a store takes of memory and disk. It differs between members.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -169,15 +172,17 @@ impl Store {
     /// Drops the bodies of the next row. Returns false if they are not saved.
     fn evict_row(&mut self) -> bool {
         let at = self.memory.next_row;
-        let mut row = self.now.log.row(at);
-        if !self.is_saved(row.own.meta.mod_revision()) {
+        let row = self.now.log.row(at);
+        if !self.is_saved(row.own().mod_revision()) {
             return false;
         }
-        self.memory.pass(at, row.own.resident_bytes());
-        self.memory.on_freed(row.before.resident_bytes());
-        self.memory.evicted.extend(row.own.body.take().into_iter().chain(row.before.body.take()));
-        drop(row);
-        if 2 * TOUCHED_MAX <= self.memory.evicted.len() {
+        let mut bodies = row.bodies();
+        self.memory.pass(at, bodies.bytes(Side::Own, &row.own()));
+        self.memory.on_freed(bodies.bytes(Side::Before, &row.before()));
+        let taken = [Side::Own, Side::Before].map(|side| bodies.take(side));
+        drop(bodies);
+        self.memory.evicted.extend(taken.into_iter().flatten());
+        if FREED_TOGETHER <= self.memory.evicted.len() {
             self.memory.free_evicted();
         }
         true

@@ -20,9 +20,10 @@ use triomphe::Arc;
 use super::{ReadError, View};
 use crate::crc::RecordCrc;
 use crate::key_range::KeyRange;
-use crate::meta::{Kind, Stored};
+use crate::log::Side;
+use crate::meta::{Kind, Meta};
 use crate::revision::{Change, Revision};
-use crate::slot::Slot;
+use crate::version::Version;
 
 /// Number of compactions whose hashes are remembered, as in etcd.
 const REMEMBERED_MAX: usize = 10;
@@ -121,16 +122,15 @@ impl View {
     fn hash_at(&self, revision: Revision, other: &Other<'_>, reason: Reason) -> HashKv {
         let compacted = other.compacted;
         let first = compacted.map_or(self.log.start(), |compacted| self.end_of(compacted));
-        let newer = self.log.rows(first..self.end_of(revision)).map(|(_, row)| {
-            let (slot, own) = (row.slot.clone(), row.own.clone());
-            drop(row);
-            self.crc_of(&slot, own)
+        let newer = self.log.rows(first..self.end_of(revision)).map(|row| {
+            self.crc_of(row.own().change(), || self.version(row.slot(), row.stored(Side::Own)))
         });
+        let older = compacted.map(|compacted| self.older_at(revision, compacted, reason));
         let mut hash = crc32c::crc32c(b"key");
         // The record that a restore leaves for skipped revisions has no value.
         let of_skip = |skip: &Revision| RecordCrc::of(Change::first_of(*skip), Kind::Put, &[]);
         let mut skips = other.skips_at(revision).iter().peekable();
-        for (change, crc) in self.older_at(revision, compacted, reason).into_iter().chain(newer) {
+        for (change, crc) in older.into_iter().flatten().chain(newer) {
             while let Some(skip) = skips.next_if(|skip| **skip < change.revision) {
                 hash = of_skip(skip).after(hash);
             }
@@ -140,11 +140,11 @@ impl View {
         HashKv { hash, revision, compacted }
     }
 
-    fn crc_of(&self, slot: &Slot, stored: Stored) -> (Change, RecordCrc) {
-        let change = stored.meta.change();
+    /// Returns a change with its CRC. Calls `version` only if the change is not saved.
+    fn crc_of(&self, change: Change, version: impl FnOnce() -> Version) -> (Change, RecordCrc) {
         match self.segments.position(change) {
             Some((at, record)) => (change, self.segments.list()[at].table()[record].crc()),
-            None => (change, self.version(slot, stored).crc()),
+            None => (change, version().crc()),
         }
     }
 
@@ -153,22 +153,29 @@ impl View {
     fn older_at(
         &self,
         revision: Revision,
-        compacted: Option<Revision>,
+        compacted: Revision,
         reason: Reason,
-    ) -> Vec<(Change, RecordCrc)> {
-        let Some(compacted) = compacted else { return Vec::new() };
+    ) -> impl Iterator<Item = (Change, RecordCrc)> {
         let is_empty = self.all_at(KeyRange::all(), revision).next().is_none()
             && (reason == Reason::Request || !self.has_tombstone_at(revision));
-        let all = self.all_at(KeyRange::all(), if is_empty { compacted } else { revision });
-        let older = all.filter(|(_, stored)| stored.meta.mod_revision() <= compacted);
-        let mut older: Vec<_> = older.map(|(slot, stored)| self.crc_of(slot, stored)).collect();
+        let at = if is_empty { compacted } else { revision };
+        let (then, now) = (self.end_of(at), self.log.end());
+        // A put that was in force then still is, or a later row has superseded it. To go through
+        // these rows is much faster than to go back from each key.
+        let live = self.live.range(0..self.live.len()).map(|slot| (self.log.meta(slot, now), slot));
+        let superseded = self.log.rows(then..now).map(|row| (row.before(), row.slot()));
+        let is_older = |it: &Meta| !it.is_tombstone() && it.mod_revision() <= compacted.min(at);
+        let older = live.chain(superseded).filter(|(meta, _)| is_older(meta));
+        let mut older: Vec<_> = older.map(|(meta, slot)| (meta.change(), slot)).collect();
         older.sort_unstable_by_key(|(change, _)| *change);
-        older
+        older.into_iter().map(move |(change, slot)| {
+            self.crc_of(change, || self.version(slot, self.log.find(slot, then).0))
+        })
     }
 
     fn has_tombstone_at(&self, revision: Revision) -> bool {
         let rows = self.log.position(Change::first_of(revision))..self.end_of(revision);
-        self.log.rows(rows).any(|(_, row)| row.own.meta.is_tombstone())
+        self.log.rows(rows).any(|row| row.own().is_tombstone())
     }
 }
 
@@ -267,6 +274,38 @@ mod tests {
             assert_eq!(whole.now().hash_kv_of(revision, &other), Ok(asked));
             let refused = compacted.now().hash_kv_of(revision, &Other::default());
             assert_eq!(refused, Err(ReadError::Compacted(Revision(3))));
+        }
+    }
+
+    #[test]
+    fn older_versions_are_those_that_a_read_at_the_revision_finds() {
+        let mut rng = fastrand::Rng::with_seed(1);
+        let (mut store, mut views) = (store(), Vec::new());
+        for _ in 0..60 {
+            let mut transaction = store.write();
+            // One key always exists, so that the rule for an empty store does not apply.
+            transaction.put(b"z", b"", None);
+            for key in [(); 2].map(|()| [rng.u8(b'a'..b'k')]) {
+                match rng.u8(..3) {
+                    0 => _ = transaction.delete(KeyRange::Single(&key)),
+                    _ => _ = transaction.put(&key, &[rng.u8(..)], None),
+                }
+            }
+            let _committed = transaction.commit();
+            views.push(store.view());
+        }
+        for view in &views {
+            for revision in (6..=view.revision.0).map(Revision) {
+                let compacted = Revision(rng.u64(2..=view.revision.0));
+                let found = view.all_at(KeyRange::all(), revision);
+                let found = found.filter(|(_, it)| it.meta.mod_revision() <= compacted);
+                let found =
+                    found.map(|(slot, it)| (it.meta.change(), view.version(slot, it).crc()));
+                let mut found: Vec<_> = found.collect();
+                found.sort_by_key(|(change, _)| *change);
+                let older: Vec<_> = view.older_at(revision, compacted, Reason::Request).collect();
+                assert_eq!(older, found, "at {revision}, compacted at {compacted}");
+            }
         }
     }
 

@@ -43,6 +43,6 @@ impl StorageSettings {
             (Formats::Switching, 3) => Some(StorageFormat::Segments),
             (Formats::Segments | Formats::Switching, _) => None,
         };
-        Storage { format, memory_bytes, index_bytes_max: usize::MAX, segment_bytes, verify_ticks }
+        Storage { segment_bytes, verify_ticks, ..Storage::new(format, memory_bytes, 1) }
     }
 }
