@@ -29,7 +29,7 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::value_parser;
 
 use crate::command::exit_code;
-use crate::mutants::by_tests::{PERMISSIONS, PLANNER, READS, RESTARTS, Suite};
+use crate::mutants::by_tests::{PERMISSIONS, PLANNER, READS, RESTARTS, SALVAGE, Suite};
 use crate::mutants::format::{Hunter, Mutant};
 use crate::mutants::hunt::{Hunt, Outcome};
 use crate::mutants::patch::{Misfit, Planted};
@@ -48,7 +48,7 @@ const SEEDS_SOUND: u64 = 200;
 /// Distance between two starts. A search never reaches the next start.
 const START_STRIDE: u64 = 1_000_000;
 /// The planted bugs that tests must find, in the order of their options.
-const SUITES: [Suite; 4] = [PLANNER, PERMISSIONS, RESTARTS, READS];
+const SUITES: [Suite; 5] = [PLANNER, PERMISSIONS, RESTARTS, SALVAGE, READS];
 /// Options that make no sense if tests search for the bugs.
 const SIMULATOR_OPTIONS: [&str; 4] = ["check", "starts", "seeds_max", "build"];
 
@@ -80,6 +80,9 @@ pub(crate) struct Options {
     /// The same for the starts of the log
     #[arg(long, group = "suite", conflicts_with_all = SIMULATOR_OPTIONS)]
     restarts: bool,
+    /// The same for the salvage of a truncated segment
+    #[arg(long, group = "suite", conflicts_with_all = SIMULATOR_OPTIONS)]
+    salvage: bool,
     /// The same for reads that share one read index
     #[arg(long, group = "suite", conflicts_with_all = SIMULATOR_OPTIONS)]
     reads: bool,
@@ -95,7 +98,8 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
     if let Some(words) = options.run {
         return run_one(workspace, words);
     }
-    let flags = [options.planner, options.permissions, options.restarts, options.reads];
+    let flags =
+        [options.planner, options.permissions, options.restarts, options.salvage, options.reads];
     if let Some(at) = flags.iter().position(|is_chosen| *is_chosen) {
         return SUITES[at].run(workspace, &names);
     }

@@ -125,6 +125,9 @@ pub(super) const STEPS: &[Step] = &[
     background("restart-bugs", "the planted bugs of the log's starts", |job| {
         job.check(cargo("xtask mutants --restarts"))
     }),
+    background("salvage-bugs", "the planted bugs of the salvage of segments", |job| {
+        job.check(cargo("xtask mutants --salvage"))
+    }),
     background("read-bugs", "the planted bugs of shared reads", |job| {
         job.check(cargo("xtask mutants --reads"))
     })

@@ -65,6 +65,14 @@ pub(super) const RESTARTS: Suite = Suite {
     hunters: &["restarts::"],
 };
 
+/// A truncated segment that is written again without its lost values.
+pub(super) const SALVAGE: Suite = Suite {
+    directory: "crates/mvcc/mutants/",
+    package: "mvcc",
+    root: "tests/main.rs",
+    hunters: &["salvage::"],
+};
+
 /// Reads that share one read index.
 pub(super) const READS: Suite = Suite {
     directory: "crates/member/mutants/",
@@ -106,7 +114,9 @@ impl Suite {
     /// Creates the copy with all bugs, and builds the tests in it.
     fn build(&self, workspace: &Workspace, mutants: &[Mutant]) -> Result<Tests> {
         let Suite { package, root, .. } = self;
-        let source = workspace.target.join("mutants").join(package);
+        // All suites use one copy, because they share their artifacts. Cargo would otherwise check
+        // the files of the copy that built a crate last, and not build it with this suite's bugs.
+        let source = workspace.target.join("mutants").join("tests");
         let manifest = format!("crates/{package}/Cargo.toml");
         let text = std::fs::read_to_string(workspace.root.join(&manifest))
             .with_context(|| format!("cannot read {manifest}"))?;
