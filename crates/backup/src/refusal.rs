@@ -13,8 +13,8 @@ const TEXT_BYTES_MAX: usize = 200;
 const STATUS: [&str; 2] =
     ["Server returned non-2xx status code: ", "Server returned error response: "];
 
-/// Parts of answers that have a known remedy.
-const REMEDIES: [(&str, &str); 10] = [
+/// Parts of answers that have a known remedy. The first match wins.
+const REMEDIES: [(&str, &str); 11] = [
     ("UnknownIssuer", "name the store's CA with --backup-cacert"),
     ("407 Proxy", "put user and password into the URL of the proxy"),
     ("413 ", "let the store and its proxies take requests of 9 MB"),
@@ -23,6 +23,7 @@ const REMEDIES: [(&str, &str); 10] = [
     ("PermanentRedirect", "set --backup-region to the region of the bucket"),
     ("NoSuchBucket", "check the bucket in the URL, and --backup-endpoint"),
     ("ContainerNotFound", "check the account and the container in the URL"),
+    ("RequestTimeTooSkewed", "set the clock of this machine, or that of the store"),
     ("403 Forbidden", "check the credentials, and their rights for this path"),
     ("503 Service", "the store is overloaded or down; try again later"),
 ];
@@ -57,10 +58,13 @@ pub(crate) fn refusal(error: object_store::Error) -> StoreError {
         (false, true) => Cause::Missing,
         (false, false) => Cause::Other,
     };
-    let remedy = REMEDIES.iter().find(|(code, _)| text.contains(code));
-    StoreError {
-        cause,
-        text: remedy.map_or(text.clone(), |(_, remedy)| format!("{text} ({remedy})")),
+    StoreError { cause, text: with_remedy(text) }
+}
+
+fn with_remedy(text: String) -> String {
+    match REMEDIES.iter().find(|(code, _)| text.contains(code)) {
+        Some((_, remedy)) => format!("{text} ({remedy})"),
+        None => text,
     }
 }
 
@@ -98,6 +102,13 @@ fn shortened(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn wrong_clock_is_not_blamed_on_the_credentials() {
+        let advice = |code| with_remedy(format!("403 Forbidden: {code}"));
+        assert!(advice("RequestTimeTooSkewed").contains("set the clock"));
+        assert!(advice("AccessDenied").contains("check the credentials"));
+    }
 
     #[test]
     fn answers_are_summarised() {
