@@ -10,7 +10,7 @@ use store::FollowChange;
 use crate::error::Error;
 use crate::follower::Follower;
 use crate::link::Link;
-use crate::world::{Source, World};
+use crate::world::{Source, Space, World};
 
 /// How often leases are compared.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -18,8 +18,8 @@ const INTERVAL: Duration = Duration::from_secs(10);
 /// How often the source's compacted revision is asked for, in intervals.
 const COMPACTION_INTERVALS: u32 = 6;
 
-/// For how much longer than the source this cluster keeps history. Clients of Kubernetes may resume
-/// a watch from ten minutes ago.
+/// For how much longer than the source this cluster keeps history, if it has the space. Clients of
+/// Kubernetes may resume a watch from ten minutes ago.
 const HISTORY_KEPT: Duration = Duration::from_secs(15 * 60);
 
 impl<W: World> Follower<W> {
@@ -28,13 +28,22 @@ impl<W: World> Follower<W> {
         let mut compactions = VecDeque::new();
         loop {
             for _ in 0..COMPACTION_INTERVALS {
+                if self.is_space_short() {
+                    self.compact(link, &mut compactions, Duration::ZERO).await?;
+                }
                 self.take_leases(link).await?;
                 // The alarm of a canceled promotion may have been raised after that was canceled.
                 self.unfreeze(link, self.last_attempt()).await?;
                 self.world.sleep(INTERVAL).await;
             }
-            self.compact(link, &mut compactions).await?;
+            self.compact(link, &mut compactions, HISTORY_KEPT).await?;
         }
+    }
+
+    /// Returns whether more history than the source has could keep this cluster from a promotion.
+    fn is_space_short(&self) -> bool {
+        let Space { counted, quota, has_alarm } = self.world.space();
+        has_alarm || quota.is_some_and(|quota| quota / 2 <= counted)
     }
 
     /// Takes over leases that have no keys.
@@ -65,6 +74,7 @@ impl<W: World> Follower<W> {
         &self,
         link: &Link<W>,
         observed: &mut VecDeque<(Duration, u64)>,
+        ago: Duration,
     ) -> Result<(), Error> {
         // A view that is held during a call would keep all later writes in memory.
         let (ours, compacted) = {
@@ -78,7 +88,7 @@ impl<W: World> Follower<W> {
         }
         let mut due = None;
         while let Some((_, revision)) =
-            observed.pop_front_if(|(at, _)| *at + HISTORY_KEPT <= self.world.now())
+            observed.pop_front_if(|(at, _)| *at + ago <= self.world.now())
         {
             due = Some(revision);
         }

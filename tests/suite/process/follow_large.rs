@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use etcd_api::etcdserverpb as pb;
 use tests::programs::or_skip;
-use tests::wait::until;
+use tests::wait::{until, until_async};
 use tests::{Cluster, Options, Server};
 
 use super::disk::SmallDisk;
@@ -113,5 +113,29 @@ fn copy_is_made_again_when_the_source_has_compacted_what_it_lacks() {
         copy.start_all()?;
         client.put("txn", "later").await?;
         assert_same(&client, &copy.client(0)?).await
+    });
+}
+
+#[test]
+fn copy_that_is_short_of_space_keeps_no_more_history_than_the_source() {
+    run(async {
+        let source = source(0).await?;
+        let client = source.client(0)?;
+        let copy = Cluster::start(follower(&source, 1, &["--quota-backend-bytes=2000000"]))?;
+        await_state(&copy, "following")?;
+        let mut revision = 0;
+        for _ in 0..25 {
+            revision = client.put("key", &"v".repeat(VALUE_BYTES)).await?;
+        }
+        assert_same(&client, &copy.client(0)?).await?;
+        client.kv().compact(pb::CompactionRequest { revision, physical: true }).await?;
+        let mut kv = copy.client(0)?.kv();
+        let old =
+            pb::RangeRequest { key: "key".into(), revision: revision - 1, ..Default::default() };
+        until_async("a compaction of the copy", PATIENCE, async || {
+            kv.range(old.clone()).await.err().filter(|it| it.message().contains("compacted"))
+        })
+        .await
+        .map(drop)
     });
 }
