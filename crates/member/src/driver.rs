@@ -234,6 +234,9 @@ impl Driver {
             self.recorder.on_syncing(since.elapsed());
         }
         self.check_address();
+        if let Some(bytes) = metrics::Process::anonymous_bytes() {
+            self.replica.note_process_bytes(usize::try_from(bytes).unwrap_or(usize::MAX));
+        }
         self.replica.feed(Event::Tick);
         if let Some(marks) = self.replica.take_marks() {
             tokio::task::spawn_blocking(|| {

@@ -53,6 +53,12 @@ impl Process {
         resident_bytes(&fs::read_to_string("/proc/self/status").ok()?)
     }
 
+    /// Like [`Process::resident_bytes`], without the files that the kernel can drop.
+    #[must_use]
+    pub fn anonymous_bytes() -> Option<u64> {
+        bytes_of(&fs::read_to_string("/proc/self/status").ok()?, "RssAnon:")
+    }
+
     /// Parses `/proc/self/stat` (`proc_pid_stat(5)`). Its second field, in parentheses, may contain
     /// any characters.
     fn read_stat(&mut self, stat: &str, boot_seconds: f64) {
@@ -116,7 +122,11 @@ fn boot_seconds(stat: &str) -> f64 {
 /// Returns the resident memory from `proc_pid_status(5)`, which is in KiB. `stat` and `statm` give
 /// it in pages, whose size depends on the machine.
 fn resident_bytes(status: &str) -> Option<u64> {
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+    bytes_of(status, "VmRSS:")
+}
+
+fn bytes_of(status: &str, name: &str) -> Option<u64> {
+    let line = status.lines().find_map(|line| line.strip_prefix(name))?;
     let kibibytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
     Some(kibibytes * 1024)
 }

@@ -58,6 +58,9 @@ pub struct Storage {
     pub memory_bytes: usize,
     /// The size of the index at which this member raises the alarm about space, in bytes.
     pub index_bytes_max: usize,
+    /// The memory of the whole process above which values are evicted although the budget has room,
+    /// in bytes: see [`crate::Replica::note_process_bytes`].
+    pub process_bytes_max: usize,
     /// The size of the new versions that make a checkpoint due, and the least of a full segment.
     pub segment_bytes: u64,
     /// The number of ticks in which all segments are verified once.
@@ -86,13 +89,14 @@ impl StorageFormat {
 
 impl Storage {
     /// Returns the usual settings for a budget of memory and a length of ticks, with no limit for
-    /// the index.
+    /// the index and the process.
     #[must_use]
     pub fn new(format: Option<StorageFormat>, memory_bytes: usize, tick_millis: u32) -> Storage {
         Storage {
             format,
             memory_bytes,
             index_bytes_max: usize::MAX,
+            process_bytes_max: usize::MAX,
             // Only saved values can be evicted, so the others must be a small part of the budget.
             segment_bytes: (memory_bytes as u64 / 8).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX),
             verify_ticks: DAY_MILLIS / u64::from(tick_millis.max(1)),

@@ -431,3 +431,19 @@ fn alarm_is_raised_when_the_index_fills_the_budget_and_lowered_when_it_shrinks()
     }
     assert!(!cluster.published(1).alarms.is_empty(), "the index grows without a limit");
 }
+
+#[test]
+fn values_are_evicted_within_the_budget_while_the_process_has_too_much_memory() {
+    let mut settings = settings(None);
+    (settings.storage.memory_bytes, settings.storage.process_bytes_max) = (1 << 20, 2 << 20);
+    let mut cluster = filled(settings);
+    let mut resident_with = |process_bytes| {
+        cluster.note_process_bytes(1, process_bytes);
+        cluster.run(2);
+        cluster.status(1).footprint.value_bytes
+    };
+    let all = resident_with(2 << 20);
+    assert!(60 * 500 < all, "{all}");
+    assert!((all - 11_000..=all - 10_000).contains(&resident_with((2 << 20) + 10_000)));
+    assert!(resident_with(3 << 20) < all / 4);
+}

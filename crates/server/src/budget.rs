@@ -39,6 +39,8 @@ pub(crate) struct Budget {
     pub(crate) bytes: u64,
     /// The size of the index that raises the alarm about space, in bytes.
     pub(crate) index_bytes_max: u64,
+    /// The resident memory of the process above which values are evicted anyway, in bytes.
+    pub(crate) process_bytes_max: Option<u64>,
     /// Why it has this size.
     source: &'static str,
 }
@@ -71,14 +73,19 @@ impl Budget {
             }
             (None, None, _) => (BYTES_DEFAULT, "the default without a memory limit"),
         };
-        let room = limits.cgroup.or(limits.machine).map_or(u64::MAX, |limit| limit / INDEX_DIVISOR);
-        Budget { bytes, index_bytes_max: bytes.min(room).max(INDEX_BYTES_MIN), source }
+        let limit = limits.cgroup.or(limits.machine);
+        let room = limit.map_or(u64::MAX, |limit| limit / INDEX_DIVISOR);
+        let index_bytes_max = bytes.min(room).max(INDEX_BYTES_MIN);
+        // The rest is for requests that come faster than values can go.
+        let process_bytes_max =
+            limit.map(|limit| bytes.midpoint(limit).clamp(limit - limit / 4, limit - limit / 8));
+        Budget { bytes, index_bytes_max, process_bytes_max, source }
     }
 
     /// Logs the budget, and warns if it is tiny or the process cannot have that much.
     pub(crate) fn log(self) {
-        let Budget { bytes, index_bytes_max, source } = self;
-        info!(bytes, source, index_bytes_max, "chose the memory budget");
+        let Budget { bytes, index_bytes_max, process_bytes_max, source } = self;
+        info!(bytes, source, index_bytes_max, process_bytes_max, "chose the memory budget");
         if bytes < BYTES_SMALL {
             warn!(
                 bytes,
@@ -179,6 +186,15 @@ mod tests {
         });
         assert_eq!(limits.machine, Some(16 * GIB));
         limits.cgroup
+    }
+
+    #[test]
+    fn process_may_take_three_quarters_of_its_limit_or_more_with_a_larger_budget() {
+        let limits = Limits { cgroup: Some(800), machine: Some(GIB) };
+        let allowed = |given| Budget::choose(given, limits).process_bytes_max;
+        let given = [None, Some(1), Some(500), Some(GIB)];
+        assert_eq!(given.map(allowed), [600, 600, 650, 700].map(Some));
+        assert_eq!(Budget::choose(None, Limits::default()).process_bytes_max, None);
     }
 
     #[test]

@@ -11,7 +11,7 @@
 //! | --- | --- |
 //! | `run` | Starts a member, runs it, and shuts it down. Read it first. |
 //! | `start` | Opens the data directory, or founds or joins a cluster. |
-//! | `budget` | Chooses how much memory the store may use. |
+//! | `budget`, `allocator` | How much memory the store may use, and when freed memory goes. |
 //! | `bootstrap` | Computes the IDs of members and clusters, as etcd does. |
 //! | `admission` | The service through which the operator founds, extends and recovers a cluster. |
 //! | `recovery` | Makes a new cluster of a member whose cluster has lost its quorum. |
@@ -25,6 +25,7 @@
 //! `anyhow`'s.
 
 mod admission;
+mod allocator;
 mod bootstrap;
 mod budget;
 mod cleanup;
@@ -65,6 +66,7 @@ fn execute() -> Result<ExitCode> {
     if let Some(done) = cli::run(&arguments, &environment, out) {
         return done.map(ExitCode::from).map_err(ctl::failure::explained);
     }
+    allocator::configure();
     let (config, notices) = match settings::load(&arguments, &environment)? {
         Loaded::Help => {
             cli::print_help(&arguments, out)?;

@@ -18,7 +18,7 @@ use member::peer::{Host, Incarnations};
 use member::{Address, random};
 use raft::ReadConfirmation;
 use replica::{EXECUTED_KEYS_MAX, Options, Replica, Storage, StorageFormat};
-use settings::{ClusterStart, Config, Durability, Url};
+use settings::{CATCH_UP_ENTRIES_DEFAULT, ClusterStart, Config, Durability, StorageConfig, Url};
 use tls::TlsFactory;
 use tokio::sync::watch;
 use tracing::{info, warn};
@@ -145,10 +145,12 @@ async fn create_member(
 }
 
 fn options(config: &Config, dir: &Path, member_id: u64) -> Options {
+    let tick_millis = u32::try_from(config.timing.heartbeat.as_millis()).unwrap_or(u32::MAX);
     let mut core = raft::Config::new(raft::MemberId(member_id), random::random());
     core.election_ticks = config.timing.silent_ticks();
     core.heartbeat_ticks = 1;
-    core.catch_up_entries = config.storage.catch_up_entries;
+    let storage = storage(config, tick_millis);
+    core.catch_up_entries = catch_up_entries(&config.storage, &storage, core.catch_up_bytes);
     if config.timing.leader_lease_reads {
         let drift_ticks = config.timing.lease_drift_ticks();
         core.read_confirmation = ReadConfirmation::LeaderLease { drift_ticks };
@@ -156,7 +158,6 @@ fn options(config: &Config, dir: &Path, member_id: u64) -> Options {
     let command_bytes_max = config.limits.request_bytes + COMMAND_OVERHEAD_BYTES;
     // Room for several commands of the largest size.
     core.uncommitted_bytes_max = core.uncommitted_bytes_max.max(4 * command_bytes_max);
-    let tick_millis = u32::try_from(config.timing.heartbeat.as_millis()).unwrap_or(u32::MAX);
     let seconds_ticks = |seconds: u32| (seconds * 1000).div_ceil(tick_millis);
     Options {
         dir: dir.to_owned(),
@@ -165,12 +166,25 @@ fn options(config: &Config, dir: &Path, member_id: u64) -> Options {
         tick_millis,
         segment_bytes: segment_bytes(command_bytes_max),
         snapshot_log_bytes_min: config.storage.snapshot_log_bytes_min,
-        storage: storage(config, tick_millis),
+        storage,
         executed_keys_max: EXECUTED_KEYS_MAX,
         command_bytes_max,
         quota_bytes: Some(config.limits.quota_bytes).filter(|bytes| *bytes > 0),
         strict_reconfiguration: config.cluster.strict_reconfiguration,
         learners_max: config.cluster.learners_max,
+    }
+}
+
+/// Returns the number of entries that the log keeps before a checkpoint.
+///
+/// If the log fills its memory between two checkpoints anyway, it keeps all that fit by default. It
+/// then frees one entry for each new one. Memory that is freed at once would go back to the kernel,
+/// and cost page faults again.
+fn catch_up_entries(config: &StorageConfig, storage: &Storage, memory_bytes: usize) -> u64 {
+    let between = config.snapshot_log_bytes_min.min(storage.segment_bytes);
+    match config.catch_up_entries {
+        CATCH_UP_ENTRIES_DEFAULT if memory_bytes as u64 <= between => u64::MAX,
+        given => given,
     }
 }
 
@@ -180,8 +194,12 @@ fn storage(config: &Config, tick_millis: u32) -> Storage {
         settings::StorageFormat::Snapshots => StorageFormat::Snapshots,
     });
     let budget = Budget::of(config);
-    let index_bytes_max = usize::try_from(budget.index_bytes_max).unwrap_or(usize::MAX);
-    Storage { index_bytes_max, ..Storage::new(format, budget.in_memory(), tick_millis) }
+    let addressable = |bytes| usize::try_from(bytes).unwrap_or(usize::MAX);
+    Storage {
+        index_bytes_max: addressable(budget.index_bytes_max),
+        process_bytes_max: budget.process_bytes_max.map_or(usize::MAX, addressable),
+        ..Storage::new(format, budget.in_memory(), tick_millis)
+    }
 }
 
 /// Largest size of a preallocated log segment, in bytes. A larger command gets a segment of its
@@ -193,4 +211,27 @@ fn segment_bytes(command_bytes_max: usize) -> u64 {
     const MEBIBYTE: u64 = 1 << 20;
     let least = 2 * command_bytes_max as u64;
     wal::Options::SEGMENT_BYTES.max(least.next_multiple_of(MEBIBYTE)).min(SEGMENT_BYTES_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn log_stays_across_checkpoints_unless_that_takes_more_memory_or_a_flag_limits_it() {
+        let kept = |budget, catch_up_entries, snapshot_log_bytes_min| {
+            let config = StorageConfig {
+                format: None,
+                memory_bytes: None,
+                durability: Durability::Synced,
+                snapshot_log_bytes_min,
+                catch_up_entries,
+            };
+            super::catch_up_entries(&config, &Storage::new(None, budget, 100), 32 << 20)
+        };
+        assert_eq!(kept(256 << 20, 5000, 64 << 20), u64::MAX);
+        assert_eq!(kept(255 << 20, 5000, 64 << 20), 5000);
+        assert_eq!(kept(256 << 20, 5000, 1 << 20), 5000);
+        assert_eq!(kept(256 << 20, 6000, 64 << 20), 6000);
+    }
 }

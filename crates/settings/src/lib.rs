@@ -56,7 +56,9 @@ pub use follow::FollowConfig;
 pub use help::{ETCD_VERSION, print_help, print_version};
 pub use location::Location;
 pub use notice::{Notice, Weight};
-pub use storage::{Durability, QUOTA_BYTES_DEFAULT, StorageConfig, StorageFormat};
+pub use storage::{
+    CATCH_UP_ENTRIES_DEFAULT, Durability, QUOTA_BYTES_DEFAULT, StorageConfig, StorageFormat,
+};
 pub use threads::ClientThreads;
 pub use url::{Scheme, Url, UrlError, joined};
 

@@ -5,6 +5,9 @@ use crate::values::Settings;
 /// Quota for `--quota-backend-bytes 0`, in bytes.
 pub const QUOTA_BYTES_DEFAULT: u64 = 2 << 30;
 
+/// Default of `--snapshot-catchup-entries`.
+pub const CATCH_UP_ENTRIES_DEFAULT: u64 = 5000;
+
 /// Default of `--snapshot-count`.
 const SNAPSHOT_COUNT_DEFAULT: u64 = 10_000;
 

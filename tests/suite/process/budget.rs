@@ -98,3 +98,16 @@ fn memory_does_not_grow_when_other_threads_read_and_write_values() {
         Ok(())
     });
 }
+
+#[test]
+fn member_configures_its_allocator_and_keeps_its_name() {
+    run(async {
+        let mut cluster = Cluster::start(Options::new(Server::Holdfast, 1))?;
+        let process = cluster.process_mut(0)?.id();
+        let read = |file| std::fs::read_to_string(format!("/proc/{process}/{file}"));
+        let has_delay = read("environ")?.split('\0').any(|it| it == "MIMALLOC_PURGE_DELAY=500");
+        ensure!(has_delay, "the allocator has its default delay");
+        ensure!(read("comm")? == "holdfast\n", "the process is named {}", read("comm")?);
+        Ok(())
+    });
+}

@@ -32,6 +32,14 @@ const GROWTH_MAX: f64 = 50.0;
 /// The keys from `k/` on, in JSON.
 const ALL: &str = r#""key":"ay8=","range_end":"azA=""#;
 
+/// Returns options that make the allocator release freed memory quickly. By default it keeps it for
+/// half a second, so the RSS would depend on the speed of the machine.
+fn options() -> Options {
+    let mut options = Options::new(Server::Holdfast, 1).flags(&FLAGS);
+    options.variables.push(("MIMALLOC_PURGE_DELAY".to_owned(), "10".to_owned()));
+    options
+}
+
 fn key(number: usize) -> Bytes {
     format!("k/{number:04}").into()
 }
@@ -73,7 +81,7 @@ struct Member {
 impl Member {
     /// Starts a member that has some small keys before the large ones.
     async fn start() -> Result<Member> {
-        let mut cluster = Cluster::start(Options::new(Server::Holdfast, 1).flags(&FLAGS))?;
+        let mut cluster = Cluster::start(options())?;
         let mut kv = cluster.client(0)?.kv();
         let small = (0..1_300).map(|at| (format!("j{at}").into(), Bytes::new()));
         for (key, value) in small.chain((0..KEYS).map(|at| (key(at), value(at)))) {
@@ -317,7 +325,7 @@ fn lists_that_are_not_read_take_little_memory_and_give_way() {
 fn deletion_of_cold_keys_takes_memory_only_for_its_history() {
     const DELETED: usize = 128 * 1_500;
     run(async {
-        let mut cluster = Cluster::start(Options::new(Server::Holdfast, 1).flags(&FLAGS))?;
+        let mut cluster = Cluster::start(options())?;
         let mut kv = cluster.client(0)?.kv();
         for first in (0..DELETED).step_by(128) {
             let put =

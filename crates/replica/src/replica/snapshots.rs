@@ -1,6 +1,7 @@
 //! Decides when snapshots are written, and which files are kept.
 
 mod cleaning;
+mod rest;
 mod space;
 
 use std::collections::BTreeMap;
@@ -9,6 +10,7 @@ use mvcc::SegmentFiles;
 use raft::{Entry, Index, Input, SnapshotMeta};
 use store::Saved;
 
+use self::rest::Rest;
 use super::Replica;
 use crate::fault::Fault;
 use crate::job::{Finished, Job, RemovalJob};
@@ -51,6 +53,7 @@ pub(super) struct Snapshots {
     /// Whether the next snapshot is due to free space, to replace a damaged segment, or to shorten
     /// a transfer.
     is_cleaning_due: bool,
+    rest: Rest,
     /// The snapshot that the log names, if it was damaged when the member started. The next one
     /// replaces it.
     damaged: Option<Index>,
@@ -112,6 +115,7 @@ impl Snapshots {
             format,
             ended_save: None,
             is_cleaning_due: false,
+            rest: Rest::default(),
             damaged: None,
             trimmable: Index::ZERO,
             job: BackgroundJob::READY,
@@ -224,6 +228,7 @@ impl Replica {
         let job = SnapshotJob::new(disk, dir, head, self.state_machine.snapshot(), save);
         self.snapshots.job = BackgroundJob::UnderWay;
         self.snapshots.is_cleaning_due = false;
+        self.snapshots.rest.on_begun(self.now);
         self.snapshots.begun_bytes = std::mem::take(&mut self.snapshots.log_bytes);
         self.out.jobs.push(Job::Snapshot(Box::new(job)));
     }
@@ -358,6 +363,7 @@ impl Replica {
     /// Handles a written snapshot: the log names it next.
     fn on_written(&mut self, outcome: SnapshotOutcome) -> Result<(), Fault> {
         self.snapshots.job = BackgroundJob::READY;
+        self.snapshots.rest.on_ended(self.now);
         let SnapshotOutcome { meta, written, is_incremental } = outcome;
         self.snapshots.shortages[0] = None;
         self.snapshots.ended_save = Some(EndedSave(None));

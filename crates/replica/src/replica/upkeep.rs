@@ -34,6 +34,8 @@ const PLACE_TICKS: u64 = 50;
 pub(super) struct Upkeep {
     /// Whether more values have to be evicted or adopted than the last turn had time for.
     pub(super) is_unfinished: bool,
+    /// The memory for index and values that the process has room for, in bytes.
+    affordable_bytes: usize,
     /// The job that warms or verifies.
     reading: BackgroundJob,
     /// The number of segments that may still be warmed, from the newest of them on.
@@ -60,6 +62,7 @@ impl Upkeep {
         let verified = (spread(seed) >> 1, 0);
         Upkeep {
             is_unfinished: false,
+            affordable_bytes: usize::MAX,
             reading: BackgroundJob::READY,
             unwarmed: usize::MAX,
             warming: None,
@@ -119,7 +122,19 @@ impl Replica {
         let is_receiving = self.upkeep.received_at == self.now && self.now > 0;
         let second =
             if is_receiving { self.state_machine.store().footprint().index_bytes } else { 0 };
-        self.options.storage.memory_bytes.saturating_sub(second)
+        self.options.storage.memory_bytes.saturating_sub(second).min(self.upkeep.affordable_bytes)
+    }
+
+    /// Tells the replica how much memory the process has now. Call it before each tick.
+    ///
+    /// The budget counts what values need, not what the allocator holds: one value keeps a whole
+    /// block, whose free space only values of a similar size can use. So while the process has too
+    /// much, that many bytes of values go at each tick, until whole blocks are free.
+    pub fn note_process_bytes(&mut self, bytes: usize) {
+        let footprint = self.state_machine.store().footprint();
+        let others = bytes.saturating_sub(footprint.index_bytes + footprint.value_bytes);
+        self.upkeep.affordable_bytes =
+            self.options.storage.process_bytes_max.saturating_sub(others);
     }
 
     /// Adds the size of the index, which cannot be evicted, to a verdict about the quota.

@@ -26,7 +26,9 @@ pub(super) const MEMBER: &[Flag] = &[
         "snapshot-catchup-entries",
         Kind::Number(0, u64::MAX),
         "5000",
-        "Number of log entries to keep before the latest snapshot, for members that lag a little.",
+        "Number of log entries to keep before the latest snapshot, for members that lag a little. \
+         At most 32 MiB are kept. With 5000, all that fit are kept if checkpoints \
+         are at least 32 MiB apart.",
     ),
     flag(
         "heartbeat-interval",
