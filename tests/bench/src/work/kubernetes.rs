@@ -9,8 +9,8 @@ use crate::cluster::Cluster;
 use crate::metric;
 use crate::samples::{Spread, Values};
 
-/// Holdfast's budget. With 100,000 nodes, the index takes up to three quarters of it.
-pub(super) const BUDGET: &str = "--memory-budget-bytes=2000000000";
+/// Holdfast's budget. With 100,000 nodes, the index takes most of it before each compaction.
+pub(super) const BUDGET: &str = "--memory-budget-bytes=1500000000";
 /// Seconds between two compactions of kube-apiserver. Short runs compact more often.
 const COMPACTION_SECONDS: u64 = 300;
 /// For this many nodes, the load waits a second after it has written the objects.
