@@ -32,11 +32,17 @@ const GROWTH_MAX: f64 = 50.0;
 /// The keys from `k/` on, in JSON.
 const ALL: &str = r#""key":"ay8=","range_end":"azA=""#;
 
-/// Returns options that make the allocator release freed memory quickly. By default it keeps it for
-/// half a second, so the RSS would depend on the speed of the machine.
+/// What lists that are not read may add, in MB: their pool of 34 MB, and about 1.5 MB that the
+/// allocator keeps for each thread that has read their values. Without the pool, they add 250 MB.
+const STALLED_GROWTH_MAX: f64 = 120.0;
+
+/// Returns options with which the RSS follows the memory in use. By default, the allocator keeps
+/// freed memory for half a second, and takes huge pages of 2 MiB if the kernel has them.
 fn options() -> Options {
     let mut options = Options::new(Server::Holdfast, 1).flags(&FLAGS);
-    options.variables.push(("MIMALLOC_PURGE_DELAY".to_owned(), "10".to_owned()));
+    for (name, value) in [("MIMALLOC_PURGE_DELAY", "10"), ("MIMALLOC_ALLOW_THP", "0")] {
+        options.variables.push((name.to_owned(), value.to_owned()));
+    }
     options
 }
 
@@ -316,7 +322,8 @@ fn lists_that_are_not_read_take_little_memory_and_give_way() {
         check(kv.range(all()).await?.into_inner().kvs.iter())?;
         let growth =
             launcher::usage::memory(member.cluster.process_mut(0)?.id())?.peak - member.peak;
-        ensure!(growth < 2.0 * GROWTH_MAX, "the member has grown by {growth:.0} MB");
+        println!("lists that are not read: {growth:.0} MB");
+        ensure!(growth < STALLED_GROWTH_MAX, "the member has grown by {growth:.0} MB");
         Ok(())
     });
 }
