@@ -13,8 +13,11 @@ const TEXT_BYTES_MAX: usize = 200;
 const STATUS: [&str; 2] =
     ["Server returned non-2xx status code: ", "Server returned error response: "];
 
+/// How Azure explains a refusal that a wrong clock has caused.
+const OLD_DATE: &str = "Request date header too old";
+
 /// Parts of answers that have a known remedy. The first match wins.
-const REMEDIES: [(&str, &str); 11] = [
+const REMEDIES: [(&str, &str); 12] = [
     ("UnknownIssuer", "name the store's CA with --backup-cacert"),
     ("407 Proxy", "put user and password into the URL of the proxy"),
     ("413 ", "let the store and its proxies take requests of 9 MB"),
@@ -24,6 +27,7 @@ const REMEDIES: [(&str, &str); 11] = [
     ("NoSuchBucket", "check the bucket in the URL, and --backup-endpoint"),
     ("ContainerNotFound", "check the account and the container in the URL"),
     ("RequestTimeTooSkewed", "set the clock of this machine, or that of the store"),
+    (OLD_DATE, "set the clock of this machine"),
     ("403 Forbidden", "check the credentials, and their rights for this path"),
     ("503 Service", "the store is overloaded or down; try again later"),
 ];
@@ -81,7 +85,9 @@ fn summary(answer: &str) -> String {
         let json: serde_json::Value = serde_json::from_str(body).ok()?;
         Some(json.pointer("/error/message")?.as_str()?.to_owned())
     };
-    let said = match (element("Code"), element("Message")) {
+    // Azure's other details can contain the signature of the request.
+    let detail = element("AuthenticationErrorDetail").filter(|detail| detail.starts_with(OLD_DATE));
+    let said = match (element("Code"), detail.or_else(|| element("Message"))) {
         (Some(code), Some(message)) => format!("{code}: {message}"),
         (Some(text), None) | (None, Some(text)) => text.to_owned(),
         (None, None) => in_json().unwrap_or_else(|| body.lines().next().unwrap_or("").to_owned()),
@@ -108,6 +114,15 @@ mod tests {
         let advice = |code| with_remedy(format!("403 Forbidden: {code}"));
         assert!(advice("RequestTimeTooSkewed").contains("set the clock"));
         assert!(advice("AccessDenied").contains("check the credentials"));
+
+        let of_azure = |detail| {
+            with_remedy(summary(&format!(
+                "403 Forbidden: <Code>AuthenticationFailed</Code><Message>It failed.</Message>\
+                 <AuthenticationErrorDetail>{detail}</AuthenticationErrorDetail>"
+            )))
+        };
+        assert!(of_azure("Request date header too old: 'Fri'").contains("set the clock"));
+        assert!(!of_azure("The MAC signature 'c2ln' differs").contains("c2ln"));
     }
 
     #[test]
