@@ -9,13 +9,10 @@ use crate::key_range::KeyRange;
 use crate::meta::Meta;
 use crate::revision::Revision;
 use crate::segment::Unreadable;
-use crate::slot::Slot;
-use crate::tree::{Entry, Probe, Tree};
+use crate::slot::{PREFETCHED, Slot, prefetch};
+use crate::tree::{Probe, Tree};
 use crate::version::Version;
 use crate::view::{ReadError, View};
-
-/// Number of slots that are loaded into the processor's cache together.
-const PREFETCHED: usize = 32;
 
 /// A request to read a range of keys.
 #[derive(Clone, Copy, Debug)]
@@ -241,10 +238,7 @@ impl View {
         let mut versions = Vec::with_capacity(len);
         for slot in slots {
             if versions.len().is_multiple_of(PREFETCHED) {
-                // Each lock would wait for its memory in turn. Plain reads load it in parallel.
-                std::hint::black_box(
-                    ahead.by_ref().take(PREFETCHED).map(Slot::touch).sum::<usize>(),
-                );
+                prefetch(&mut ahead);
             }
             versions.push(self.version(slot, self.log.find(slot, end).0));
         }

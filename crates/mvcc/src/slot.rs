@@ -4,7 +4,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use triomphe::ThinArc;
 
-use crate::meta::Stored;
+use crate::log::touch_all;
+use crate::meta::{Body, Stored};
 use crate::tree::{Entry, Probe};
 
 /// Every so many versions of a key, a row is a landmark, of the first or of both levels. A search
@@ -13,6 +14,9 @@ const LANDMARK_EVERY: [u16; 2] = [64, 4096];
 
 /// Memory of a slot and its entry in a tree, without the key, in bytes.
 const SLOT_BYTES: usize = 136;
+
+/// Number of slots that are loaded into the processor's cache together.
+pub(crate) const PREFETCHED: usize = 32;
 
 /// A key and its latest version, in one allocation. Clones share it.
 #[derive(Clone)]
@@ -44,6 +48,18 @@ pub(crate) struct Earlier {
 /// Locks a mutex. Nothing in this crate leaves data half changed when it panics.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Loads the next [`PREFETCHED`] slots and their latest bodies into the processor's cache.
+///
+/// A body can only be read while its slot is locked, and each lock waits for all earlier reads. So
+/// all slots are locked first. One that is in use is skipped, so this cannot deadlock.
+pub(crate) fn prefetch<'s>(slots: &mut impl Iterator<Item = &'s Slot>) {
+    let slots = [(); PREFETCHED].map(|()| slots.next());
+    touch_all(slots.iter().flatten().map(|slot| slot.holders()));
+    let locked = slots.map(|slot| slot?.0.header.header.try_lock().ok());
+    let bodies = locked.iter().flatten().filter_map(|latest| latest.stored.body.as_ref());
+    touch_all(bodies.map(Body::strong_count));
 }
 
 impl Slot {
