@@ -15,7 +15,7 @@ use std::ops::Range;
 use std::sync::{Arc, OnceLock, Weak};
 
 use self::chunk::Chunk;
-pub(crate) use self::chunk::{ROW_BYTES, ROWS, Row, Side, touch_all};
+pub(crate) use self::chunk::{ROW_BYTES, ROWS, Row, Side};
 use crate::meta::{Meta, Stored};
 use crate::revision::Change;
 use crate::slot::Slot;

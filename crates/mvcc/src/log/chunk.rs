@@ -4,7 +4,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock};
 
 use crate::meta::{Body, Meta, Step, Stored};
 use crate::revision::Change;
-use crate::slot::{Earlier, Slot, lock};
+use crate::slot::{Earlier, Slot, lock, touch_all};
 
 /// Number of rows in a chunk. A chunk is freed as a whole, so up to this many versions stay in
 /// memory at each end of the log after a compaction.
@@ -61,12 +61,6 @@ pub(crate) struct Bodies<'l> {
 
 fn position(row: u64) -> usize {
     usize::try_from(row % ROWS).expect("a chunk is short")
-}
-
-/// Reads reference counts that are about to change. Changing them one by one would wait for the
-/// memory of each in turn. Reading all of them first loads them in parallel.
-pub(crate) fn touch_all(counts: impl Iterator<Item = usize>) {
-    std::hint::black_box(counts.fold(0, usize::wrapping_add));
 }
 
 impl Resident {

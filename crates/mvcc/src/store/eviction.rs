@@ -13,9 +13,10 @@
 use std::num::NonZeroUsize;
 
 use super::{Progress, Store};
-use crate::log::{ROW_BYTES, Side, touch_all};
+use crate::log::{ROW_BYTES, Side};
 use crate::meta::Body;
 use crate::segment::ENTRY_BYTES;
+use crate::slot::touch_all;
 
 /// The newest rows keep their values up to this fraction of the budget, and this number of bytes.
 const RESERVE_DIVISOR: usize = 8;
