@@ -22,14 +22,15 @@ impl Replica {
             return Ok(());
         }
         let store = self.state_machine.store();
-        self.snapshots.rest.on_tick(store.now().compacted(), &store.footprint());
+        let disk = store.footprint();
+        self.snapshots.rest.on_tick(store.now().compacted(), &disk);
         let snapshots = &self.snapshots;
         let is_named = |it: &u64| snapshots.named.values().any(|named| named.contains_key(it));
         self.repair.spoiled.retain(is_named);
-        let (store, segment_bytes) = (self.state_machine.store(), self.file_bytes());
+        let segment_bytes = self.file_bytes();
         let is_oldest_costly = snapshots.unmarked.is_empty() && self.is_oldest_costly();
         let has_applied = snapshots.newest() < self.applied.index;
-        let is_resting = has_applied && snapshots.rest.lasts(self.now, &store.footprint());
+        let is_resting = has_applied && snapshots.rest.lasts(self.now, &disk);
         // Halfway through a compaction, a segment would be written again that is about to die.
         let is_wasteful =
             !self.state_machine.is_compacting() && store.is_cleaning_due(segment_bytes);
