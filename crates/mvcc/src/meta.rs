@@ -58,7 +58,7 @@ pub(crate) struct Step {
     revisions: [Revision; 2],
     words: [u32; 2],
     lens: [u32; 2],
-    /// Of the later version that is a put. Those of the other one follow from them.
+    /// This and `version` belong to the last put of the two. The other's are derived from them.
     create_revision: Revision,
     version: u64,
     /// `None` if neither has a lease.

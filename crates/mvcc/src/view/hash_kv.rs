@@ -160,8 +160,8 @@ impl View {
             && (reason == Reason::Request || !self.has_tombstone_at(revision));
         let at = if is_empty { compacted } else { revision };
         let (then, now) = (self.end_of(at), self.log.end());
-        // A put that was in force then still is, or a later row has superseded it. To go through
-        // these rows is much faster than to go back from each key.
+        // A put that was current then is still current, or a later row has superseded it. Scanning
+        // these rows is much faster than searching the history of each key.
         let live = self.live.range(0..self.live.len()).map(|slot| (self.log.meta(slot, now), slot));
         let superseded = self.log.rows(then..now).map(|row| (row.before(), row.slot()));
         let is_older = |it: &Meta| !it.is_tombstone() && it.mod_revision() <= compacted.min(at);
