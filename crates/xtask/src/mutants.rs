@@ -168,7 +168,7 @@ fn summarize<'a>(searched: impl Iterator<Item = &'a str>, missed: &[&str]) -> Re
         found += usize::from(is_found);
         record::add(
             name,
-            if is_found { Verdict::Passed(Duration::ZERO) } else { Verdict::Failed },
+            if is_found { Verdict::Passed(Duration::ZERO) } else { Verdict::Failed(None) },
         )?;
     }
     println!("{found} passed, {} failed", missed.len());

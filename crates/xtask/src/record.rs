@@ -24,8 +24,8 @@ const SKIP_NOTHING: &str = "TESTS_SKIP_NOTHING";
 pub enum Verdict {
     /// It passed after this time, which is zero if it is not known.
     Passed(Duration),
-    /// It failed.
-    Failed,
+    /// It failed. Has the test's message, if that is known.
+    Failed(Option<String>),
     /// It should have run, but this machine lacks something. Has the reason.
     Skipped(String),
     /// It is not part of this run on any machine. Has the reason.
@@ -62,7 +62,7 @@ impl Entry {
     fn line(&self) -> String {
         let (verdict, detail) = match &self.verdict {
             Verdict::Passed(took) => ("passed", took.as_secs_f64().to_string()),
-            Verdict::Failed => ("failed", String::new()),
+            Verdict::Failed(message) => ("failed", message.clone().unwrap_or_default()),
             Verdict::Skipped(reason) => ("skipped", reason.clone()),
             Verdict::LeftOut(reason) => ("left out", reason.clone()),
         };
@@ -76,7 +76,8 @@ impl Entry {
             ["passed", name, seconds] => {
                 (name, Verdict::Passed(Duration::try_from_secs_f64(seconds.parse()?)?))
             }
-            ["failed", name, _] => (name, Verdict::Failed),
+            ["failed", name, ""] => (name, Verdict::Failed(None)),
+            ["failed", name, message] => (name, Verdict::Failed(Some(message.to_owned()))),
             ["skipped", name, reason] => (name, Verdict::Skipped(reason.to_owned())),
             ["left out", name, reason] => (name, Verdict::LeftOut(reason.to_owned())),
             _ => bail!("`{line}` is not the result of a test"),
@@ -93,7 +94,8 @@ mod tests {
     fn entries_are_read_as_they_were_written() {
         for verdict in [
             Verdict::Passed(Duration::from_millis(1500)),
-            Verdict::Failed,
+            Verdict::Failed(None),
+            Verdict::Failed(Some("wrong value".to_owned())),
             Verdict::Skipped("needs root".to_owned()),
             Verdict::LeftOut("takes long".to_owned()),
         ] {

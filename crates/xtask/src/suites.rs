@@ -300,7 +300,7 @@ fn report(name: &str, verdict: Verdict) -> Result<()> {
     match &verdict {
         Verdict::Skipped(reason) => println!("skipped: {name}: {reason}"),
         Verdict::LeftOut(reason) => println!("left out: {name}: {reason}"),
-        Verdict::Passed(_) | Verdict::Failed => {}
+        Verdict::Passed(_) | Verdict::Failed(_) => {}
     }
     record::add(name, verdict)
 }

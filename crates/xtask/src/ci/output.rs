@@ -48,7 +48,7 @@ impl Format {
 fn verdict(word: &str, took: Duration) -> Option<Verdict> {
     match word {
         "ok" => Some(Verdict::Passed(took)),
-        "failed" | "FAILED" => Some(Verdict::Failed),
+        "failed" | "FAILED" => Some(Verdict::Failed(None)),
         "ignored" => Some(Verdict::Skipped("it is marked `ignore`".to_owned())),
         _ => None,
     }
@@ -83,7 +83,7 @@ mod tests {
     fn results_of_cargo_test_are_read() {
         let parse = |line| Format::Libtest.parse(line);
         assert_eq!(parse("test a::b ... ok"), Some(Entry::new("a::b", PASSED)));
-        assert_eq!(parse("test a::b ... FAILED"), Some(Entry::new("a::b", Verdict::Failed)));
+        assert_eq!(parse("test a::b ... FAILED"), Some(Entry::new("a::b", Verdict::Failed(None))));
         let ignored = parse("test a::b ... ignored, too slow").unwrap();
         assert!(matches!(ignored.verdict, Verdict::Skipped(_)));
         assert_eq!(parse("test result: ok. 1 passed; 0 failed"), None);

@@ -83,7 +83,7 @@ impl Report {
     }
 
     pub(super) fn has_failed(&self) -> bool {
-        self.entries.iter().any(|entry| entry.verdict == Verdict::Failed)
+        self.entries.iter().any(|entry| matches!(entry.verdict, Verdict::Failed(_)))
     }
 }
 
@@ -122,7 +122,7 @@ impl<'a> Gate<'a> {
             let end = log.as_deref().map(end_of).unwrap_or_default();
             println!("{end}ci: {name} FAILED: {error:#}");
             if !report.has_failed() {
-                report.entries.push(Entry::new(step.what, Verdict::Failed));
+                report.entries.push(Entry::new(step.what, Verdict::Failed(None)));
             }
         } else {
             println!("ci: {name} ended after {:.0} s", began.elapsed().as_secs_f64());
@@ -274,14 +274,17 @@ mod tests {
     #[test]
     fn run_without_a_test_fails() {
         let none = verdicts("none", |job| job.test(shell("echo running 0 tests"), Format::Libtest));
-        assert_eq!(none, [Verdict::Failed]);
+        assert_eq!(none, [Verdict::Failed(None)]);
     }
 
     #[test]
     fn runner_that_fails_after_its_tests_passed_fails_the_step() {
         let work =
             |job: &mut Job<'_>| job.test(shell("echo test a ... ok; exit 1"), Format::Libtest);
-        assert_eq!(verdicts("crash", work), [Verdict::Passed(Duration::ZERO), Verdict::Failed]);
+        assert_eq!(
+            verdicts("crash", work),
+            [Verdict::Passed(Duration::ZERO), Verdict::Failed(None)]
+        );
     }
 
     #[test]
@@ -289,6 +292,6 @@ mod tests {
         const SKIP: &str = r#"printf 'skipped\ta\tneeds root\n' >>"$TESTS_RECORD"; exit 77"#;
         let skipped = verdicts("reason", |job| job.check(shell(SKIP)));
         assert_eq!(skipped, [Verdict::Skipped("needs root".to_owned())]);
-        assert_eq!(verdicts("silent", |job| job.check(shell("exit 77"))), [Verdict::Failed]);
+        assert_eq!(verdicts("silent", |job| job.check(shell("exit 77"))), [Verdict::Failed(None)]);
     }
 }

@@ -43,7 +43,8 @@ impl Lists {
                 let name = format!("{}: {}", report.step, entry.name);
                 match &entry.verdict {
                     Verdict::Passed(took) => lists.passed.push((*took, name)),
-                    Verdict::Failed => lists.failed.push(name),
+                    Verdict::Failed(None) => lists.failed.push(name),
+                    Verdict::Failed(Some(text)) => lists.failed.push(format!("{name}\n    {text}")),
                     Verdict::Skipped(reason) => lists.skipped.push(format!("{name}: {reason}")),
                     Verdict::LeftOut(reason) => lists.left_out.push(format!("{name}: {reason}")),
                 }
@@ -143,7 +144,8 @@ mod tests {
 
     #[test]
     fn failed_test_fails_the_run_and_can_be_repeated() {
-        let summary = summary(vec![Verdict::Failed]);
+        let summary = summary(vec![Verdict::Failed(Some("wrong value".to_owned()))]);
+        assert!(summary.to_string().contains("  tests: a\n    wrong value\n"), "{summary}");
         let end = "cargo xtask ci --sample 7 --only tests\n0 passed, 1 failed, 0 skipped\n";
         assert!(summary.to_string().ends_with(end), "{summary}");
         assert!(!summary.passes(false));

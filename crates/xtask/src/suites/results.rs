@@ -19,6 +19,12 @@ const UNWRITTEN: [&str; 3] = ["TestDowngradeWith", "TestMoveLeaderWith", "TestSn
 /// Part of the message of a test that does not run, because an earlier one has left a goroutine.
 const LEAKED_BEFORE: &str = "Found leaked goroutined BEFORE test";
 
+/// Beginning of the messages about the processes of a test.
+const PROCESS_LOG: &str = "logger.go:";
+
+/// Maximum length of the message of a failed test in the summary, in characters.
+const FAILURE_LEN_MAX: usize = 1500;
+
 /// Collects results line by line.
 #[derive(Default)]
 pub(super) struct Results {
@@ -57,7 +63,8 @@ impl Results {
             let Verdict::Skipped(reason) = &entry.verdict else { return false };
             reason.contains(LEAKED_BEFORE)
         };
-        let failed = self.entries.iter().filter(|entry| matches!(entry.verdict, Verdict::Failed));
+        let failed =
+            self.entries.iter().filter(|entry| matches!(entry.verdict, Verdict::Failed(_)));
         let staying = Vec::from_iter(self.entries.first().into_iter().chain(failed).map(top));
         let mut names = Vec::from_iter(self.entries.iter().filter(is_unrun).map(top));
         names.retain(|name| !staying.contains(name));
@@ -74,10 +81,18 @@ impl Results {
             "SKIP" => self.skip(name),
             _ if name.contains('/') => return None,
             "PASS" => Verdict::Passed(Duration::try_from_secs_f64(seconds.parse().ok()?).ok()?),
-            "FAIL" => Verdict::Failed,
+            "FAIL" => Verdict::Failed(Some(self.failure())),
             _ => return None,
         };
         Some(Entry::new(name, verdict))
+    }
+
+    /// Returns the end of the current test's own messages, in one line.
+    fn failure(&self) -> String {
+        let messages = self.output.iter().filter(|line| line.starts_with(' '));
+        let messages = messages.filter(|line| !line.trim_start().starts_with(PROCESS_LOG));
+        let text = Vec::from_iter(messages.flat_map(|line| line.split_whitespace())).join(" ");
+        text.chars().skip(text.chars().count().saturating_sub(FAILURE_LEN_MAX)).collect()
     }
 
     /// Judges the skip of the test `name` by the messages that it printed.
@@ -121,6 +136,7 @@ mod tests {
     --- SKIP: TestGet/stream (0.00s)
     --- PASS: TestGet/plain (1.50s)
 === RUN   TestPut
+    logger.go:146: stopping server...
     kv_test.go:3: wrong value
 --- FAIL: TestPut (0.10s)
 === RUN   TestSnapshotWithNoAuth
@@ -130,7 +146,7 @@ FAIL";
     #[test]
     fn tests_after_a_leak_are_taken_out_to_run_again() {
         let leaked = |name| Entry::new(name, Verdict::Skipped(LEAKED_BEFORE.to_owned()));
-        let (passed, failed) = (Verdict::Passed(Duration::ZERO), Verdict::Failed);
+        let (passed, failed) = (Verdict::Passed(Duration::ZERO), Verdict::Failed(None));
         let mut entries = vec![leaked("A"), Entry::new("B", failed), leaked("B/1"), leaked("C")];
         entries.extend([Entry::new("D", passed), leaked("D/1"), leaked("D/2")]);
         let mut results = Results { entries, ..Results::default() };
@@ -142,13 +158,13 @@ FAIL";
     fn only_known_skips_are_left_out() {
         let mut results = Results::default();
         let failures: Vec<String> = OUTPUT.lines().flat_map(|line| results.read(line)).collect();
-        assert_eq!(failures, OUTPUT.lines().collect::<Vec<_>>()[10..13]);
+        assert_eq!(failures, OUTPUT.lines().collect::<Vec<_>>()[10..14]);
         let gap = "kv_test.go:2: RangeStream is not supported by this cluster";
         let expected = [
             ("TestGet", Verdict::Passed(Duration::from_millis(1500))),
             ("TestGet/sorted", Verdict::LeftOut(INAPPLICABLE[3].1.to_owned())),
             ("TestGet/stream", Verdict::Skipped(gap.to_owned())),
-            ("TestPut", Verdict::Failed),
+            ("TestPut", Verdict::Failed(Some("kv_test.go:3: wrong value".to_owned()))),
             ("TestSnapshotWithNoAuth", Verdict::LeftOut("etcd has not written it yet".to_owned())),
         ];
         assert_eq!(results.entries, expected.map(|(name, verdict)| Entry::new(name, verdict)));
