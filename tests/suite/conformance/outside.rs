@@ -102,12 +102,24 @@ fn normalised(cluster: &Cluster, text: &str) -> Vec<String> {
         let line = NUMBERS.iter().fold(line, |line, before| without_number(&line, before));
         line.split_inclusive(|c: char| " ,|:\"}/]".contains(c)).map(replaced).collect::<String>()
     })
-    // Short IDs are padded to the width of long ones.
-    .map(|line| match line.strip_prefix(" ID") {
-        Some(rest) => format!("ID{rest}"),
-        None => line.replace("  ID", " ID"),
-    })
+    .map(without_padding)
     .collect()
+}
+
+/// Removes the spaces with which short IDs are padded to the width of long ones.
+fn without_padding(mut line: String) -> String {
+    while line.contains("  ID") {
+        line = line.replace("  ID", " ID");
+    }
+    if line.starts_with(" ID") { line.split_off(1) } else { line }
+}
+
+#[test]
+fn padding_of_ids_is_removed_whatever_its_width() {
+    for id in [u64::MAX, u64::MAX >> 4, u64::MAX >> 8, u64::MAX >> 16] {
+        let line = format!("{id:16x}, added to cluster {id:16x}").replace(&format!("{id:x}"), "ID");
+        assert_eq!(without_padding(line), "ID, added to cluster ID");
+    }
 }
 
 /// Replaces every number that follows `before`.
