@@ -116,6 +116,7 @@ mod slot;
 mod snapshot;
 mod spill;
 mod store;
+mod touch;
 mod tree;
 mod usage;
 mod version;

@@ -10,6 +10,7 @@ use crate::meta::Meta;
 use crate::revision::Revision;
 use crate::segment::Unreadable;
 use crate::slot::{PREFETCHED, Slot, prefetch};
+use crate::touch::touch_all;
 use crate::tree::{Probe, Tree};
 use crate::version::Version;
 use crate::view::{ReadError, View};
@@ -197,6 +198,21 @@ impl View {
     pub fn range(&self, request: &RangeRequest<'_>) -> Result<RangeResult, ReadError> {
         let is_now = request.revision.is_none_or(|revision| revision == self.revision);
         self.range_with(is_now.then_some(&self.live), request)
+    }
+
+    /// Returns the numbers of the current versions in a range, in the order of keys, from the one at
+    /// position `first` on. It touches no value, and skips in O(log n).
+    pub fn metas(&self, keys: KeyRange<'_>, first: usize) -> impl Iterator<Item = Meta> {
+        let ranks = keys.ranks(&self.live);
+        let ranks = ranks.start.saturating_add(first).min(ranks.end)..ranks.end;
+        let [mut ahead, slots] = [(); 2].map(|()| self.live.range(ranks.clone()));
+        let end = self.end_of(self.revision);
+        slots.enumerate().map(move |(at, slot)| {
+            if at.is_multiple_of(PREFETCHED) {
+                touch_all(ahead.by_ref().take(PREFETCHED).map(Slot::holders));
+            }
+            self.log.meta(slot, end)
+        })
     }
 
     /// Reads a range. `live` has the keys that existed at the requested revision, if that is known.

@@ -5,6 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use triomphe::ThinArc;
 
 use crate::meta::{Body, Stored};
+use crate::touch::touch_all;
 use crate::tree::{Entry, Probe};
 
 /// Every so many versions of a key, a row is a landmark, of the first or of both levels. A search
@@ -47,12 +48,6 @@ pub(crate) struct Earlier {
 /// Locks a mutex. Nothing in this crate leaves data half changed when it panics.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Reads reference counts that are about to change. Changing them one by one would wait for the
-/// memory of each in turn. Reading all of them first loads them in parallel.
-pub(crate) fn touch_all(counts: impl Iterator<Item = usize>) {
-    std::hint::black_box(counts.fold(0, usize::wrapping_add));
 }
 
 /// Loads the next [`PREFETCHED`] slots and their latest bodies into the processor's cache.

@@ -268,6 +268,10 @@ impl Run {
     fn compare_range(&mut self, view: &View, model: &Model) {
         let request = self.request(model);
         assert_eq!(rows_of(view.range(&request)), model.range(&request), "{request:?}");
+        let all = view.range(&RangeRequest::of(request.keys)).unwrap().versions;
+        let first = request.limit.map_or(0, usize::from);
+        let metas = all.iter().skip(first).map(mvcc::Version::meta);
+        assert!(view.metas(request.keys, first).eq(metas), "{request:?}");
         let request = self.request(&self.model.clone());
         let rows = self.model.range(&request);
         assert_eq!(rows_of(self.recent.range(self.store.now(), &request)), rows, "{request:?}");

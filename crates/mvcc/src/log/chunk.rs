@@ -4,7 +4,8 @@ use std::sync::{Mutex, MutexGuard, OnceLock};
 
 use crate::meta::{Body, Meta, Step, Stored};
 use crate::revision::Change;
-use crate::slot::{Earlier, Slot, lock, touch_all};
+use crate::slot::{Earlier, Slot, lock};
+use crate::touch::touch_all;
 
 /// Number of rows in a chunk. A chunk is freed as a whole, so up to this many versions stay in
 /// memory at each end of the log after a compaction.

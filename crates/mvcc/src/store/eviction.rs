@@ -16,7 +16,7 @@ use super::{Progress, Store};
 use crate::log::{ROW_BYTES, Side};
 use crate::meta::Body;
 use crate::segment::ENTRY_BYTES;
-use crate::slot::touch_all;
+use crate::touch::touch_all;
 
 /// The newest rows keep their values up to this fraction of the budget, and this number of bytes.
 const RESERVE_DIVISOR: usize = 8;

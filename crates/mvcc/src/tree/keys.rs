@@ -12,6 +12,7 @@
 use std::cmp::Ordering;
 
 use super::{CAPACITY, Entry, Probe};
+use crate::touch::touch_all;
 
 const COMMON_MAX: usize = 62;
 
@@ -28,8 +29,6 @@ pub(super) struct Keys<T> {
 
 impl<T: Entry> Clone for Keys<T> {
     fn clone(&self) -> Keys<T> {
-        // Incrementing reference counts one by one would wait for the memory of each in turn.
-        // Reading all of them first loads them in parallel.
         self.touch();
         Keys {
             len: self.len,
@@ -208,11 +207,7 @@ impl<T: Entry> Keys<T> {
     }
 
     fn touch(&self) {
-        let mut read = 0_usize;
-        for item in self.iter() {
-            read = read.wrapping_add(item.touch());
-        }
-        std::hint::black_box(read);
+        touch_all(self.iter().map(T::touch));
     }
 
     /// Asserts the invariants of a node's entries.

@@ -5,6 +5,7 @@ use triomphe::Arc;
 use super::keys::{Keys, shared_len};
 use super::{CAPACITY, Entry, LEN_MIN, Probe};
 use crate::revision::Change;
+use crate::touch::touch_all;
 
 /// A node, shared by all trees that contain it.
 pub(super) enum Node<E> {
@@ -54,9 +55,7 @@ impl<E> Clone for Node<E> {
 
 impl<E> Clone for Inner<E> {
     fn clone(&self) -> Inner<E> {
-        // See `Keys::clone`.
-        let held = self.children.iter().flatten().map(Node::holders);
-        std::hint::black_box(held.fold(0, usize::wrapping_add));
+        touch_all(self.children.iter().flatten().map(Node::holders));
         Inner { bounds: self.bounds.clone(), children: self.children.clone(), counts: self.counts }
     }
 }

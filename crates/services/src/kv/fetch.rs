@@ -3,11 +3,11 @@
 use std::vec;
 
 use member::Reuse;
-use mvcc::{Version, View};
+use mvcc::{KeyRange, Version, View};
 use store::{Order, Range};
 
 use crate::answer::Source;
-use crate::convert::{KeyForm, Listed};
+use crate::convert::{KeyForm, Listed, fields_len, wire};
 
 /// Number of versions in a batch.
 const BATCH_LEN: usize = 256;
@@ -29,6 +29,18 @@ impl Fetch {
     pub(super) fn new(view: View, range: Range, len: usize) -> Fetch {
         let rest = Range { revision: 0, count_only: false, ..range };
         Fetch { view, rest, left: len, fetched: Vec::new().into_iter() }
+    }
+
+    /// Returns the total length of the fields with the versions, in bytes. `count` is the number of
+    /// all keys in the range. No version may have been fetched yet.
+    pub(super) fn fields_len(&self, form: KeyForm, count: usize) -> usize {
+        if form != KeyForm::Whole {
+            return fields_len(form, self.clone());
+        }
+        let keys = KeyRange::of_request(&self.rest.key, &self.rest.range_end);
+        let first = if self.rest.order == Order::Descending { count - self.left } else { 0 };
+        let metas = self.view.metas(keys, first).take(self.left);
+        metas.map(|meta| wire::field_len(meta.encoded_len())).sum()
     }
 
     /// Returns the versions as the source of a response.
@@ -70,5 +82,28 @@ impl Iterator for Fetch {
             self.fetched = self.read(len).into_iter();
         }
         self.fetched.next()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn length_is_that_of_the_versions_that_are_fetched() {
+        let mut store = mvcc::Store::new();
+        let mut transaction = store.write();
+        for key in b'a'..=b'z' {
+            transaction.put(&[key], &vec![0; usize::from(key - b'a') * 20], None);
+        }
+        transaction.commit();
+        for order in [Order::None, Order::Ascending, Order::Descending] {
+            let range = Range { key: "c".into(), range_end: "m".into(), order, ..Range::default() };
+            for len in [0, 3, 10] {
+                let fetch = Fetch::new(store.now().clone(), range.clone(), len);
+                let expected = fields_len(KeyForm::Whole, fetch.clone());
+                assert_eq!(fetch.fields_len(KeyForm::Whole, 10), expected, "{order:?} {len}");
+            }
+        }
     }
 }

@@ -21,7 +21,7 @@ use crate::answer::{
 };
 use crate::authentication::Sender;
 use crate::call::Metadata;
-use crate::convert::{self, Header, KeyForm, Loaded, RangeAnswer, fields_len};
+use crate::convert::{self, Header, KeyForm, Loaded, RangeAnswer};
 
 /// The stream of responses of `RangeStream`.
 pub(super) type PageStream = UntilLeaderLost<Parts>;
@@ -185,6 +185,6 @@ fn prepare(
     let more = !range.count_only && versions_len < count;
     let answer = RangeAnswer { more, ..answer_of(header, &range, counted) };
     let (form, fetch) = (answer.form, Fetch::new(view, range, versions_len));
-    let (len, pieces) = answer.with_other_versions(versions_len, fields_len(form, fetch.clone()));
+    let (len, pieces) = answer.with_other_versions(versions_len, fetch.fields_len(form, count));
     Ok((Long { len, pieces, source: fetch.into_source(form) }, more))
 }
