@@ -200,8 +200,8 @@ impl View {
         self.range_with(is_now.then_some(&self.live), request)
     }
 
-    /// Returns the numbers of the current versions in a range, in the order of keys, from the one at
-    /// position `first` on. It touches no value, and skips in O(log n).
+    /// Returns the numbers of the current versions in a range, in the order of keys, from the one
+    /// at position `first` on. It touches no value, and skips in O(log n).
     pub fn metas(&self, keys: KeyRange<'_>, first: usize) -> impl Iterator<Item = Meta> {
         let ranks = keys.ranks(&self.live);
         let ranks = ranks.start.saturating_add(first).min(ranks.end)..ranks.end;
