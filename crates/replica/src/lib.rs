@@ -69,7 +69,7 @@
 //! - A lease is renewed only by a leader that has executed everything that was committed when a
 //!   quorum confirmed it, after the request or with a leader's lease. A lease never runs out early:
 //!   it expires by a log entry, each new leader starts its time from zero, and an expiring lease is
-//!   not renewed.
+//!   not renewed. It is reported as gone only when that entry is applied.
 //! - The log names a snapshot only once it is durable. A snapshot is deleted only once the durable
 //!   log names a newer one.
 //! - A snapshot names only durable segments. A segment is deleted only when no snapshot that is

@@ -100,7 +100,7 @@ pub enum LeaseRequestKind {
 pub struct LeaseTtl {
     /// The ID of the lease.
     pub id: i64,
-    /// The granted time in seconds; `None` if the lease does not exist or is expiring.
+    /// The granted time in seconds; `None` if the lease does not exist.
     pub granted: Option<i64>,
     /// The remaining time in seconds, rounded down.
     pub remaining: i64,

@@ -84,6 +84,11 @@ impl LeaseClock {
         Some(i64::try_from(millis / 1000).unwrap_or(i64::MAX))
     }
 
+    /// Returns whether the entry that expires a lease is proposed, and not applied yet.
+    pub(crate) fn is_expiring(&self, id: i64) -> bool {
+        self.expiring.contains_key(&id)
+    }
+
     /// Expires no lease for this many ticks. Needed after a time in which clients could not renew
     /// theirs.
     pub(crate) fn hold(&mut self, now: u64, ticks: u32) {

@@ -5,8 +5,9 @@ use store::{AlarmAction, AlarmKind, Command, RequestId, SpaceVerdict};
 
 use super::Replica;
 use super::change::RemoteChange;
+use super::leases::Postponed;
 use crate::lease::LeaseClock;
-use crate::message::{ForwardRefusal, LeaseRequestKind, PeerMessage};
+use crate::message::{ForwardRefusal, LeaseRequestKind};
 
 /// The state that only a leader has. It ends with the term.
 #[derive(Debug)]
@@ -17,6 +18,7 @@ pub(super) struct Lead {
     pub(super) clock: LeaseClock,
     /// Lease requests from other members that were not passed to the core yet.
     pub(super) requests: Vec<PeerRequest>,
+    pub(super) postponed: Postponed,
     /// Membership changes that other members have requested, and that must wait.
     pub(super) changes: Vec<RemoteChange>,
     /// The index of the command that raises or lowers an alarm; `None` before the first one.
@@ -64,9 +66,8 @@ impl Replica {
             for change in lead.changes {
                 self.refuse(change.from, lead.term, change.id.sequence, ForwardRefusal::NotLeader);
             }
-            for request in lead.requests {
-                self.send(request.from, PeerMessage::LeaseRefused { nonce: request.nonce });
-            }
+            self.return_lease_requests(Vec::new(), lead.requests);
+            self.return_lease_requests(lead.postponed.requests, lead.postponed.remote);
         }
         if leads && self.lead.is_none() {
             let tick_millis = self.options.tick_millis;
@@ -74,6 +75,7 @@ impl Replica {
                 term,
                 clock: LeaseClock::begin(self.now, tick_millis, self.state_machine.leases()),
                 requests: Vec::new(),
+                postponed: Postponed::default(),
                 changes: Vec::new(),
                 alarm: None,
                 is_space_short: false,

@@ -1,5 +1,7 @@
 //! Requests about leases, and their answers.
 
+use std::mem;
+
 use raft::{MemberId, Term};
 
 use super::Replica;
@@ -12,6 +14,13 @@ use crate::output::Reply;
 
 /// The maximum number of leases in one message.
 const LEASES_MAX: usize = 10_000;
+
+/// Confirmed requests that wait until the expiry of their leases is applied.
+#[derive(Debug, Default)]
+pub(super) struct Postponed {
+    pub(super) requests: Vec<ClientRequest>,
+    pub(super) remote: Vec<PeerRequest>,
+}
 
 impl Replica {
     /// Handles a client's request.
@@ -33,10 +42,6 @@ impl Replica {
             Some(lead) => lead.requests.push(PeerRequest { from, nonce, ids, kind }),
             None => self.send(from, PeerMessage::LeaseRefused { nonce }),
         }
-    }
-
-    pub(super) fn refuse_lease_request(&mut self, request: &PeerRequest) {
-        self.send(request.from, PeerMessage::LeaseRefused { nonce: request.nonce });
     }
 
     /// Sends all queued requests to another member, which leads.
@@ -70,38 +75,72 @@ impl Replica {
         self.follow_role();
         if self.lead.as_ref().is_none_or(|lead| lead.term != term) {
             // This member does not lead in that term any more: its clock for leases is gone.
-            for request in requests {
-                self.lease_requests.push(request);
-            }
-            for request in remote {
-                self.refuse_lease_request(&request);
-            }
-            return;
+            return self.return_lease_requests(requests, remote);
         }
-        for ClientRequest { ticket, id, kind } in requests {
-            let ttl = self.ttl_of(id, kind);
-            self.answer_lease(ticket, kind, ttl);
+        let mut postponed = Postponed::default();
+        for request in requests {
+            match self.ttl_of(request.id, request.kind) {
+                Some(ttl) => self.answer_lease(request.ticket, request.kind, ttl),
+                None => postponed.requests.push(request),
+            }
         }
-        for PeerRequest { from, nonce, ids, kind } in remote {
-            let leases = ids.into_iter().map(|id| self.ttl_of(id, kind)).collect();
-            let applied = self.applied.index;
-            self.send(from, PeerMessage::LeaseResponse { nonce, leases, applied });
+        for request in remote {
+            // The member asks again about the leases that an answer leaves out.
+            let leases: Vec<_> =
+                request.ids.iter().filter_map(|id| self.ttl_of(*id, request.kind)).collect();
+            if leases.is_empty() {
+                postponed.remote.push(request);
+                continue;
+            }
+            let (nonce, applied) = (request.nonce, self.applied.index);
+            self.send(request.from, PeerMessage::LeaseResponse { nonce, leases, applied });
+        }
+        if let Some(lead) = &mut self.lead {
+            lead.postponed.requests.append(&mut postponed.requests);
+            lead.postponed.remote.append(&mut postponed.remote);
         }
     }
 
-    /// Renews a lease if requested, and returns its remaining time.
-    fn ttl_of(&mut self, id: i64, kind: LeaseRequestKind) -> LeaseTtl {
+    /// Answers the requests about expiring leases that have ended by now.
+    pub(super) fn answer_postponed_lease_requests(&mut self) {
+        let Some(lead) = &mut self.lead else { return };
+        let (term, Postponed { requests, remote }) = (lead.term, mem::take(&mut lead.postponed));
+        if !requests.is_empty() || !remote.is_empty() {
+            self.answer_lease_requests(term, requests, remote);
+        }
+    }
+
+    /// Leaves requests to the next leader.
+    pub(super) fn return_lease_requests(
+        &mut self,
+        requests: Vec<ClientRequest>,
+        remote: Vec<PeerRequest>,
+    ) {
+        for request in requests {
+            self.lease_requests.push(request);
+        }
+        for PeerRequest { from, nonce, .. } in remote {
+            self.send(from, PeerMessage::LeaseRefused { nonce });
+        }
+    }
+
+    /// Renews a lease if requested, and returns its remaining time. Returns `None` while the lease
+    /// is expiring: its keys still exist, and the next leader may let it live on.
+    fn ttl_of(&mut self, id: i64, kind: LeaseRequestKind) -> Option<LeaseTtl> {
         let gone = LeaseTtl { id, granted: None, remaining: 0 };
         let (Some(lead), Some(lease)) = (&mut self.lead, self.state_machine.lease(id)) else {
-            return gone;
+            return Some(gone);
         };
         if kind == LeaseRequestKind::Renew {
             lead.clock.renew(self.now, lease);
         }
-        match lead.clock.seconds_left(self.now, id) {
+        if lead.clock.is_expiring(id) {
+            return None;
+        }
+        Some(match lead.clock.seconds_left(self.now, id) {
             Some(left) => LeaseTtl { id, granted: Some(lease.ttl), remaining: left.min(lease.ttl) },
             None => gone,
-        }
+        })
     }
 
     /// Passes on the leader's answers for which this member has applied enough entries.

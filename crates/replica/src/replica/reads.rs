@@ -89,12 +89,7 @@ impl Replica {
     /// they can ask the next leader.
     fn ask_again(&mut self, batch: Batch) {
         self.reads.queued.extend(batch.readers);
-        for request in batch.requests {
-            self.lease_requests.push(request);
-        }
-        for request in batch.remote {
-            self.refuse_lease_request(&request);
-        }
+        self.return_lease_requests(batch.requests, batch.remote);
     }
 
     /// Handles the results of reads.
@@ -116,6 +111,7 @@ impl Replica {
 
     /// Answers the requests for which this member has applied enough entries.
     pub(super) fn answer_ready(&mut self) {
+        self.answer_postponed_lease_requests();
         let applied = self.applied.index;
         let ready: Vec<_> = self.reads.ready.extract_if(.., |(at, _)| *at <= applied).collect();
         for (_, batch) in ready {

@@ -10,7 +10,7 @@ use store::{Applied, MemberAttributes, MembershipContext, Rejection, Response};
 
 use super::{CLUSTER_ID, Cluster, attributes, index_of};
 use crate::checker::{Verdict, Violation, violation};
-use crate::replica::clients::{Ending, Question, key_of};
+use crate::replica::clients::{Ending, Question, key_of, lease_key};
 use crate::replica::event::SimEvent;
 use crate::replica::member::Standing;
 use crate::replica::oracle::history::operation_of;
@@ -255,6 +255,10 @@ impl Cluster {
         let Some(granted) = ttl.granted else {
             self.probes.hit(Probe::LeaseGone);
             self.leases.gone(ttl.id, self.now)?;
+            let view = &self.members[at].process().published.view;
+            if view.get(lease_key(ttl.id).as_bytes()).is_some() {
+                return violation("leases", format!("lease {} is gone, but not its key", ttl.id));
+            }
             self.clients.lose_lease(operation);
             return self.end(operation, Ending::Refused);
         };
