@@ -280,6 +280,7 @@ async fn stop(
 ) -> Result<Exit> {
     info!("shutting down");
     systemd::notify(systemd::State::Stopping);
+    member::finish_repairs(handle).await;
     let leads = || handle.published().role == raft::RoleKind::Leader;
     let has_led = leads();
     if has_led {

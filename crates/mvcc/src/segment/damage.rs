@@ -41,8 +41,12 @@ impl Segment {
     /// Records as damage if the file was deleted, replaced or resized. What is still open can be
     /// read, so a save writes the segment again from that.
     pub fn check_place(&self) {
-        if let Some(finding) = self.file.displacement() {
-            self.on_ruined(finding);
+        let Some(finding) = self.file.displacement() else { return };
+        let was_ruined = self.is_ruined();
+        self.on_ruined(finding);
+        // Otherwise each save would fail at the next record that a truncation has taken.
+        if !was_ruined && self.read_index().is_none() {
+            self.verify();
         }
     }
 
@@ -53,7 +57,7 @@ impl Segment {
     }
 
     /// Returns whether it is certain that a start could not open the file.
-    pub(crate) fn is_ruined(&self) -> bool {
+    pub fn is_ruined(&self) -> bool {
         lock(&self.damage).is_ruined
     }
 
@@ -108,7 +112,7 @@ impl Segment {
         let found = match self.file.read_at(offset, &mut bytes) {
             Ok(()) if entry.fits(&bytes) => return Ok(bytes.into()),
             Ok(()) => "other bytes".to_owned(),
-            Err(error) => error.to_string(),
+            Err(error) => format!("an error: {error}"),
         };
         let expected = format!("a record of revision {}", entry.revision);
         let mut damage = lock(&self.damage);
