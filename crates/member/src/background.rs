@@ -48,7 +48,7 @@ pub fn start(config: &Config, handle: &Handle) {
 /// Logs when the member cannot write its files, repeatedly while that lasts, and when it can again.
 async fn report_shortages(handle: Handle) {
     let mut clock = clock(SHORTAGE_INTERVAL);
-    let mut reported: Option<(Resource, Instant)> = None;
+    let mut reported: Option<((Resource, bool), Instant)> = None;
     loop {
         clock.tick().await;
         let status = handle.status();
@@ -58,14 +58,13 @@ async fn report_shortages(handle: Handle) {
             }
             continue;
         };
-        let is_reported = |(lack, at): (Resource, Instant)| {
-            lack == shortage.of && at.elapsed() < SHORTAGE_REPORT_INTERVAL
-        };
-        if reported.is_some_and(is_reported) {
+        let (error, writes_blocked) = (&*shortage.error, status.disk_full);
+        let state = (shortage.of, writes_blocked);
+        if reported.is_some_and(|(was, at)| was == state && at.elapsed() < SHORTAGE_REPORT_INTERVAL)
+        {
             continue;
         }
-        reported = Some((shortage.of, Instant::now()));
-        let (error, writes_blocked) = (&*shortage.error, status.disk_full);
+        reported = Some((state, Instant::now()));
         match shortage.of {
             Resource::Space => warn!(error, writes_blocked, "disk is full"),
             Resource::Other => warn!(error, writes_blocked, "cannot write a file for now"),

@@ -135,7 +135,7 @@ impl Driver {
     pub async fn run(mut self) -> Exit {
         let exit = self.run_turns().await;
         match &exit {
-            Exit::Fault(fault) => error!(%fault, "stopping: fatal error"),
+            Exit::Fault(fault) => error!(fault = fault.with_causes(), "stopping: fatal error"),
             // The second half is etcd's text, which people search for.
             Exit::Removed => warn!(
                 "stopping: the member has been permanently removed from the cluster; data-dir used \
@@ -156,7 +156,7 @@ impl Driver {
         match self.replica.close() {
             Ok(()) => exit,
             Err(fault) => {
-                error!(%fault, "cannot close the log");
+                error!(fault = fault.with_causes(), "cannot close the log");
                 Exit::Fault(fault)
             }
         }

@@ -67,7 +67,8 @@ pub(crate) async fn report_alarm(handle: Handle) {
                 quota_bytes,
                 index_bytes = handle.status().footprint.index_bytes,
                 largest = largest(&rows),
-                "alarm NOSPACE refuses writes: delete keys or compact; see `holdfast usage`"
+                "alarm NOSPACE refuses writes, because the quota, a disk or the memory for the \
+                 index is full: enlarge it, or delete keys and compact; see `holdfast usage`"
             );
         } else if was_raised && !is_raised {
             info!("alarm NOSPACE has ended");

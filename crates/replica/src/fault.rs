@@ -173,6 +173,12 @@ impl Fault {
         self.disk().is_some_and(DiskError::is_temporary)
     }
 
+    /// Returns the message with those of its causes, which name the file and the system's error.
+    #[must_use]
+    pub fn with_causes(&self) -> String {
+        chain_of(self)
+    }
+
     /// Returns the disk error that caused the fault, if there is one.
     pub(crate) fn disk(&self) -> Option<&DiskError> {
         match self {
@@ -203,4 +209,18 @@ pub(crate) fn chain_of(error: &dyn std::error::Error) -> String {
         source = error.source();
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use disk::{Disk, RealDisk};
+
+    use super::*;
+
+    #[test]
+    fn causes_of_a_fault_name_the_file() {
+        let error = RealDisk::new().list("no-such-directory".as_ref()).unwrap_err();
+        let text = Fault::Wal(WalError::Disk(error)).with_causes();
+        assert!(text.contains("no-such-directory"), "{text}");
+    }
 }

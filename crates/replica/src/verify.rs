@@ -13,7 +13,7 @@ use crate::fault::Fault;
 use crate::journal::{WAL, has_log};
 use crate::replica::Identity;
 use crate::segment_files::SegmentDir;
-use crate::snapshot_file::{Head, list, load, name_of, named_by, read_head};
+use crate::snapshot_file::{Head, Loaded, list, load, name_of, named_by, read_head};
 
 /// The contents of a member's directory.
 #[derive(Debug)]
@@ -63,16 +63,21 @@ pub fn verify(shared: Arc<dyn Disk>, dir: &Path) -> Result<VerifyReport, Fault> 
     // The log comes first: its lock proves that no process writes here.
     let wal = wal::verify(disk, &dir.join(WAL))?;
     let (segments, mut sound) = (SegmentDir::open(shared, dir)?, BTreeSet::new());
-    let check = |index: &Index| (name_of(*index), check(disk, dir, &segments, *index, &mut sound));
+    // A member starts from these, even if values in their segments are damaged.
+    let mut loadable = Vec::new();
+    let check = |index: &Index| {
+        let loaded = load(disk, dir, &segments, *index);
+        let loaded = loaded.inspect(|loaded| loadable.push(loaded.head.meta.id));
+        (name_of(*index), loaded.and_then(|loaded| check(&loaded, &segments, &mut sound)))
+    };
     let snapshots: Vec<_> = indexes.iter().map(check).collect();
-    let sound = snapshots.iter().filter_map(|(_, found)| Some(found.as_ref().ok()?.at));
     let gap = match &wal.verdict {
         Ok(log) => {
             let heads =
                 indexes.iter().filter_map(|it| read_head(disk, &dir.join(name_of(*it))).ok());
             let foreign =
                 wal.mark.as_ref().and_then(|mark| foreign_log(&Vec::from_iter(heads), mark));
-            foreign.or_else(|| gap(sound, log.base, log.last))
+            foreign.or_else(|| gap(loadable.into_iter(), log.base, log.last))
         }
         Err(_) => None,
     };
@@ -88,13 +93,10 @@ pub fn verify(shared: Arc<dyn Disk>, dir: &Path) -> Result<VerifyReport, Fault> 
 
 /// Checks a snapshot and its segments, except those that are known to be `sound`.
 fn check(
-    disk: &dyn Disk,
-    dir: &Path,
+    loaded: &Loaded,
     segments: &SegmentDir,
-    index: Index,
     sound: &mut BTreeSet<u64>,
 ) -> Result<VerifiedSnapshot, Fault> {
-    let loaded = load(disk, dir, segments, index)?;
     let view = loaded.state_machine.view();
     for segment in loaded.state_machine.segments() {
         if !sound.contains(&segment.checksum())
@@ -125,7 +127,7 @@ fn foreign_log(heads: &[Head], mark: &SnapshotMeta) -> Option<String> {
 }
 
 /// Returns a message if the log, which holds the entries after `base` up to `last`, continues none
-/// of the undamaged snapshots.
+/// of the snapshots that can be loaded.
 fn gap(mut sound: impl Iterator<Item = EntryId>, base: EntryId, last: EntryId) -> Option<String> {
     let continues = |at: EntryId| base.index <= at.index && at.index <= last.index;
     (!sound.any(continues)).then(|| {

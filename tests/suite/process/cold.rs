@@ -1,10 +1,10 @@
 //! A store that is many times as large as its budget of memory, so that values are read from the
 //! disk.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
+use std::{fs, io};
 
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
@@ -251,6 +251,10 @@ fn damaged_value_makes_only_the_reads_that_need_it_unavailable() {
         write(&cluster, 1).await?;
         cluster.stop(0)?;
         damage(&cluster.data(0), &value(1, 202))?;
+        let verified =
+            Command::new(programs::holdfast()?).arg("verify").arg(cluster.data(0)).output()?;
+        let text = String::from_utf8_lossy(&verified.stdout);
+        ensure!(!verified.status.success() && text.contains("try to start the member"), "{text}");
         cluster.start_all()?;
         let client = cluster.client(0)?;
         let mut kv = client.kv();
@@ -285,4 +289,39 @@ fn damaged_value_makes_only_the_reads_that_need_it_unavailable() {
         ensure!(!kv.txn(swap).await?.into_inner().succeeded, "the old value is still there");
         Ok(())
     });
+}
+
+/// Makes the segments of a running member unusable, and restarts it at once.
+async fn check_restart_during_repair(
+    members: usize,
+    ruin: fn(&Path) -> io::Result<()>,
+) -> Result<()> {
+    // A member replaces one segment in a tick, so there must not be hundreds.
+    let flags = ["--memory-budget-bytes=1000000", "--unsafe-no-fsync"];
+    let mut cluster = Cluster::start(Options::new(Server::Holdfast, members).flags(&flags))?;
+    write(&cluster, 1).await?;
+    let mut segments = files(&cluster.data(0))?;
+    segments.retain(|path| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        name.starts_with("segment-") && !name.ends_with(".tmp")
+    });
+    // The member may have merged some of them since, and deleted them itself.
+    ensure!(segments.iter().filter(|path| ruin(path).is_ok()).count() > 0, "there is no segment");
+    cluster.stop(0)?;
+    cluster.start_member(0)?;
+    let found = cluster.client(0)?.kv().range(all(0)).await?.into_inner().kvs;
+    ensure!(is_round(&found, 1), "the list differs");
+    Ok(())
+}
+
+#[test]
+fn only_member_writes_deleted_segments_again_before_it_stops() {
+    run(check_restart_during_repair(1, |path| fs::remove_file(path)));
+}
+
+#[test]
+fn member_fetches_truncated_segments_before_it_stops() {
+    run(check_restart_during_repair(3, |path| {
+        fs::File::options().write(true).open(path)?.set_len(0)
+    }));
 }

@@ -52,7 +52,10 @@ pub(super) async fn report(handle: Handle) {
 async fn warn_of_damage(handle: &Handle, status: &Status, damage: &str, is_lasting: bool) {
     let (published, lost_values) = (handle.published(), status.lost_len);
     if lost_values == 0 {
-        return warn!(damage, "a segment is damaged, and is being written again; nothing is lost");
+        return warn!(
+            damage,
+            "a segment is damaged, and is being written again; no value in use is lost"
+        );
     }
     let has_peers = published.members.len() > 1;
     if has_peers && !is_lasting {

@@ -43,8 +43,8 @@ fn verify(dir: &Path, out: &mut Printer<'_>) -> Result<u8> {
         .with_context(|| format!("cannot verify {}", dir.display()))?;
     let mut findings = report.to_string();
     if !report.is_sound() && report.wal.verdict.is_ok() && report.gap.is_none() {
-        findings += "the log and a checkpoint that fits it are sound: try to start the member \
-                     before you replace it\n";
+        findings += "the log and a checkpoint that fits it can be loaded: try to start the member \
+                     before you replace it; its log says how damaged values are repaired\n";
     }
     let incarnations = peer::Incarnations::verify(&RealDisk::new(), dir);
     if let Err(error) = &incarnations {

@@ -162,7 +162,7 @@ impl Reading {
             ),
             (
                 "holdfast_disk_full",
-                "Whether writes wait because the disk is full.",
+                "Whether writes wait because the disk is full, or no more files can be opened.",
                 u64::from(self.disk_full),
             ),
         ];
