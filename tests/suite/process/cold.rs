@@ -63,9 +63,11 @@ async fn write(cluster: &Cluster, round: i64) -> Result<Vec<KeyValue>> {
         let put = pb::PutRequest { key, value, prev_kv: true, ..Default::default() };
         previous.extend(kv.put(put).await?.into_inner().prev_kv);
     }
+    let resident_max = 2.0 * metric(cluster, "holdfast_memory_budget_bytes")?;
     until_async("the eviction", Duration::from_secs(60), async || {
         let is_current = metric(cluster, "holdfast_segment_bytes").ok()? > 3e6;
-        (is_current && metric(cluster, "holdfast_resident_value_bytes").ok()? < 2e5).then_some(())
+        let resident = metric(cluster, "holdfast_resident_value_bytes").ok()?;
+        (is_current && resident < resident_max).then_some(())
     })
     .await?;
     Ok(previous)
