@@ -226,8 +226,10 @@ async fn hash_kv(cluster: &Cluster, words: &mut Words) -> Result<String> {
     let revision = parse_number(&words.need("a revision")?)?;
     let mut hashes = Vec::new();
     for at in 0..cluster.members_len() {
-        let mut client = cluster.client(at)?.maintenance();
-        match client.hash_kv(pb::HashKvRequest { revision }).await {
+        let client = cluster.client(at)?;
+        // A member hashes what it has applied. After a linearizable read, that is everything.
+        client.range("applied").await?;
+        match client.maintenance().hash_kv(pb::HashKvRequest { revision }).await {
             Ok(response) => hashes.push(response.into_inner()),
             Err(status) => return Ok(draw::status(&status)),
         }
