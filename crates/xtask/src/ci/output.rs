@@ -6,6 +6,9 @@ use serde::Deserialize;
 
 use crate::record::{Entry, Verdict};
 
+/// Maximum length of a failed test's message in the summary.
+const MESSAGE_CHARS_MAX: usize = 600;
+
 /// A runner of Rust tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Format {
@@ -24,6 +27,8 @@ struct Event {
     /// `PACKAGE::BINARY$TEST`.
     name: String,
     exec_time: Option<f64>,
+    /// What a failed test has printed.
+    stdout: Option<String>,
 }
 
 impl Format {
@@ -39,7 +44,11 @@ impl Format {
                 let event = serde_json::from_str(line).ok();
                 let event: Event = event.filter(|event: &Event| event.kind == "test")?;
                 let took = Duration::try_from_secs_f64(event.exec_time.unwrap_or(0.0)).ok()?;
-                Some(Entry::new(event.name.replacen('$', " ", 1), verdict(&event.event, took)?))
+                let verdict = match verdict(&event.event, took)? {
+                    Verdict::Failed(_) => Verdict::Failed(event.stdout.as_deref().and_then(panic)),
+                    other => other,
+                };
+                Some(Entry::new(event.name.replacen('$', " ", 1), verdict))
             }
         }
     }
@@ -52,6 +61,17 @@ fn verdict(word: &str, took: Duration) -> Option<Verdict> {
         "ignored" => Some(Verdict::Skipped("it is marked `ignore`".to_owned())),
         _ => None,
     }
+}
+
+/// Returns the start of the first panic's message as one line, without backtraces.
+fn panic(printed: &str) -> Option<String> {
+    let (_, message) = printed.split_once(" panicked at ")?;
+    let is_end = |line: &&str| {
+        line.eq_ignore_ascii_case("stack backtrace:") || line.starts_with("note: run with")
+    };
+    let lines = message.lines().take_while(|line| !is_end(line));
+    let words: Vec<&str> = lines.flat_map(str::split_whitespace).collect();
+    Some(words.join(" ").chars().take(MESSAGE_CHARS_MAX).collect())
 }
 
 /// Merges the results from a runner with those that its tests recorded. A runner reports a test
@@ -97,6 +117,15 @@ mod tests {
         assert_eq!(parse(passed), Some(Entry::new("wal::wal a::b", Verdict::Passed(took))));
         assert_eq!(parse(r#"{"type":"test","event":"started","name":"wal::wal$a::b"}"#), None);
         assert_eq!(parse(r#"{"type":"suite","event":"ok","passed":1}"#), None);
+    }
+
+    #[test]
+    fn failed_test_of_nextest_has_its_message() {
+        let stdout = "thread 'a' (7) panicked at a.rs:1:2:\nwrong\n  value\nstack backtrace:\n0: a";
+        let event =
+            serde_json::json!({"type": "test", "event": "failed", "name": "a", "stdout": stdout});
+        let verdict = Verdict::Failed(Some("a.rs:1:2: wrong value".to_owned()));
+        assert_eq!(Format::Nextest.parse(&event.to_string()), Some(Entry::new("a", verdict)));
     }
 
     #[test]
