@@ -207,7 +207,7 @@ impl HelloError {
 }
 
 /// Reads the single frame that begins a connection in each direction.
-pub(crate) async fn read_hello(stream: &mut Stream) -> Result<Bytes, HelloError> {
+pub(crate) async fn read_hello(stream: &mut (impl AsyncRead + Unpin)) -> Result<Bytes, HelloError> {
     let mut head = [0; FRAME_HEAD_BYTES];
     stream.read_exact(&mut head).await?;
     let (len, checksum) = frame_head(head)?;

@@ -1,6 +1,7 @@
 //! Transfer of snapshots between members, each on a separate connection. The sender connects. If it
 //! cannot, it asks the receiver to connect (module `frame`).
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,9 +9,9 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use raft::{MemberId, Message};
 use replica::{Event, Fault, PeerMessage, SnapshotReader, SnapshotReceiver, Stock};
 use settings::Url;
-use tokio::io::AsyncWriteExt;
-use tokio::sync::{mpsc, oneshot};
-use tokio::task::{spawn_blocking, yield_now};
+use tokio::io::{AsyncWriteExt, split};
+use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::task::{JoinHandle, spawn_blocking, yield_now};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
@@ -26,6 +27,13 @@ use crate::{Feature, priority};
 
 /// Time without progress after which a transfer is aborted.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How often a receiver says that it is still at work.
+const WORKING_INTERVAL: Duration = Duration::from_secs(5);
+
+/// For how long it says so during one step. A disk that hangs must not hold the sender's files and
+/// memory forever.
+const WORKING_TIME_MAX: Duration = Duration::from_secs(600);
 
 /// How long a peer has to connect after it was asked to fetch a snapshot.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
@@ -54,6 +62,8 @@ const END: u8 = 2;
 const RECEIVED: u8 = 3;
 /// Asks, before the first piece, which segments the receiver has. It answers with one frame.
 const ASK_STOCK: u8 = 4;
+/// The receiver is still at work. Only a sender that has sent [`ASK_STOCK`] knows this kind.
+const WORKING: u8 = 5;
 
 /// Sends a snapshot in the background. If that fails, the replica gets an event.
 pub(crate) fn send(local: &Arc<Local>, link: &Arc<Link>, announced: Message) {
@@ -84,35 +94,49 @@ async fn send_whole(local: &Local, link: &Link, announced: Message) -> Result<u6
     let (to, reader) = (announced.to, local.snapshot_store.read(&announced)?);
     let asks = reader.has_segments()
         && (link.takes_reports() || local.shared.features.supports(to.0, Feature::Reports));
-    let (stock, mut frames) = encode(reader);
+    let (stock, frames) = encode(reader);
     let mut stream = open(local, link, to).await?;
     let mut first = Vec::new();
     put_message(&mut first, &PeerMessage::Raft(announced));
     stream.write_all(&first).await?;
     let _is_encoding = stock.send(if asks { ask_stock(&mut stream).await? } else { None });
-    let mut sent = 0;
-    while let Some(frame) = frames.recv().await {
-        let frame = frame?;
-        timeout(STALL_TIMEOUT, stream.write_all(&frame))
-            .await
-            .context("the peer stopped reading")??;
-        sent += frame.len() as u64;
-        // Requests of clients are served between two frames.
-        yield_now().await;
+    transmit(stream, frames).await
+}
+
+/// Writes the frames, and waits for the receiver's confirmation. Returns the number of bytes.
+async fn transmit(stream: Stream, mut frames: Encoded) -> Result<u64> {
+    let ((mut answers, mut stream), progress) = (split(stream), Notify::new());
+    let write = async {
+        let mut sent = 0;
+        while let Some(frame) = frames.recv().await {
+            let frame = frame?;
+            stream.write_all(&frame).await?;
+            progress.notify_one();
+            sent += frame.len() as u64;
+            // Requests of clients are served between two frames.
+            yield_now().await;
+        }
+        stream.flush().await?;
+        Ok(sent)
+    };
+    let confirm = async {
+        loop {
+            match *read_hello(&mut answers).await.context("the peer did not take the snapshot")? {
+                [WORKING] => progress.notify_one(),
+                [RECEIVED] => return Ok(()),
+                _ => bail!("the peer did not accept the snapshot"),
+            }
+        }
+    };
+    let stall = async { while timeout(STALL_TIMEOUT, progress.notified()).await.is_ok() {} };
+    tokio::select! {
+        done = async { tokio::try_join!(write, confirm) } => Ok(done?.0),
+        () = stall => bail!("the transfer has made no progress for {STALL_TIMEOUT:?}"),
     }
-    stream.flush().await?;
-    let answer = timeout(STALL_TIMEOUT, read_hello(&mut stream))
-        .await
-        .context("no confirmation from the peer")??;
-    ensure!(*answer == [RECEIVED], "the peer did not accept the snapshot");
-    Ok(sent)
 }
 
 async fn ask_stock(stream: &mut Stream) -> Result<Option<Stock>> {
-    let mut question = Vec::new();
-    put_frame(&mut question, |out| out.push(ASK_STOCK));
-    stream.write_all(&question).await?;
-    stream.flush().await?;
+    tell(stream, ASK_STOCK).await?;
     let answer = next(&mut Frames::default(), stream).await?.pop();
     Ok(stock(Reader::new(answer.context("the peer did not say what it has")?))?)
 }
@@ -213,39 +237,65 @@ async fn receive_from(local: &Arc<Local>, stream: &mut Stream, from: u64) -> Res
     };
     ensure!(announced.from == MemberId(from), "the snapshot is announced in another member's name");
     let snapshot_store = local.snapshot_store.clone();
-    let mut receiver = spawn_blocking(move || snapshot_store.receive(&announced)).await??;
+    // The next piece arrives while another thread stores the one before it.
+    let mut storing = spawn_blocking(move || snapshot_store.receive(&announced));
+    let mut is_asked = false;
     loop {
         for piece in pieces {
-            match piece.first() {
+            let mut receiver = await_work(storing, is_asked.then_some(stream)).await?;
+            storing = match piece.first() {
                 Some(&PIECE) => {
-                    receiver = spawn_blocking(move || {
-                        receiver.push(&piece[1..])?;
-                        Ok::<_, Fault>(receiver)
-                    })
-                    .await??;
+                    spawn_blocking(move || receiver.push(&piece[1..]).map(|()| receiver))
                 }
                 Some(&ASK_STOCK) => {
-                    let answer;
-                    (receiver, answer) = take_stock(receiver).await?;
+                    let (receiver, answer) = take_stock(receiver).await?;
                     stream.write_all(&answer).await?;
                     stream.flush().await?;
+                    is_asked = true;
+                    tokio::spawn(async { Ok(receiver) })
                 }
                 Some(&END) => {
                     let began = Instant::now();
-                    let message = spawn_blocking(move || receiver.finish()).await??;
+                    let finishing = spawn_blocking(move || receiver.finish());
+                    let message = await_work(finishing, is_asked.then_some(stream)).await?;
                     local.metrics.disk.snapshot_fsync.observe(began.elapsed());
                     local.shared.inbox.push(Event::SnapshotReceived { message });
-                    let mut receipt = Vec::new();
-                    put_frame(&mut receipt, |out| out.push(RECEIVED));
-                    stream.write_all(&receipt).await?;
-                    stream.shutdown().await?;
-                    return Ok(());
+                    tell(stream, RECEIVED).await?;
+                    return Ok(stream.shutdown().await?);
                 }
                 found => bail!("unknown kind of snapshot frame: {found:?}"),
-            }
+            };
         }
         pieces = next(&mut frames, stream).await?.into_iter();
     }
+}
+
+/// Waits for another thread, which takes minutes if it loads a large index. Meanwhile it tells the
+/// sender, if there is one, that this member is at work.
+async fn await_work<T>(
+    mut work: JoinHandle<Result<T, Fault>>,
+    mut sender: Option<&mut Stream>,
+) -> Result<T> {
+    let deadline = Instant::now() + WORKING_TIME_MAX;
+    loop {
+        if let Ok(done) = timeout(WORKING_INTERVAL, &mut work).await {
+            return Ok(done??);
+        }
+        if let Some(stream) = &mut sender
+            && (Instant::now() > deadline || tell(stream, WORKING).await.is_err())
+        {
+            // A complete snapshot is of use even if the sender has given up.
+            sender = None;
+        }
+    }
+}
+
+/// Sends a frame that has only its kind.
+async fn tell(stream: &mut Stream, kind: u8) -> io::Result<()> {
+    let mut frame = Vec::new();
+    put_frame(&mut frame, |out| out.push(kind));
+    stream.write_all(&frame).await?;
+    stream.flush().await
 }
 
 /// Returns the frame that says what this member has, once it has saved the versions in its log.
@@ -267,4 +317,48 @@ async fn next(frames: &mut Frames, stream: &mut Stream) -> Result<Vec<bytes::Byt
     let read =
         timeout(STALL_TIMEOUT, frames.read(stream)).await.context("the peer stopped sending")?;
     read?.context("the connection ended before the snapshot was complete")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Transmits two frames that do not fit into the connection. The receiver works for some
+    /// seconds before it reads them, and again before it confirms them.
+    async fn transfer(seconds: u64, is_telling: bool) -> Result<u64> {
+        let (near, far) = tokio::io::duplex(64);
+        tokio::spawn(async move {
+            let mut stream: Stream = Box::new(far);
+            let work = || {
+                tokio::spawn(async move {
+                    sleep(Duration::from_secs(seconds)).await;
+                    Ok(())
+                })
+            };
+            await_work(work(), is_telling.then_some(&mut stream)).await?;
+            tokio::io::AsyncReadExt::read_exact(&mut stream, &mut [0; 200]).await?;
+            await_work(work(), is_telling.then_some(&mut stream)).await?;
+            anyhow::Ok(tell(&mut stream, RECEIVED).await?)
+        });
+        let (sender, frames) = mpsc::channel(2);
+        for _ in 0..2 {
+            sender.send(Ok(vec![0; 100])).await?;
+        }
+        drop(sender);
+        transmit(Box::new(near), frames).await
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn sender_waits_for_a_receiver_that_loads_a_large_index() {
+        assert_eq!(transfer(300, true).await.unwrap(), 200);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn sender_gives_up_on_a_receiver_that_is_silent_or_hangs() {
+        assert_eq!(transfer(29, false).await.unwrap(), 200);
+        for (seconds, is_telling) in [(31, false), (3_600, true)] {
+            let error = transfer(seconds, is_telling).await.unwrap_err();
+            assert!(error.to_string().contains("no progress"), "{error}");
+        }
+    }
 }
