@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use replica::{Event, Finished, Job};
+use tracing::warn;
 
 use crate::counters::Metrics;
 use crate::handle::Shared;
@@ -20,7 +21,7 @@ pub(crate) fn start(job: Job, shared: Arc<Shared>, metrics: Arc<Metrics>) {
             | Job::Discard(_)
             | Job::Removal(_)
             | Job::Verification(_)
-            | Job::Places(_)
+            | Job::Places(..)
             | Job::Warming(_) => false,
         };
         let run = || run_job(job, &metrics);
@@ -29,7 +30,7 @@ pub(crate) fn start(job: Job, shared: Arc<Shared>, metrics: Arc<Metrics>) {
     });
 }
 
-/// Runs a background job and records its metrics.
+/// Runs a background job, and records its metrics and warnings.
 fn run_job(job: Job, metrics: &Metrics) -> Finished {
     let began = Instant::now();
     let finished = job.run();
@@ -41,7 +42,11 @@ fn run_job(job: Job, metrics: &Metrics) -> Finished {
             }
             None => metrics.disk.snapshot_failures.increment(),
         },
+        Finished::Places { is_checkpoint_missing: true } => {
+            warn!("the newest checkpoint was deleted; writing another, which a start needs");
+        }
         Finished::Segment(_)
+        | Finished::Places { .. }
         | Finished::Execution(_)
         | Finished::Hash
         | Finished::Discard

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use mvcc::{Change, CompactionHash, Progress, Segment, SegmentFiles, Unreadable, View, Warming};
-use raft::{EntryId, MemberId};
+use raft::{EntryId, Index, MemberId};
 use store::{Applied, LargeCommand, RequestId, StateMachine};
 
 use crate::fault::Fault;
-use crate::snapshot_file::{SnapshotJob, SnapshotOutcome};
+use crate::snapshot_file::{SnapshotJob, SnapshotOutcome, list};
 use crate::snapshot_store::SnapshotStore;
 
 /// Work for the background. The driver runs it on another thread, the simulator at a later time.
@@ -30,8 +30,8 @@ pub enum Job {
     Removal(RemovalJob),
     /// Reads a whole segment of the store, to find damage.
     Verification(Arc<Segment>),
-    /// Checks that the files of segments are still in their places.
-    Places(Vec<Arc<Segment>>),
+    /// Checks that the files of segments and of the checkpoint at an index are in their places.
+    Places(Vec<Arc<Segment>>, SnapshotStore, Index),
     /// Reads some of the latest values in a segment, and offers them to the store.
     Warming(Box<Warming>),
     /// Reads the records of some changes for a member that has lost them.
@@ -53,8 +53,13 @@ pub enum Finished {
     Discard,
     /// The result of a [`Job::Removal`].
     Removal(Result<(), Fault>),
-    /// A [`Job::Verification`] or a [`Job::Places`] has ended.
+    /// A [`Job::Verification`] has ended.
     Verification,
+    /// The result of a [`Job::Places`].
+    Places {
+        /// Whether the checkpoint is gone, and there is no later one.
+        is_checkpoint_missing: bool,
+    },
     /// A [`Job::Warming`] has ended, with the work that is left in its segment.
     Warming(Option<Box<Warming>>),
     /// The result of a [`Job::Records`].
@@ -76,9 +81,11 @@ impl Job {
                 segment.verify();
                 Finished::Verification
             }
-            Job::Places(segments) => {
+            Job::Places(segments, store, index) => {
                 segments.iter().for_each(|segment| segment.check_place());
-                Finished::Verification
+                let files = list(&*store.disk, &store.dir);
+                let is_checkpoint_missing = files.is_ok_and(|files| files.last() < Some(&index));
+                Finished::Places { is_checkpoint_missing }
             }
             Job::Warming(mut warming) => {
                 Finished::Warming((warming.step() == Progress::Unfinished).then_some(warming))

@@ -137,6 +137,15 @@ impl Replica {
         startup::exists(disk, dir)
     }
 
+    /// Checks that a member can be created in a directory that holds none.
+    ///
+    /// # Errors
+    ///
+    /// If the directory has what is left of a member that has run, or cannot be read.
+    pub fn check_unused(disk: &dyn Disk, dir: &Path) -> Result<(), Fault> {
+        startup::check_unused(disk, dir)
+    }
+
     /// Returns the cluster and the member that a directory belongs to, without opening it.
     ///
     /// # Errors

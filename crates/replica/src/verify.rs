@@ -10,8 +10,8 @@ use mvcc::Revision;
 use raft::{EntryId, Index, SnapshotMeta};
 
 use crate::fault::Fault;
-use crate::journal::{WAL, has_log};
-use crate::replica::Identity;
+use crate::journal::WAL;
+use crate::replica::{Identity, Replica};
 use crate::segment_files::SegmentDir;
 use crate::snapshot_file::{Head, Loaded, list, load, name_of, named_by, read_head};
 
@@ -56,9 +56,8 @@ pub fn verify(shared: Arc<dyn Disk>, dir: &Path) -> Result<VerifyReport, Fault> 
     let disk = &*Arc::clone(&shared);
     let indexes = list(disk, dir)?;
     if indexes.is_empty() {
-        let (has_log, dir) = (has_log(disk, dir)?, dir.to_owned());
-        let found = "a log, but no checkpoint".to_owned();
-        return Err(if has_log { Fault::Incomplete { dir, found } } else { Fault::NoMember(dir) });
+        Replica::check_unused(disk, dir)?;
+        return Err(Fault::NoMember(dir.to_owned()));
     }
     // The log comes first: its lock proves that no process writes here.
     let wal = wal::verify(disk, &dir.join(WAL))?;

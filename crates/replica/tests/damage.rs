@@ -204,7 +204,7 @@ fn parts_that_are_missing_are_missed() {
     let disk = disk.fork();
     without_snapshots(&disk);
     let fault = replica::verify(Arc::new(disk.fork()), Path::new(DIR)).unwrap_err();
-    assert!(fault.to_string().contains("a log, but no checkpoint"), "{fault}");
+    assert!(fault.to_string().contains("a log that was used, but no checkpoint"), "{fault}");
     let fault = refused(create(&disk, founded(1)), "a log alone");
     assert!(matches!(fault, Fault::Incomplete { .. }), "{fault}");
 }

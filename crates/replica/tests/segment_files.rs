@@ -1,16 +1,16 @@
 //! The files of segments: those that vanish under a member, and those that it no longer needs.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use disk::{Disk, OpenMode, SimDisk, Survivors};
-use replica::Bootstrap;
+use replica::{Bootstrap, Replica};
 use store::{Command, Put};
 
 use crate::segments::{
     compact, delete, fill, filled, flip, never_verified, put, segments, settings, size,
 };
-use crate::test_cluster::{CLUSTER_ID, DIR, Settings, TestCluster};
+use crate::test_cluster::{CLUSTER_ID, DIR, Settings, TestCluster, founded};
 
 fn alone(settings: Settings) -> TestCluster {
     let mut cluster = TestCluster::new(settings);
@@ -48,6 +48,39 @@ fn single_member_writes_deleted_and_replaced_segments_again() {
         assert!(segments(&disk).iter().all(|path| !harmed.contains(path)), "{harmed:?}");
         check_restart(&mut cluster, 1, &before);
     }
+}
+
+/// Deletes the files of a member whose paths contain one of these texts.
+fn take_away(disk: &SimDisk, texts: &[&str]) {
+    let is_named = |path: &&PathBuf| texts.iter().any(|it| path.to_string_lossy().contains(it));
+    disk.paths().iter().filter(is_named).for_each(|path| disk.take_away(path));
+}
+
+#[test]
+fn idle_member_writes_a_deleted_checkpoint_again() {
+    let mut cluster = alone(never_verified());
+    fill(&mut cluster, 0..60);
+    cluster.run(200);
+    let expected = cluster.contents(1);
+    // The second time, nothing was applied since the checkpoint.
+    for _ in 0..2 {
+        take_away(&cluster.disk(1), &["/checkpoint-"]);
+        cluster.run(55);
+    }
+    check_restart(&mut cluster, 1, &expected);
+}
+
+#[test]
+fn segments_without_log_and_checkpoint_are_not_taken_for_an_empty_directory() {
+    let mut cluster = alone(settings(None));
+    fill(&mut cluster, 0..60);
+    cluster.close(1);
+    let disk = cluster.disk(1);
+    take_away(&disk, &["/checkpoint-", ".wal"]);
+    let (files, options) = (disk.paths(), settings(None).options(1, 1));
+    let fault = Replica::create(Arc::new(disk.clone()), options, founded(1)).unwrap_err();
+    assert!(fault.to_string().contains("segments, but no log"), "{fault}");
+    assert_eq!(disk.paths(), files);
 }
 
 #[test]

@@ -78,6 +78,8 @@ pub(crate) async fn open(
         }
         return Ok((replica, incarnations));
     }
+    // Before the peers are asked, whose refusal would hide this cause.
+    Replica::check_unused(&*disk, &dir)?;
     config.cluster.check_first_start()?;
     host.set_new();
     let NewMember { member_id, bootstrap, order } =

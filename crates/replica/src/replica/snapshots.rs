@@ -50,8 +50,8 @@ pub(super) struct Snapshots {
     pub(super) format: Option<StorageFormat>,
     /// The result of a save that has ended while the store was lent.
     ended_save: Option<EndedSave>,
-    /// Whether the next snapshot is due to free space, to replace a damaged segment, or to shorten
-    /// a transfer.
+    /// Whether the next snapshot is due to free space, to replace a damaged or deleted file, or to
+    /// shorten a transfer.
     is_cleaning_due: bool,
     rest: Rest,
     /// The snapshot that the log names, if it was damaged when the member started. The next one
@@ -322,6 +322,11 @@ impl Replica {
                 Ok(())
             }
             Finished::Verification => {
+                self.upkeep.on_verified();
+                Ok(())
+            }
+            Finished::Places { is_checkpoint_missing } => {
+                self.snapshots.is_cleaning_due |= is_checkpoint_missing;
                 self.upkeep.on_verified();
                 Ok(())
             }

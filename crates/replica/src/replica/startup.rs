@@ -41,7 +41,7 @@ use crate::output::Output;
 use crate::promise::EarlierPromises;
 use crate::proposals::{Proposals, spread};
 use crate::rollback::Files;
-use crate::segment_files::{SegmentDir, files_of};
+use crate::segment_files::{PREFIX, SegmentDir, files_of};
 use crate::snapshot_file::{
     Head, Loaded, SnapshotJob, list, name_of, read_head, remove_unfinished,
 };
@@ -81,9 +81,9 @@ pub(super) fn create(
     if exists(&*disk, &dir)? {
         return Err(Fault::MemberExists(dir));
     }
+    check_unused(&*disk, &dir)?;
     let (cluster_id, meta, mut state_machine) = begin(bootstrap);
     let (mut wal, recovered) = open_wal(disk.clone(), &options)?;
-    check_unused(&dir, &recovered)?;
     remove_unfinished(&*disk, &dir)?;
     let segments = SegmentDir::open(disk.clone(), &dir)?;
     segments.take_unused().iter().try_for_each(|name| disk.remove(&dir.join(name)))?;
@@ -140,19 +140,22 @@ fn name_members(state_machine: &mut StateMachine, members: BTreeMap<u64, MemberA
     }
 }
 
-/// Checks that a log without a snapshot was never used: otherwise its snapshots were lost.
-fn check_unused(dir: &Path, recovered: &Recovered) -> Result<(), Fault> {
-    let Recovered { hard_state, mark, entries, .. } = recovered;
-    let first = FIRST_ENTRY.index;
-    let is_used = !entries.is_empty()
-        || hard_state.vote.is_some()
-        || FIRST_ENTRY.term < hard_state.term
-        || mark.as_ref().is_some_and(|mark| first < mark.id.index);
-    if is_used {
-        let found = "a log that was used, but no snapshot".to_owned();
-        return Err(Fault::Incomplete { dir: dir.to_owned(), found });
-    }
-    Ok(())
+/// Checks that a directory without a snapshot has at most what an interrupted creation leaves.
+pub(super) fn check_unused(disk: &dyn Disk, dir: &Path) -> Result<(), Fault> {
+    let found = if has_log(disk, dir)? {
+        let wal::Report { verdict, mark, .. } = wal::verify(disk, &dir.join(WAL))?;
+        let (log, first) = (verdict?, FIRST_ENTRY);
+        let is_used = log.base != log.last
+            || log.hard_state.vote.is_some()
+            || first.term < log.hard_state.term
+            || mark.is_some_and(|mark| first.index < mark.id.index);
+        is_used.then_some("a log that was used, but no checkpoint")
+    } else {
+        // Creation makes the log before it writes a segment.
+        let has_segments = disk.list(dir)?.iter().any(|name| name.starts_with(PREFIX));
+        has_segments.then_some("segments, but no log and no checkpoint")
+    };
+    found.map_or(Ok(()), |it| Err(Fault::Incomplete { dir: dir.to_owned(), found: it.to_owned() }))
 }
 
 /// Returns the hard state to write; `None` if the log has it already. The log may hold a later

@@ -216,7 +216,8 @@ impl Replica {
             return None;
         }
         self.upkeep.place_from = self.now + PLACE_TICKS;
-        Some(Job::Places(segments.to_vec()))
+        let store = self.snapshot_store.clone();
+        Some(Job::Places(segments.to_vec(), store, self.snapshots.durable_index()))
     }
 
     fn warm(&mut self) -> Option<Job> {
