@@ -6,12 +6,18 @@
 //! so does any leader when a member of 0.1.0 connects.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use replica::Published;
+use tokio::time::{Instant, sleep};
 
 /// The version of etcd that members of this release announce.
 const ETCD_VERSION: &str = "3.7.0";
+
+/// How long a request waits for peers to say what they support.
+const SUPPORT_TIMEOUT: Duration = Duration::from_secs(3);
+const SUPPORT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A feature that needs all members to support it. A member that supports one supports all that
 /// are listed before it. The numbers are stored.
@@ -28,6 +34,18 @@ pub enum Feature {
     /// Reports between peers, replacing the secret for tokens, following changes of users, and
     /// sending segments.
     Reports = 4,
+}
+
+/// Returns whether a feature is supported, after peers that have just started had time to connect.
+pub(crate) async fn await_support(is_supported: impl Fn() -> bool) -> bool {
+    let deadline = Instant::now() + SUPPORT_TIMEOUT;
+    while !is_supported() {
+        if deadline <= Instant::now() {
+            return false;
+        }
+        sleep(SUPPORT_POLL_INTERVAL).await;
+    }
+    true
 }
 
 /// The newest feature of each peer that has called since this member started.

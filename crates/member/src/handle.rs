@@ -20,7 +20,7 @@ use crate::address::Address;
 use crate::bulk::Bulk;
 use crate::clocks::Clocks;
 use crate::counters::RequestMetrics;
-use crate::features::{Feature, Features};
+use crate::features::{Feature, Features, await_support};
 use crate::inbox::Inbox;
 use crate::peer_faults::PeerFaults;
 use crate::reached::Reached;
@@ -226,6 +226,11 @@ impl Handle {
     #[must_use]
     pub fn all_support(&self, feature: Feature) -> bool {
         self.shared.features.all_support(self.identity().member_id, &self.published(), feature)
+    }
+
+    /// Like [`Handle::all_support`], but waits a few seconds for peers to connect.
+    pub async fn await_support(&self, feature: Feature) -> bool {
+        await_support(|| self.all_support(feature)).await
     }
 
     /// Returns the version that the cluster should have.

@@ -57,7 +57,7 @@ impl AuthService {
     }
 
     async fn propose(&self, sender: &Sender, change: AuthChange) -> Result<Header, Status> {
-        if !self.admission.handle().all_support(Feature::Users) {
+        if !self.admission.handle().await_support(Feature::Users).await {
             return Err(Status::failed_precondition(
                 "etcdserver: users and roles can be changed only while all members are connected \
                  and support them, as Holdfast 0.2.0 does",

@@ -209,7 +209,7 @@ impl KvService {
     ) -> Result<Reply, Status> {
         self.admission.check_size(request_len)?;
         if txn.depth() > TXN_DEPTH_FIRST_RELEASE
-            && !self.admission.handle().all_support(Feature::DeepTransactions)
+            && !self.admission.handle().await_support(Feature::DeepTransactions).await
         {
             return Err(Status::invalid_argument(format!(
                 "etcdserver: the transaction is nested more than {TXN_DEPTH_FIRST_RELEASE} deep, \

@@ -216,3 +216,15 @@ async fn member_without_data_learns_the_cluster_from_a_caller() {
     let answered = timeout(Duration::from_secs(10), host.ask_caller(question)).await;
     assert_eq!(answered.expect("the peer connects"), Verdict::Stranger);
 }
+
+#[tokio::test(start_paused = true)]
+async fn request_waits_until_a_peer_has_said_what_it_supports() {
+    let shared = member(1, [NOWHERE, NOWHERE], &Host::default()).local.shared.clone();
+    let handle = crate::Handle::new(shared.clone());
+    assert!(!handle.await_support(crate::Feature::Users).await);
+    tokio::spawn(async move {
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        shared.features.set(2, crate::Feature::Reports);
+    });
+    assert!(handle.await_support(crate::Feature::Users).await);
+}
