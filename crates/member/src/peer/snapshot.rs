@@ -45,8 +45,8 @@ const SAVE_TIMEOUT: Duration = Duration::from_secs(15);
 /// How often it checks whether that checkpoint is written.
 const SAVE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How long a receiver with a full disk keeps the sender waiting, which then tries again at once.
-const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
+/// The pause between attempts if the receiver's disk is full, or the sender has lost a value.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Maximum length of a piece of the snapshot in one frame, in bytes.
 const PIECE_BYTES_MAX: usize = 2 << 20;
@@ -79,11 +79,14 @@ pub(crate) fn send(local: &Arc<Local>, link: &Arc<Link>, announced: Message) {
             Ok(bytes) => info!(peer, bytes, "sent a snapshot to a peer"),
             Err(error) => {
                 // The fault's own advice is for a member that stops. This one repairs the value.
-                let error = match error.downcast_ref() {
-                    Some(Fault::Unreadable(lost)) => format!("{lost}, and must be repaired first"),
-                    Some(_) | None => format!("{error:#}"),
+                let (error, pause) = match error.downcast_ref() {
+                    Some(Fault::Unreadable(lost)) => {
+                        (format!("{lost}, and must be repaired first"), RETRY_PAUSE)
+                    }
+                    Some(_) | None => (format!("{error:#}"), Duration::ZERO),
                 };
                 warn!(peer, error, "cannot send a snapshot to a peer");
+                sleep(pause).await;
                 local.shared.inbox.push(Event::SnapshotFailed(to));
             }
         }
@@ -223,7 +226,7 @@ pub(crate) async fn receive(local: &Arc<Local>, mut stream: Stream, from: u64) -
         info!(peer, "received a snapshot from a peer");
     }
     if received.as_ref().is_err_and(|error| error.downcast_ref().is_some_and(Fault::is_full)) {
-        sleep(FULL_DISK_PAUSE).await;
+        sleep(RETRY_PAUSE).await;
     }
     received
 }
