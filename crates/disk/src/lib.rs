@@ -91,6 +91,11 @@ pub trait Disk: fmt::Debug + Send + Sync {
         self.remove(path)
     }
 
+    /// Returns the free space for files in a directory, in bytes; `None` if it is not known.
+    fn free_bytes(&self, _dir: &Path) -> Option<u64> {
+        None
+    }
+
     /// Syncs a directory: makes the names in it durable.
     fn sync_dir(&self, dir: &Path) -> Result<(), DiskError>;
 

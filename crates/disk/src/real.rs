@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{Advice, fadvise, fdatasync, fsync};
+use rustix::fs::{Advice, fadvise, fdatasync, fsync, statvfs};
 
 use self::direct::Direct;
 use crate::error::{Action, Cause, DiskError};
@@ -132,6 +132,12 @@ impl Disk for RealDisk {
             }
         }
         Ok(())
+    }
+
+    fn free_bytes(&self, dir: &Path) -> Option<u64> {
+        // A file system without a size, such as ramfs, reports no blocks at all.
+        let found = statvfs(dir).ok().filter(|found| found.f_blocks > 0)?;
+        Some(found.f_bavail.saturating_mul(found.f_frsize))
     }
 
     fn sync_dir(&self, dir: &Path) -> Result<(), DiskError> {

@@ -268,6 +268,10 @@ impl Disk for SimDisk {
             .map_err(|cause| DiskError::new(Action::Remove, path, cause))
     }
 
+    fn free_bytes(&self, _dir: &Path) -> Option<u64> {
+        Some(self.state().files.free())
+    }
+
     fn sync_dir(&self, dir: &Path) -> Result<(), DiskError> {
         let sync = || {
             let (mut state, _) = self.call(Call::SyncDir)?;

@@ -422,6 +422,7 @@ fn refusal_of(to: MemberId, message: PeerMessage) -> Option<Event> {
         | PeerMessage::Report(_)
         | PeerMessage::RecordsWanted(_)
         | PeerMessage::Records(_)
+        | PeerMessage::ShortOfSpace
         | PeerMessage::ForwardRefused { .. }
         | PeerMessage::LeaseResponse { .. }
         | PeerMessage::LeaseRefused { .. } => None,

@@ -102,6 +102,9 @@
 //!   member can lead, or the others have no space either, it raises the alarm and refuses commands
 //!   that need space. Clients can still delete and compact. Then the member writes a snapshot as
 //!   soon as that is smaller than the log before it, and frees the log.
+//! - **A member with segments also reserves space for its checkpoints**, and counts as full before
+//!   a write fails. Followers report a full disk, so that the leader stops the writes while a
+//!   majority can still log a deletion.
 //! - **A snapshot is loaded while it is received**, outside the replica. So it is verified
 //!   completely before anything is replaced, and installing it is a swap.
 //! - **The leader watches the space of all members.** It raises the alarm for itself. It lowers the

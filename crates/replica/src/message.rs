@@ -73,6 +73,8 @@ pub enum PeerMessage {
     RecordsWanted(Vec<mvcc::Change>),
     /// Some of those records, in the form of etcd's database. The receiver checks them.
     Records(Vec<(mvcc::Change, Bytes)>),
+    /// Tells the leader that the sender's disk is nearly full. Only for peers that send reports.
+    ShortOfSpace,
 }
 
 /// Why a forwarded command was not proposed.

@@ -37,6 +37,7 @@ pub(crate) fn message(message: &PeerMessage) -> String {
             format!("LeaseResponse [{}] applied={applied}", leases.join(", "))
         }
         PeerMessage::LeaseRefused { .. } => "LeaseRefused".to_owned(),
+        PeerMessage::ShortOfSpace => "ShortOfSpace".to_owned(),
         PeerMessage::Report(report) => format!("{report:?}"),
         PeerMessage::RecordsWanted(changes) => format!("wants {} records", changes.len()),
         PeerMessage::Records(records) => format!("{} records", records.len()),

@@ -5,6 +5,7 @@ mod args;
 mod crash;
 mod damage;
 mod draw;
+mod full_disk;
 mod promise;
 mod script;
 mod scripts;

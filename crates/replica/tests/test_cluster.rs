@@ -501,8 +501,11 @@ impl TestCluster {
     }
 
     fn is_drawn(&self, message: &PeerMessage) -> bool {
-        let PeerMessage::Raft(message) = message else { return true };
-        self.is_loud || matches!(message.body, Body::InstallSnapshot { .. })
+        match message {
+            _ if self.is_loud => true,
+            PeerMessage::Raft(message) => matches!(message.body, Body::InstallSnapshot { .. }),
+            other => *other != PeerMessage::ShortOfSpace,
+        }
     }
 
     // === The driver ===

@@ -192,7 +192,7 @@ impl Files {
         id
     }
 
-    fn free(&self) -> u64 {
+    pub(super) fn free(&self) -> u64 {
         let Some(capacity) = self.capacity else { return u64::MAX };
         let used: u64 = self.inodes.values().map(Inode::size).sum();
         capacity.saturating_sub(used)

@@ -61,7 +61,10 @@ impl Outbox {
             return Posted::Dropped;
         }
         if !state.takes_reports
-            && matches!(message, PeerMessage::Report(_) | PeerMessage::RecordsWanted(_))
+            && matches!(
+                message,
+                PeerMessage::Report(_) | PeerMessage::RecordsWanted(_) | PeerMessage::ShortOfSpace
+            )
         {
             return Posted::Dropped;
         }

@@ -129,6 +129,7 @@ pub(crate) fn put_message(out: &mut Vec<u8>, message: &PeerMessage) {
                 put_bytes(out, record);
             });
         }
+        PeerMessage::ShortOfSpace => put_u8(out, 11),
     });
 }
 
@@ -172,6 +173,7 @@ pub(crate) fn message(body: Bytes) -> Result<PeerMessage, WireError> {
         8 => PeerMessage::Report(Box::new(report(&mut from)?)),
         9 => PeerMessage::RecordsWanted(from.list(revision_and_sub)?),
         10 => PeerMessage::Records(from.list(|from| Ok((revision_and_sub(from)?, from.bytes()?)))?),
+        11 => PeerMessage::ShortOfSpace,
         found => return Err(unknown("a kind of message", found)),
     };
     from.finish()?;

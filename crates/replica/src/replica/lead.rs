@@ -1,5 +1,8 @@
 //! The state and the duties of a leader.
 
+use std::collections::BTreeMap;
+
+use raft::quorum::VoteResult;
 use raft::{Index, MemberId, RoleKind, Term};
 use store::{AlarmAction, AlarmKind, Command, RequestId, SpaceVerdict};
 
@@ -26,6 +29,8 @@ pub(super) struct Lead {
     /// Whether space was short at the last check, or may have been before this member led. An alarm
     /// that was raised by hand while there is space is not lowered.
     is_space_short: bool,
+    /// The members that have reported a lack of space, each with the tick of its last report.
+    short_peers: BTreeMap<MemberId, u64>,
     /// Whether all entries of earlier terms were applied at the last check.
     has_caught_up: bool,
     /// The tick until which the alarm stays raised even if there is space. Zero if the quota was
@@ -41,6 +46,9 @@ pub(super) struct Lead {
 /// milliseconds. Administrators who follow etcd's documentation compact, defragment and then lower
 /// the alarm, and expect to find it raised.
 const SPACIOUS_MILLIS: u64 = 30_000;
+
+/// How long a member counts as short of space after its last report, in ticks.
+const SHORT_TICKS: u64 = 10;
 
 /// A lease request from another member.
 #[derive(Clone, Debug)]
@@ -79,6 +87,7 @@ impl Replica {
                 changes: Vec::new(),
                 alarm: None,
                 is_space_short: false,
+                short_peers: BTreeMap::new(),
                 has_caught_up: false,
                 raised_until: 0,
                 raised_at_bytes: 0,
@@ -90,17 +99,43 @@ impl Replica {
         self.state_machine.alarms().iter().any(|(_, kind)| *kind == AlarmKind::NoSpace)
     }
 
+    /// Handles the report of a member that is short of space.
+    pub(super) fn on_short_of_space(&mut self, from: MemberId) {
+        if let Some(lead) = &mut self.lead {
+            lead.short_peers.insert(from, self.now);
+        }
+    }
+
+    /// Returns whether every majority that can be reached has a member that is short of space.
+    fn is_quorum_short(&self) -> bool {
+        let Some(lead) = self.lead.as_ref().filter(|lead| !lead.short_peers.is_empty()) else {
+            return false;
+        };
+        let has_space = |member| match member == self.id {
+            true => !self.is_short_of_space(),
+            false => !lead.short_peers.contains_key(&member) && !self.unreachable.contains(&member),
+        };
+        let quorum = self.core.membership().quorum();
+        quorum.vote_result(|member| Some(has_space(member))) == VoteResult::Lost
+    }
+
+    /// Returns whether space is short, and another leader would not help.
+    pub(super) fn is_out_of_space(&self) -> bool {
+        (self.has_yielded_leadership && self.is_short_of_space()) || self.is_quorum_short()
+    }
+
     /// Proposes a command that no client waits for, and returns its index.
     pub(super) fn propose_internal(&mut self, command: &Command) -> Option<Index> {
         self.core.propose(command.encode(NO_CLIENT)).ok().map(|id| id.index)
     }
 
-    /// Raises the alarm about space if the data exceeds the quota, or if this member's disk has no
-    /// space for the log and no other member can lead. Lowers it after there has been space for a
-    /// while. The leader does this for all members, because their data is the same.
+    /// Raises the alarm about space if the data exceeds the quota, if this member's disk is full
+    /// and no other member can lead, or if no majority has space. Lowers it after there has been
+    /// space for a while. The leader does this for all members, because their data is the same.
     pub(super) fn watch_space(&mut self) {
         let is_raised = self.is_space_alarm_raised();
         let Some(lead) = &mut self.lead else { return };
+        lead.short_peers.retain(|_, reported| self.now < *reported + SHORT_TICKS);
         // An alarm of an earlier term may be applied only after the election.
         if !lead.has_caught_up {
             (lead.is_space_short, lead.has_caught_up) = (is_raised, self.applied.term == lead.term);
@@ -115,15 +150,16 @@ impl Replica {
             Some((member, _)) => (*member, true),
             None => (self.id.0, false),
         };
-        let verdict = match (self.is_log_short_of_space(), is_raised) {
+        let is_quorum_short = self.is_quorum_short();
+        let is_disk_full = is_quorum_short || self.is_short_of_space();
+        let verdict = match (is_disk_full, is_raised) {
             (true, true) => SpaceVerdict::Fine,
-            (true, false) if self.yields_leadership() => return,
+            (true, false) if !is_quorum_short && self.yields_leadership() => return,
             (true, false) => SpaceVerdict::Raise,
             (false, _) => {
                 self.with_index_verdict(self.state_machine.space_verdict(member, quota), is_raised)
             }
         };
-        let is_disk_full = self.is_log_short_of_space();
         let counted_bytes = self.state_machine.counted_bytes();
         let Some(lead) = &mut self.lead else { return };
         if !is_raised && verdict == SpaceVerdict::Fine {

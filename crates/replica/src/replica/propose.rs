@@ -68,13 +68,12 @@ impl Replica {
     /// Returns whether there is no space to log this command. The alarm would refuse it too, but
     /// only after it is logged, and the remaining space is for commands that free space.
     fn refuses(&self, command: &Command) -> bool {
-        self.has_yielded_leadership && self.is_log_short_of_space() && command.needs_space()
+        self.is_out_of_space() && command.needs_space()
     }
 
     /// Like [`Replica::refuses`], for an encoded command that has waited.
     fn has_no_space_for(&self, command: &Bytes) -> bool {
-        self.is_log_short_of_space()
-            && Command::decode(command).is_ok_and(|(_, command)| self.refuses(&command))
+        self.is_out_of_space() && Command::decode(command).is_ok_and(|(_, it)| it.needs_space())
     }
 
     /// Replies to the client of a command that the busy leader has refused, if the alarm about

@@ -11,6 +11,7 @@ use raft::{Entry, Index, Input, SnapshotMeta};
 use store::Saved;
 
 use self::rest::Rest;
+use self::space::Room;
 use super::Replica;
 use crate::fault::Fault;
 use crate::job::{Finished, Job, RemovalJob};
@@ -66,6 +67,7 @@ pub(super) struct Snapshots {
     /// The resources that were missing for the last snapshot and for the last prepared segment;
     /// `None` if the attempt succeeded.
     shortages: [Option<Shortage>; 2],
+    room: Room,
     /// The size of the entries applied since the newest snapshot was begun, in bytes.
     log_bytes: u64,
     /// The value of `log_bytes` when the current snapshot was begun, in case that fails.
@@ -122,6 +124,7 @@ impl Snapshots {
             segment: BackgroundJob::READY,
             hash: BackgroundJob::READY,
             shortages: [None, None],
+            room: Room::default(),
             log_bytes,
             begun_bytes: 0,
         }
@@ -227,7 +230,7 @@ impl Replica {
         let head = Head { cluster_id: self.identity.cluster_id, member_id: self.id.0, meta };
         let job = SnapshotJob::new(disk, dir, head, self.state_machine.snapshot(), save);
         self.snapshots.job = BackgroundJob::UnderWay;
-        self.snapshots.is_cleaning_due = false;
+        (self.snapshots.is_cleaning_due, self.snapshots.room.is_tight) = (false, false);
         self.snapshots.rest.on_begun(self.now);
         self.snapshots.begun_bytes = std::mem::take(&mut self.snapshots.log_bytes);
         self.out.jobs.push(Job::Snapshot(Box::new(job)));
@@ -269,11 +272,11 @@ impl Replica {
         if self.applied.index <= snapshots.newest() {
             return false;
         }
-        if snapshots.damaged.is_some() {
+        if snapshots.damaged.is_some() || snapshots.room.is_tight {
             return true;
         }
         let unsaved = store.footprint().unsaved_bytes;
-        if self.is_log_short_of_space() {
+        if self.is_short_of_space() {
             // A snapshot that is smaller than the log before it frees space.
             let sizes = store.now().sizes();
             let all = (sizes.live_bytes + sizes.past_bytes) as u64;
@@ -352,7 +355,7 @@ impl Replica {
         match made {
             Ok(spare) => {
                 self.journal.adopt(spare);
-                self.has_yielded_leadership = false;
+                self.has_yielded_leadership &= self.is_short_of_space();
             }
             Err(fault) if fault.is_temporary() => {
                 self.snapshots.segment = BackgroundJob::Idle { from: self.now + RETRY_TICKS };
@@ -450,7 +453,7 @@ impl Replica {
 
     /// Deletes the oldest snapshot files if there are more than should be kept.
     fn remove_oldest(&mut self, kept: usize) -> Result<(), Fault> {
-        let kept = if self.is_log_short_of_space() { 1 } else { kept };
+        let kept = if self.is_short_of_space() { 1 } else { kept };
         while kept < self.snapshots.files.len() {
             let oldest = self.snapshots.files.remove(0);
             let named = self.snapshots.named.remove(&oldest).unwrap_or_default();
@@ -465,7 +468,7 @@ impl Replica {
 
     /// Deletes files in the background, or at once if the log needs their space.
     pub(super) fn remove_files(&mut self, job: RemovalJob) -> Result<(), Fault> {
-        if self.is_log_short_of_space() {
+        if self.is_short_of_space() {
             return job.run_at_once();
         }
         self.out.jobs.push(Job::Removal(job));

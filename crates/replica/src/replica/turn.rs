@@ -102,6 +102,8 @@ impl Replica {
         self.discard_incoming()?;
         self.answer_forwarded_lease_requests();
         self.follow_transfers();
+        self.measure_space()?;
+        self.report_space();
         self.watch_space();
         let executed = usize::try_from(self.applied.index.0 - before.0).unwrap_or(0);
         let steps_max = compacted_max.saturating_add(executed.saturating_mul(COMPACTED_PER_ENTRY));
@@ -262,6 +264,7 @@ impl Replica {
             PeerMessage::Report(report) => self.on_report(from, *report),
             PeerMessage::RecordsWanted(changes) => self.on_records_wanted(from, changes),
             PeerMessage::Records(records) => self.on_records(from, &records),
+            PeerMessage::ShortOfSpace => self.on_short_of_space(from),
             PeerMessage::Forward { term, commands } => self.on_forward(from, term, commands),
             PeerMessage::ForwardChange { term, id, changes, context } => {
                 self.on_forward_change(from, term, id, changes, context);

@@ -100,6 +100,7 @@ fn messages() -> Vec<PeerMessage> {
         PeerMessage::LeaseRequest { nonce: 1, ids: vec![], kind: LeaseRequestKind::Query },
         PeerMessage::LeaseResponse { nonce: 1, leases: ttls, applied: Index(4) },
         PeerMessage::LeaseRefused { nonce: 1 },
+        PeerMessage::ShortOfSpace,
         PeerMessage::Report(Box::new(replica::Report {
             term: Term(1),
             last: EntryId::new(Index(2), Term(3)),

@@ -30,7 +30,8 @@ impl Replica {
         let segment_bytes = self.file_bytes();
         let is_oldest_costly = snapshots.unmarked.is_empty() && self.is_oldest_costly();
         let has_applied = snapshots.newest() < self.applied.index;
-        let is_resting = has_applied && snapshots.rest.lasts(self.now, &disk);
+        let is_resting =
+            has_applied && snapshots.rest.lasts(self.now, &disk) && !self.is_short_of_space();
         // Halfway through a compaction, a segment would be written again that is about to die.
         let is_wasteful =
             !self.state_machine.is_compacting() && store.is_cleaning_due(segment_bytes);

@@ -60,6 +60,7 @@ impl Cluster {
             PeerMessage::Raft(_)
             | PeerMessage::Report(_)
             | PeerMessage::RecordsWanted(_)
+            | PeerMessage::ShortOfSpace
             | PeerMessage::LeaseRequest { .. }
             | PeerMessage::LeaseResponse { .. } => {}
         }
@@ -151,6 +152,7 @@ fn refusal_of(to: MemberId, message: &PeerMessage) -> Option<Event> {
         PeerMessage::Raft(_)
         | PeerMessage::Report(_)
         | PeerMessage::RecordsWanted(_)
+        | PeerMessage::ShortOfSpace
         | PeerMessage::Records(_)
         | PeerMessage::ForwardRefused { .. }
         | PeerMessage::LeaseResponse { .. }
