@@ -25,7 +25,7 @@ fn run(cluster: &mut TestCluster, ticks: u32) {
         cluster.run(1);
         // Unlike a real disk, this one frees the space of deleted files only at a sync.
         for disk in cluster.up().into_iter().map(|member| cluster.disk(member)) {
-            disk.sync_dir(DIR.as_ref()).unwrap();
+            disk.sync_dir(DIR.as_ref()).expect("the disk works");
         }
     }
 }

@@ -501,11 +501,10 @@ impl TestCluster {
     }
 
     fn is_drawn(&self, message: &PeerMessage) -> bool {
-        match message {
-            _ if self.is_loud => true,
-            PeerMessage::Raft(message) => matches!(message.body, Body::InstallSnapshot { .. }),
-            other => *other != PeerMessage::ShortOfSpace,
-        }
+        let PeerMessage::Raft(message) = message else {
+            return self.is_loud || *message != PeerMessage::ShortOfSpace;
+        };
+        self.is_loud || matches!(message.body, Body::InstallSnapshot { .. })
     }
 
     // === The driver ===

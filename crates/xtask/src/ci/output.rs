@@ -44,10 +44,10 @@ impl Format {
                 let event = serde_json::from_str(line).ok();
                 let event: Event = event.filter(|event: &Event| event.kind == "test")?;
                 let took = Duration::try_from_secs_f64(event.exec_time.unwrap_or(0.0)).ok()?;
-                let verdict = match verdict(&event.event, took)? {
-                    Verdict::Failed(_) => Verdict::Failed(event.stdout.as_deref().and_then(panic)),
-                    other => other,
-                };
+                let mut verdict = verdict(&event.event, took)?;
+                if let Verdict::Failed(message) = &mut verdict {
+                    *message = event.stdout.as_deref().and_then(panic);
+                }
                 Some(Entry::new(event.name.replacen('$', " ", 1), verdict))
             }
         }
