@@ -54,6 +54,9 @@ const SLOW_WRITE: Duration = Duration::from_millis(2);
 /// the same processor.
 const COMPACTION_REST: Duration = Duration::from_millis(1);
 
+/// Time without events after which a member counts as idle. A busy one has shorter gaps.
+const IDLE_AFTER: Duration = Duration::from_millis(5);
+
 /// Why the driver ended.
 #[derive(Debug)]
 pub enum Exit {
@@ -182,15 +185,17 @@ impl Driver {
             // This member is the only voter, so it campaigns at once.
             self.shared.inbox.push(Event::LeaderGone);
         }
+        let mut rest = COMPACTION_REST;
         loop {
             let ticked = tokio::select! {
                 () = self.shared.inbox.filled() => false,
                 _ = clock.tick() => true,
                 () = sleep_until(self.linger.until()) => false,
-                () = tokio::time::sleep(COMPACTION_REST), if self.replica.is_compacting() => false,
+                () = tokio::time::sleep(rest), if self.replica.is_compacting() => false,
             };
             self.shared.inbox.gather().await;
             let inspections = self.shared.inbox.take(&mut self.events);
+            rest = if self.events.is_empty() { COMPACTION_REST } else { IDLE_AFTER };
             // After the requests were taken: so a lease that is valid now is valid for them.
             let now = tick_clock::now();
             self.recorder.on_events(&self.events, &self.published, now);

@@ -91,6 +91,8 @@ pub struct Executed {
     pub applied: Applied,
     /// The position of the command in the log. Its term goes into the header.
     pub at: EntryId,
+    /// The encoded command, if it was refused because it names no caller.
+    pub anonymous: Option<bytes::Bytes>,
 }
 
 impl Shared {
@@ -290,14 +292,14 @@ impl Handle {
         if let Some(check) = check
             && let Some((applied, at)) = check.await?
         {
-            return Ok(Executed { applied, at });
+            return Ok(Executed { applied, at, anonymous: None });
         }
         let bytes = weight(&command);
         let answer = self.ask(bytes, |ticket| Event::Propose { ticket, command }).await;
         let reply = answer.inspect_err(|why| self.request_metrics().on_proposed(Err(*why)))?;
-        let Reply::Applied { applied, at } = reply else { return unexpected(&reply) };
+        let Reply::Applied { applied, at, anonymous } = reply else { return unexpected(&reply) };
         self.request_metrics().on_proposed(Ok(&applied.result));
-        Ok(Executed { applied, at })
+        Ok(Executed { applied, at, anonymous })
     }
 
     /// Waits until this member's state includes everything that any member had acknowledged before

@@ -1,6 +1,6 @@
 //! The queue of events for the driver, and the requests that wait for its replies.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -41,11 +41,12 @@ struct State {
     events: Vec<Event>,
     inspections: Vec<Inspection>,
     bytes: usize,
-    waiters: HashMap<Ticket, oneshot::Sender<Reply>>,
+    /// Successive tickets are neighbors here. In a hash table, each would miss the cache.
+    waiters: BTreeMap<Ticket, oneshot::Sender<Reply>>,
     /// The read among `events`, which later reads join.
     read: Option<SharedRead>,
     /// The reads that wait for a reply.
-    reads: HashMap<Ticket, SharedRead>,
+    reads: BTreeMap<Ticket, SharedRead>,
     tickets_len: u64,
     stopping: bool,
     stopped: bool,
@@ -210,7 +211,7 @@ impl Inbox {
         state.events.clear();
         state.inspections.clear();
         state.waiters.clear();
-        for (_, read) in state.reads.drain() {
+        for read in std::mem::take(&mut state.reads).into_values() {
             read.set(Err(Unavailable::Stopped)).expect("it has had no reply");
         }
     }

@@ -164,6 +164,7 @@ fn writes(store: &mut Store, keys: u64) {
 /// keys in turn, and the others go to any key.
 fn updates(keys: u64) {
     const UPDATES: u64 = 400_000;
+    const BATCH: usize = 16;
     let value = [b'v'; 3000];
     let filter = EventFilter { keys: KeyRange::all(), kind: None, previous: Previous::Wanted };
     let limits = EventLimits { events_max: 100, bytes_max: usize::MAX, changes_max: usize::MAX };
@@ -173,17 +174,20 @@ fn updates(keys: u64) {
     store.drop_history();
     let mut view = store.view();
     measure("store: update as Kubernetes does", UPDATES, |rng| {
-        for at in 1..=UPDATES {
-            let (key, len) = match leases.next().filter(|_| at % 13 < 10) {
-                Some(lease) => (key(*lease), 500),
-                None => (key(rng.u64(..keys)), rng.usize(500..value.len())),
-            };
-            black_box(store.meta(&key).map(|meta| meta.mod_revision()));
-            store.write().put(&key, &value[..len], None);
-            if at % 16 == 0 {
-                let next = std::mem::replace(&mut view, store.view()).revision().next();
-                black_box(view.events(next, &filter, &limits).expect("it is not compacted"));
+        for first in (0..UPDATES).step_by(BATCH) {
+            let batch: [_; BATCH] = std::array::from_fn(|at| {
+                match leases.next().filter(|_| (first + at as u64) % 13 < 10) {
+                    Some(lease) => (key(*lease), 500),
+                    None => (key(rng.u64(..keys)), rng.usize(500..value.len())),
+                }
+            });
+            store.prefetch(batch.iter().map(|(key, _)| &key[..]));
+            for (key, len) in batch {
+                black_box(store.meta(&key).map(|meta| meta.mod_revision()));
+                store.write().put(&key, &value[..len], None);
             }
+            let next = std::mem::replace(&mut view, store.view()).revision().next();
+            black_box(view.events(next, &filter, &limits).expect("it is not compacted"));
         }
         // Without the hash of the compaction, which a member computes on another thread.
         store.drop_history();

@@ -136,11 +136,13 @@ pub use replay::{Difference, ReplayError, Replayed};
 pub use revision::{Change, Revision};
 pub use save::{Base, Save, Saved};
 pub use segment::{Finding, Segment, SegmentBytes, SegmentFile, SegmentSink, Unreadable};
+pub use slot::PREFETCHED;
 pub use snapshot::{
     ChunkContent, LoadError, Loader, Records, RecordsError, SegmentFiles, Snapshot,
 };
 pub use spill::{Scratch, ScratchError, Spill};
 pub use store::{CompactError, Footprint, Progress, Store, Transaction};
+pub use touch::touch_all;
 pub use usage::{Amount, Depth, RowKind, UsageRow};
 pub use version::{Resident, Version};
 pub use view::{CompactionHash, HashKv, Other, ReadError, Sizes, View};

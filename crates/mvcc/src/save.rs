@@ -16,6 +16,7 @@ use crate::changes::Changes;
 use crate::log::Tail;
 use crate::revision::Change;
 use crate::segment::{Entry, Segment, SegmentSink, Unreadable, Writer};
+use crate::touch::touch_bytes;
 use crate::version::{Resident, Version};
 use crate::view::View;
 
@@ -192,6 +193,7 @@ fn write_all<S: SegmentSink>(
 ) -> Result<(), S::Error> {
     Resident::stream(versions).try_for_each(|version| {
         let version = version?;
+        touch_bytes(version.record());
         writer.add(version.mod_revision(), version.word(), version.record())
     })
 }

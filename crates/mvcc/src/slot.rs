@@ -16,7 +16,7 @@ const LANDMARK_EVERY: [u16; 2] = [64, 4096];
 const SLOT_BYTES: usize = 136;
 
 /// Number of slots that are loaded into the processor's cache together.
-pub(crate) const PREFETCHED: usize = 32;
+pub const PREFETCHED: usize = 32;
 
 /// A key and its latest version, in one allocation. Clones share it.
 #[derive(Clone)]

@@ -121,6 +121,17 @@ impl Store {
         Some(self.now.version(slot, self.now.log.find_used(slot, self.now.log.end())))
     }
 
+    /// Loads what writes of the first [`PREFETCHED`](crate::PREFETCHED) keys will need into the
+    /// processor's cache. That takes about as long as for one key.
+    pub fn prefetch<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) {
+        self.hints.prefetch(keys);
+    }
+
+    /// Returns a number that grows by one with each change.
+    pub fn changes(&self) -> u64 {
+        self.now.log.end()
+    }
+
     /// Returns the number of versions that compactions have dropped since the store was created or
     /// loaded.
     pub fn dropped(&self) -> u64 {

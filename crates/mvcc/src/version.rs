@@ -302,12 +302,15 @@ impl Resident {
         mut versions: impl Iterator<Item = Version>,
     ) -> impl Iterator<Item = Result<Resident, Unreadable>> {
         const BATCH_BYTES: usize = 1 << 20;
+        /// A batch without cold values ends while it is still in the processor's cache.
+        const RESIDENT_BYTES: usize = 32 << 10;
         let batches = std::iter::from_fn(move || {
-            let (mut batch, mut bytes) = (Vec::new(), 0);
-            while bytes < BATCH_BYTES
+            let (mut batch, mut bytes, mut has_cold) = (Vec::new(), 0, false);
+            while bytes < if has_cold { BATCH_BYTES } else { RESIDENT_BYTES }
                 && let Some(version) = versions.next()
             {
                 bytes += version.encoded_len();
+                has_cold |= version.is_cold();
                 batch.push(version);
             }
             (!batch.is_empty()).then(|| Resident::load_all(batch))

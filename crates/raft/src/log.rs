@@ -439,6 +439,7 @@ impl Log {
     fn drop_through(&mut self, through: Index) {
         assert!(through <= self.durable, "entries up to {through} are not durable yet");
         let position = self.position(through).expect("removed entries are in memory");
+        Entry::prefetch(self.entries.range(..=position));
         for entry in self.entries.drain(..=position) {
             self.entries_bytes -= entry.size();
             if self.base.term < entry.term {

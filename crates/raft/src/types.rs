@@ -103,6 +103,13 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// Loads the reference counts of commands into the processor's cache, in parallel. Dropping the
+    /// entries would wait for the memory of each in turn.
+    pub(crate) fn prefetch<'e>(entries: impl Iterator<Item = &'e Entry>) {
+        let is_last = |it: &&Entry| matches!(&it.payload, Payload::Command(it) if it.is_unique());
+        std::hint::black_box(entries.filter(is_last).count());
+    }
+
     /// Returns the entry's ID.
     #[must_use]
     pub fn id(&self) -> EntryId {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use mvcc::View;
 use raft::{EntryId, MemberId, Membership, RoleKind, Term};
 use store::{AlarmKind, Applied, Auth, Follow, MemberAttributes, Tally};
@@ -106,6 +107,9 @@ pub enum Reply {
         applied: Applied,
         /// The command's entry in the log.
         at: EntryId,
+        /// The encoded command, if it was refused because it names no caller. So the driver need
+        /// not keep a copy of each command to propose it again.
+        anonymous: Option<Bytes>,
     },
     /// The read may be served from the state that is published now.
     ReadReady,

@@ -5,6 +5,7 @@ mod capture;
 mod change;
 mod lead;
 mod leases;
+mod pace;
 mod propose;
 mod publish;
 mod reads;
@@ -34,6 +35,7 @@ pub use self::capture::Capture;
 use self::capture::Uncompacted;
 use self::change::Changes;
 use self::lead::Lead;
+use self::pace::{Load, Pace};
 use self::publish::Publication;
 use self::reads::Reads;
 use self::repair::Repair;
@@ -41,7 +43,7 @@ use self::reports::Reports;
 use self::snapshots::Snapshots;
 pub use self::sole_member::SoleMember;
 use self::transfers::Transfers;
-use self::turn::{COMPACTED_WHEN_BUSY, COMPACTED_WHEN_IDLE, Campaign, RunState};
+use self::turn::{Campaign, RunState};
 use self::upkeep::Upkeep;
 use crate::clients::Clients;
 use crate::event::{Event, Ticket};
@@ -113,6 +115,7 @@ pub struct Replica {
     reports: Reports,
     /// The compacted revision, and the tick from which the history below it is dropped.
     compacted: (Option<Revision>, u64),
+    pace: Pace,
     uncompacted: Uncompacted,
     publication: Publication,
     /// Whether this member has tried to transfer leadership since its disk became full.
@@ -227,14 +230,14 @@ impl Replica {
     ///
     /// The first fault; after it, [`Fault::Stopped`].
     pub fn flush(&mut self) -> Result<Output, Fault> {
-        let compacted_max = if self.run_state.take_dirty()? {
-            COMPACTED_WHEN_BUSY
+        let load = if self.run_state.take_dirty()? {
+            Load::Busy
         } else if self.is_compacting() {
-            COMPACTED_WHEN_IDLE
+            Load::Idle
         } else {
             return Ok(Output::default());
         };
-        match self.turn(compacted_max) {
+        match self.turn(load) {
             Ok(()) => Ok(std::mem::take(&mut self.out)),
             Err(fault) => Err(self.run_state.stop(fault)),
         }

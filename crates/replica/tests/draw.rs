@@ -57,7 +57,7 @@ fn ttl(ttl: &LeaseTtl) -> String {
 
 pub(crate) fn reply(reply: &Reply) -> String {
     match reply {
-        Reply::Applied { applied: Applied { revision, result }, at } => match result {
+        Reply::Applied { applied: Applied { revision, result }, at, .. } => match result {
             Ok(response) => {
                 format!("{} at {at}, revision {}", self::response(response), revision.0)
             }

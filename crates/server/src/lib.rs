@@ -11,7 +11,8 @@
 //! | --- | --- |
 //! | `run` | Starts a member, runs it, and shuts it down. Read it first. |
 //! | `start` | Opens the data directory, or founds or joins a cluster. |
-//! | `budget`, `allocator` | How much memory the store may use, and when freed memory goes. |
+//! | `budget` | How much memory the store may use. |
+//! | `tuning` | Settings of the allocator and the C library. |
 //! | `bootstrap` | Computes the IDs of members and clusters, as etcd does. |
 //! | `admission` | The service through which the operator founds, extends and recovers a cluster. |
 //! | `recovery` | Makes a new cluster of a member whose cluster has lost its quorum. |
@@ -25,7 +26,6 @@
 //! `anyhow`'s.
 
 mod admission;
-mod allocator;
 mod bootstrap;
 mod budget;
 mod cleanup;
@@ -44,6 +44,7 @@ mod reference;
 mod run;
 mod start;
 mod systemd;
+mod tuning;
 
 use std::ffi::OsString;
 use std::io;
@@ -66,7 +67,7 @@ fn execute() -> Result<ExitCode> {
     if let Some(done) = cli::run(&arguments, &environment, out) {
         return done.map(ExitCode::from).map_err(ctl::failure::explained);
     }
-    allocator::configure();
+    tuning::configure();
     let (config, notices) = match settings::load(&arguments, &environment)? {
         Loaded::Help => {
             cli::print_help(&arguments, out)?;

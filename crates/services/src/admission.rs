@@ -13,7 +13,7 @@ use member::{Executed, Handle, refused, weight};
 use mvcc::Revision;
 use prost::Message;
 use replica::Published;
-use store::{Access, Auth, Caller, Command, Rejection};
+use store::{Access, Auth, Caller, Command};
 use tokio::sync::Notify;
 use tokio::sync::futures::OwnedNotified;
 use tokio::time::timeout;
@@ -227,13 +227,14 @@ impl Admission {
         audit::note_command(&command);
         let _admitted = self.handle.bulk().admit(weight(&command)).await;
         let caller = self.caller(&self.handle.published().auth, sender)?;
-        let again = (caller.is_none() && !sender.is_anonymous()).then(|| command.clone());
+        let may_repeat = caller.is_none() && !sender.is_anonymous();
         let done = self.handle.propose(command.by(caller)).await.map_err(refused)?;
-        if let (Some(command), Err(Rejection::UserNameEmpty)) = (again, &done.applied.result) {
+        if may_repeat && let Some(encoded) = &done.anonymous {
             // Authentication was turned on before the command was executed, and this member did not
             // know it yet. The refused command has changed nothing.
+            let (_, command) = Command::decode(encoded).expect("the state machine has decoded it");
             let caller = self.caller(&self.handle.published().auth, sender)?;
-            return self.handle.propose(command.by(caller)).await.map_err(refused);
+            return Box::pin(self.handle.propose(command.by(caller))).await.map_err(refused);
         }
         Ok(done)
     }

@@ -133,7 +133,7 @@ impl KvService {
         let kind = if txn.is_read_only() { RequestKind::ReadonlyTxn } else { RequestKind::Txn };
         let mut timed = self.metrics.requests.time(kind, begun);
         if let Some(key) = audit::first_key(&txn) {
-            timed = timed.of_keys(key, &Bytes::new());
+            timed = timed.of_written(key);
         }
         let result = if kind == RequestKind::ReadonlyTxn {
             self.read_txn(sender, published, consistency, txn).await

@@ -79,7 +79,6 @@ mod write;
 use bytes::Bytes;
 use thiserror::Error;
 
-use self::read::Envelope;
 pub(crate) use self::read::{PutRef, Reader};
 pub(crate) use self::write::{
     alarm_kind, attributes, bytes, history, length, permission, permission_kind,
@@ -358,11 +357,7 @@ impl MembershipContext {
 /// at less cost than decoding them.
 pub fn decode_if_of_users(bytes: &Bytes) -> Option<Command> {
     let mut reader = Reader::new(bytes);
-    let mut kind = reader.envelope().ok()?.kind;
-    if kind == kind::BY {
-        reader.caller().ok()?;
-        kind = reader.byte().ok()?;
-    }
+    let (_, _, kind) = reader.head().ok()?;
     let command = matches!(kind, kind::AUTH | kind::FOLLOW).then(|| reader.command(kind))?.ok()?;
     matches!(
         command,
@@ -374,18 +369,21 @@ pub fn decode_if_of_users(bytes: &Bytes) -> Option<Command> {
     .then_some(command)
 }
 
+/// Returns the key that a command looks up first, if it is a put, a deletion, or a transaction that
+/// begins with one of these or with a comparison. Checks only the bytes before that key.
+pub(crate) fn first_key(bytes: &Bytes) -> Option<&[u8]> {
+    let mut reader = Reader::new(bytes);
+    let (_, _, kind) = reader.head().ok()?;
+    reader.first_key(kind).ok()?
+}
+
 /// A put that borrows its bytes, with its request ID and its caller.
 type DecodedPut<'a> = (RequestId, Option<CallerRef<'a>>, PutRef<'a>);
 
 /// Decodes a put without copying its bytes. Returns `None` for other commands.
 pub(crate) fn decode_put(bytes: &Bytes) -> Result<Option<DecodedPut<'_>>, DecodeError> {
     let mut reader = Reader::new(bytes);
-    let Envelope { id, mut kind } = reader.envelope()?;
-    let mut caller = None;
-    if kind == kind::BY {
-        caller = Some(reader.caller()?);
-        kind = reader.byte()?;
-    }
+    let (id, caller, kind) = reader.head()?;
     if kind != kind::PUT {
         return Ok(None);
     }

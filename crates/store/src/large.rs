@@ -2,9 +2,9 @@
 //! wait for the disk.
 
 use bytes::Bytes;
-use mvcc::{KeyRange, Unreadable, View};
+use mvcc::{KeyRange, Unreadable, View, touch_all};
 
-use crate::codec::{DecodeError, decode_put};
+use crate::codec::{DecodeError, decode_put, first_key};
 use crate::command::{
     Command, Compare, DeleteRange, FollowChange, Operation, Range, RequestId, Txn,
 };
@@ -64,6 +64,13 @@ impl StateMachine {
                 Ok(Execution::TooLarge(Box::new(LargeCommand { state_machine, id, command })))
             }
         }
+    }
+
+    /// Loads the first key of each of the next [`mvcc::PREFETCHED`] commands into the processor's
+    /// cache.
+    pub fn prefetch<'c>(&self, commands: impl Iterator<Item = &'c Bytes> + Clone) {
+        touch_all(commands.clone().filter_map(|command| command.first().copied().map(usize::from)));
+        self.store().prefetch(commands.filter_map(first_key));
     }
 
     /// Returns the approximate number of keys that a command reads and writes, at least 1, and the

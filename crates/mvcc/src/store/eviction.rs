@@ -16,6 +16,7 @@ use super::{Progress, Store};
 use crate::log::{ROW_BYTES, Side};
 use crate::meta::Body;
 use crate::segment::ENTRY_BYTES;
+use crate::slot::{PREFETCHED, Slot};
 use crate::touch::touch_all;
 
 /// The newest rows keep their values up to this fraction of the budget, and this number of bytes.
@@ -147,15 +148,22 @@ impl Store {
         }
         let values_max = budget.saturating_sub(self.footprint().index_bytes);
         let reserve = (budget / RESERVE_DIVISOR).min(RESERVE_BYTES_MAX);
-        let is_unfinished = (0..steps_max.get()).all(|_| {
-            if values_max < self.memory.value_bytes {
-                (reserve < self.memory.recent_bytes && self.evict_row()) || self.sweep_key()
+        let mut steps_left = steps_max.get();
+        while steps_left > 0 {
+            let steps = if self.memory.value_bytes <= values_max {
+                self.move_window().into()
+            } else if reserve < self.memory.recent_bytes && self.evict_row() {
+                1
             } else {
-                self.move_window()
+                self.sweep(values_max, steps_left.min(PREFETCHED))
+            };
+            if steps == 0 {
+                break;
             }
-        });
+            steps_left -= steps;
+        }
         self.memory.free_evicted();
-        if is_unfinished { Progress::Unfinished } else { Progress::Finished }
+        if steps_left == 0 { Progress::Unfinished } else { Progress::Finished }
     }
 
     /// Drops the bodies of the next row if it has left the window. Returns whether it did.
@@ -189,24 +197,33 @@ impl Store {
         true
     }
 
-    /// Looks at the next key. Returns false if two whole rounds have found nothing.
-    fn sweep_key(&mut self) -> bool {
-        let keys = self.now.live.len();
+    /// Looks at up to `len_max` keys, until the values fit into `values_max` bytes. Returns their
+    /// number: zero if two whole rounds have found nothing.
+    fn sweep(&mut self, values_max: usize, len_max: usize) -> usize {
+        let (keys, saved_upto) = (self.now.live.len(), self.saved_upto());
         if 2 * keys <= self.memory.fruitless {
-            return false;
+            return 0;
         }
-        let rank = self.memory.next_key % keys;
-        self.memory.next_key = rank + 1;
-        self.memory.fruitless += 1;
-        let mut latest = self.now.live.nth(rank).expect("the rank is below the length").lock();
-        let is_evictable = latest.stored.body.is_some()
-            && latest.row < self.memory.next_row
-            && Some(latest.stored.meta.mod_revision()) <= self.saved_upto();
-        if is_evictable && !std::mem::take(&mut latest.is_used) {
-            self.memory.on_freed(latest.stored.resident_bytes());
-            self.memory.fruitless = 0;
-            latest.stored.body = None;
+        let first = self.memory.next_key % keys;
+        let ranks = first..keys.min(first + len_max);
+        touch_all(self.now.live.range(ranks.clone()).map(Slot::holders));
+        self.memory.next_key = first;
+        for slot in self.now.live.range(ranks) {
+            self.memory.next_key += 1;
+            self.memory.fruitless += 1;
+            let mut latest = slot.lock();
+            let is_evictable = latest.stored.body.is_some()
+                && latest.row < self.memory.next_row
+                && Some(latest.stored.meta.mod_revision()) <= saved_upto;
+            if is_evictable && !std::mem::take(&mut latest.is_used) {
+                self.memory.on_freed(latest.stored.resident_bytes());
+                self.memory.fruitless = 0;
+                latest.stored.body = None;
+                if self.memory.value_bytes <= values_max {
+                    break;
+                }
+            }
         }
-        true
+        self.memory.next_key - first
     }
 }

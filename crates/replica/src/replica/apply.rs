@@ -11,12 +11,13 @@
 use std::collections::VecDeque;
 use std::mem;
 
+use mvcc::PREFETCHED;
 use raft::{Entry, Index, Input, MembershipChange, Payload, Snapshot};
 use store::{Execution, LeaseChange, StateMachine};
 
 use super::Replica;
 use super::change::decode_context;
-use super::turn::COMPACTED_WHEN_IDLE;
+use super::pace::STEPS_WHEN_IDLE;
 use crate::fault::Fault;
 use crate::job::{ExecutionJob, ExecutionOutcome, Job};
 use crate::lease::LeaseClock;
@@ -90,11 +91,13 @@ impl Replica {
     /// Executes entries in order until one needs a job, and replies to the clients of this member
     /// that wait for them.
     fn work_off(&mut self) -> Result<(), Fault> {
-        let before = self.applied;
-        while !self.backlog.is_executing()
-            && self.backlog.blocked_until.is_none()
-            && let Some(entry) = self.backlog.entries.pop_front()
-        {
+        let (before, mut prefetched) = (self.applied, 0);
+        while !self.backlog.is_executing() && self.backlog.blocked_until.is_none() {
+            if prefetched == 0 {
+                prefetched = self.prefetch();
+            }
+            let Some(entry) = self.backlog.entries.pop_front() else { break };
+            prefetched -= 1;
             self.apply(entry)?;
         }
         if before != self.applied {
@@ -102,6 +105,19 @@ impl Replica {
             self.follow_leases(self.applied.index);
         }
         Ok(())
+    }
+
+    /// Loads the keys of the next entries into the processor's cache. Returns how many entries.
+    fn prefetch(&self) -> usize {
+        let entries = self.backlog.entries.iter().take(PREFETCHED);
+        let len = entries.len();
+        if len > 1 {
+            self.state_machine.prefetch(entries.filter_map(|entry| match &entry.payload {
+                Payload::Command(command) => Some(command),
+                Payload::Noop | Payload::Membership(_) => None,
+            }));
+        }
+        len
     }
 
     fn apply(&mut self, entry: Entry) -> Result<(), Fault> {
@@ -188,7 +204,7 @@ impl Replica {
         // The next command may take the store away again.
         self.start_snapshot();
         self.on_snapshot_requests(Vec::new());
-        self.manage_memory(COMPACTED_WHEN_IDLE);
+        self.manage_memory(STEPS_WHEN_IDLE);
         self.work_off()?;
         self.answer_ready();
         Ok(())

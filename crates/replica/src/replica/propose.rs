@@ -91,7 +91,7 @@ impl Replica {
     fn no_space(&self) -> Reply {
         let revision = self.state_machine.view_now().revision();
         let applied = Applied { revision, result: Err(Rejection::NoSpace) };
-        Reply::Applied { applied, at: self.applied }
+        Reply::Applied { applied, at: self.applied, anonymous: None }
     }
 
     // === Sending ===
@@ -307,8 +307,14 @@ impl Replica {
 
     /// Replies to the client of an executed command, if it is a client of this member.
     pub(super) fn on_executed(&mut self, id: RequestId, applied: Applied, at: raft::EntryId) {
-        if id.origin == self.id.0 {
-            self.answer_proposal(id.sequence, Reply::Applied { applied, at });
+        if id.origin == self.id.0
+            && let Some(proposal) = self.proposals.remove(id.sequence)
+        {
+            let anonymous = match (proposal.content, &applied.result) {
+                (Content::Command(command), Err(Rejection::UserNameEmpty)) => Some(command),
+                (Content::Command(_) | Content::Change { .. }, _) => None,
+            };
+            self.answer(proposal.ticket, Reply::Applied { applied, at, anonymous });
         }
     }
 

@@ -305,6 +305,7 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         earlier_promises,
         reports,
         compacted: (None, 0),
+        pace: super::Pace::default(),
         uncompacted: super::Uncompacted::default(),
         has_yielded_leadership: false,
         damage: None,

@@ -8,6 +8,7 @@ use store::AlarmKind;
 use wal::Written;
 
 use super::Replica;
+use super::pace::Load;
 use crate::clients::Waiting;
 use crate::event::Ticket;
 use crate::fault::Fault;
@@ -15,16 +16,8 @@ use crate::journal::Synced;
 use crate::message::{MembershipRefusal, PeerMessage};
 use crate::output::{Reply, TransferRefusal, Unavailable};
 
-/// How many changes of the history a compaction looks at in a turn while requests may wait: it
-/// takes some ten microseconds.
-pub(super) const COMPACTED_WHEN_BUSY: NonZeroUsize =
-    NonZeroUsize::new(100).expect("more than none");
-/// How many it looks at in a turn without other work: it takes less than a millisecond.
-pub(super) const COMPACTED_WHEN_IDLE: NonZeroUsize =
-    NonZeroUsize::new(2000).expect("more than none");
-/// How many more it looks at for each entry that the turn has executed, so that it is faster than
-/// the history grows.
-const COMPACTED_PER_ENTRY: usize = 4;
+/// How many more rows and keys eviction looks at for each entry that the turn has executed.
+const STEPS_PER_ENTRY: usize = 4;
 
 /// How long the history stays after a compaction, in ticks (or one less), unless space is short. By
 /// then, watchers that are not slow have received all events.
@@ -83,8 +76,8 @@ pub(super) struct Campaign {
 }
 
 impl Replica {
-    /// Does everything that is due, and drops up to `compacted_max` changes from the history.
-    pub(super) fn turn(&mut self, compacted_max: NonZeroUsize) -> Result<(), Fault> {
+    /// Does everything that is due, and a part of compaction and eviction.
+    pub(super) fn turn(&mut self, load: Load) -> Result<(), Fault> {
         self.run_state.take_fault()?;
         let before = self.applied.index;
         loop {
@@ -106,10 +99,9 @@ impl Replica {
         self.report_space();
         self.watch_space();
         let executed = usize::try_from(self.applied.index.0 - before.0).unwrap_or(0);
-        let steps_max = compacted_max.saturating_add(executed.saturating_mul(COMPACTED_PER_ENTRY));
-        self.compact(steps_max, compacted_max == COMPACTED_WHEN_IDLE);
+        self.compact(load);
         self.start_jobs();
-        self.manage_memory(steps_max);
+        self.manage_memory(load.steps().saturating_add(executed.saturating_mul(STEPS_PER_ENTRY)));
         self.renew_backlog();
         self.run_state.take_fault()?;
         self.publish();
@@ -169,6 +161,7 @@ impl Replica {
         self.refused_by = None;
         self.busy_leader = None;
         self.journal.on_tick();
+        self.pace.on_tick();
         self.reads.on_tick();
         if let Err(fault) = self.earlier_promises.on_tick(self.now) {
             self.run_state.record_fault(fault);
@@ -237,21 +230,24 @@ impl Replica {
     }
 
     /// Drops a small part of the compacted history, so that requests are not delayed.
-    fn compact(&mut self, changes_max: NonZeroUsize, is_alone: bool) {
+    fn compact(&mut self, load: Load) {
         let compacted = self.state_machine.view_now().compacted();
+        let is_short =
+            self.state_machine.alarms().iter().any(|(_, kind)| *kind == AlarmKind::NoSpace);
         if self.compacted.0 != compacted {
-            let is_short =
-                self.state_machine.alarms().iter().any(|(_, kind)| *kind == AlarmKind::NoSpace);
             let left_ticks = if is_short { 0 } else { LEFT_TICKS };
             self.compacted = (compacted, self.now + left_ticks);
             self.keep_uncompacted();
         }
         self.free_uncompacted();
-        if self.is_dropping_history() {
+        let steps = self.pace.take(load, self.state_machine.store().changes(), is_short);
+        if self.is_dropping_history()
+            && let Some(changes_max) = NonZeroUsize::new(steps)
+        {
             let progress = self.state_machine.compact_step(changes_max);
             // The published state keeps dropped history in memory until the next one is published.
             // To free all of it at once would take long.
-            self.publication.is_stale |= is_alone || progress == Progress::Finished;
+            self.publication.is_stale |= load == Load::Idle || progress == Progress::Finished;
         }
     }
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use metrics::{Gauge, Histogram, Page, Type, Unit};
 use tonic::{Code, Status};
 
-use super::slow::{SlowRequests, key_span};
+use super::slow::{KEY_BYTES_MAX, SlowRequests, key_span};
 
 /// Durations of requests by kind.
 #[derive(Debug)]
@@ -35,6 +35,14 @@ impl Timed<'_> {
     /// Sets the keys of the request.
     pub(crate) fn of_keys(mut self, key: &Bytes, range_end: &Bytes) -> Self {
         self.keys = (key.clone(), range_end.clone());
+        self
+    }
+
+    /// Sets the key of a request with a value. It is copied, so that the request's memory can be
+    /// used again while it is still in the processor's cache.
+    pub(crate) fn of_written(mut self, key: &[u8]) -> Self {
+        // One byte more shows that the key was cut.
+        self.keys.0 = Bytes::copy_from_slice(&key[..key.len().min(KEY_BYTES_MAX + 1)]);
         self
     }
 

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 const REQUESTS_MAX: usize = 50;
 
 /// Length after which a key is cut, in bytes.
-const KEY_BYTES_MAX: usize = 512;
+pub(super) const KEY_BYTES_MAX: usize = 512;
 
 /// The latest slow requests, each with the time of its end.
 #[derive(Debug, Default)]

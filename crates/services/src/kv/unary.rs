@@ -75,7 +75,8 @@ impl KvService {
         origin: &Origin<impl Metadata>,
         request: api::PutRequest,
     ) -> Result<Reply, Status> {
-        let timed = self.time(RequestKind::Put, &request.key, &Bytes::new());
+        let timed = self.metrics.requests.time(RequestKind::Put, Instant::now());
+        let timed = timed.of_written(&request.key);
         let work = pin!(self.put_key(origin, request));
         self.methods.put.answer_timed(timed, work).await.map(Response::into_inner)
     }

@@ -84,6 +84,37 @@ impl<'a> Reader<'a> {
         Ok(Envelope { id, kind })
     }
 
+    /// Reads the envelope and the caller. Returns the kind of the command behind them.
+    pub(super) fn head(&mut self) -> Result<(RequestId, Option<CallerRef<'a>>, u8), DecodeError> {
+        match self.envelope()? {
+            Envelope { id, kind: kind::BY } => Ok((id, Some(self.caller()?), self.byte()?)),
+            Envelope { id, kind } => Ok((id, None, kind)),
+        }
+    }
+
+    /// See [`super::first_key`].
+    pub(super) fn first_key(&mut self, kind: u8) -> Result<Option<&'a [u8]>, DecodeError> {
+        let is_write = match kind {
+            kind::TXN if self.count()? > 0 => {
+                let _target_and_result = self.array::<2>()?;
+                return self.borrowed().map(Some);
+            }
+            kind::TXN => {
+                self.count()? > 0
+                    && matches!(self.byte()?, operation::PUT | operation::DELETE_RANGE)
+            }
+            other => matches!(other, kind::PUT | kind::DELETE_RANGE),
+        };
+        if !is_write {
+            return Ok(None);
+        }
+        let flags = self.byte()?;
+        if flags & put_flag::LEASE != 0 {
+            self.signed()?;
+        }
+        self.borrowed().map(Some)
+    }
+
     pub(super) fn command(&mut self, kind: u8) -> Result<Command, DecodeError> {
         Ok(match kind {
             kind::PUT => Command::Put(self.put()?),

@@ -354,3 +354,28 @@ fn changes_in_following_are_these_bytes() {
         check(&Command::Follow(change), 17, &body);
     }
 }
+
+#[test]
+fn first_key_is_found_without_decoding_the_command() {
+    let put = Put { key: "put".into(), value: "v".into(), lease: 7, ..Put::default() };
+    let delete = DeleteRange { key: "deleted".into(), previous: true, ..DeleteRange::default() };
+    let compare = Compare {
+        key: "compared".into(),
+        range_end: Bytes::new(),
+        result: CompareResult::Equal,
+        with: CompareWith::ModRevision(3),
+    };
+    let txn = |compare, success| Command::Txn(Txn { compare, success, failure: Vec::new() });
+    for (command, expected) in [
+        (Command::Put(put.clone()), Some("put")),
+        (Command::DeleteRange(delete.clone()).by(Some(Caller::Operator)), Some("deleted")),
+        (txn(vec![compare], vec![Operation::Put(put.clone())]), Some("compared")),
+        (txn(vec![], vec![Operation::Put(put)]), Some("put")),
+        (txn(vec![], vec![Operation::DeleteRange(delete)]), Some("deleted")),
+        (txn(vec![], vec![Operation::Range(Range::default())]), None),
+        (txn(vec![], vec![]), None),
+        (Command::Compact { revision: 5 }, None),
+    ] {
+        assert_eq!(first_key(&command.encode(ID)), expected.map(str::as_bytes), "{command:?}");
+    }
+}

@@ -1,9 +1,7 @@
-//! Makes the allocator of a member keep freed memory for a moment.
+//! Tunes the allocator and the C library of a member.
 //!
-//! By default, mimalloc returns it to the kernel after 10 ms. Under load, the next batch of
-//! requests then faults it in again, which takes a tenth of the CPU time of a write. Without
-//! `unsafe`, only the environment can change that, and mimalloc reads it before `main`. So a member
-//! executes its own program once more, in the same process.
+//! Without `unsafe`, only the environment can change their settings, and they read it before
+//! `main`. So a member executes its own program once more, in the same process.
 
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::CommandExt;
@@ -11,16 +9,21 @@ use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
 
-/// The time for which freed memory is kept, in milliseconds.
+/// The time for which freed memory is kept, in milliseconds. With the default of 10, the next batch
+/// of requests faults it in again, which takes a tenth of the CPU time of a write.
 const DELAY: (&str, &str) = ("MIMALLOC_PURGE_DELAY", "500");
 /// The factor of that time for large blocks, which is ten by default.
 const LARGE_FACTOR: (&str, &str) = ("MIMALLOC_ARENA_PURGE_MULT", "1");
+/// Keeps glibc from copying with the instruction `rep movsb`. On AMD's Zen 3, that is over 20 times
+/// slower if the target is a few bytes further into its page than the source, as the payload of a
+/// TLS record is.
+const COPIES: (&str, &str) = ("GLIBC_TUNABLES", "glibc.cpu.x86_rep_movsb_threshold=0x40000000");
 
 /// This program, also if its file was replaced. The kernel names the process after its last part.
 const PROGRAM: &str = "/proc/self/exe";
 const NAME: &str = "/proc/self/comm";
 
-/// Starts this program again with the allocator's settings. Returns if they are given already, or
+/// Starts this program again with these settings. Returns if the delay is given already, or
 /// if that fails, as it does without `/proc`. Call it before anything is read or opened.
 pub(crate) fn configure() {
     let mut arguments = env::args_os();
@@ -42,5 +45,16 @@ pub(crate) fn configure() {
     if env::var_os(LARGE_FACTOR.0).is_none() {
         again.env(LARGE_FACTOR.0, LARGE_FACTOR.1);
     }
+    if is_amd() && env::var_os(COPIES.0).is_none() {
+        again.env(COPIES.0, COPIES.1);
+    }
     _ = again.exec();
+}
+
+fn is_amd() -> bool {
+    // Intel's processors do not have this extension.
+    #[cfg(target_arch = "x86_64")]
+    return is_x86_feature_detected!("sse4a");
+    #[cfg(not(target_arch = "x86_64"))]
+    false
 }

@@ -1,0 +1,95 @@
+//! Decides how much compacted history a turn drops.
+//!
+//! All members compact at the same moment. At full speed, that would take the processors from the
+//! clients for seconds. So a busy member only stays ahead of its writes.
+
+use std::num::NonZeroUsize;
+
+/// Number of changes for a turn while requests may wait: it takes some ten microseconds.
+pub(super) const STEPS_WHEN_BUSY: NonZeroUsize = NonZeroUsize::new(100).expect("more than none");
+/// Number of changes for a turn without other work: it takes about a millisecond.
+pub(super) const STEPS_WHEN_IDLE: NonZeroUsize = NonZeroUsize::new(2000).expect("more than none");
+/// The busy turns of one tick together get this many, however many turns there are.
+const STEPS_PER_TICK: usize = 4000;
+/// A turn gets this many more for each change that was written since the turn before.
+const STEPS_PER_CHANGE: usize = 2;
+/// The most changes that count. A store that was replaced has quite another number of them.
+const WRITTEN_MAX: u64 = 10_000;
+
+/// Whether a turn has anything to do besides compaction and eviction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Load {
+    Busy,
+    Idle,
+}
+
+/// What the turns so far have used.
+#[derive(Debug, Default)]
+pub(super) struct Pace {
+    /// The steps that busy turns have had in this tick.
+    spent: usize,
+    /// The store's number of changes at the last turn.
+    changes: u64,
+}
+
+impl Load {
+    /// Returns the number of steps of a turn that has written nothing.
+    pub(super) fn steps(self) -> NonZeroUsize {
+        match self {
+            Load::Busy => STEPS_WHEN_BUSY,
+            Load::Idle => STEPS_WHEN_IDLE,
+        }
+    }
+}
+
+impl Pace {
+    pub(super) fn on_tick(&mut self) {
+        self.spent = 0;
+    }
+
+    /// Returns the number of changes that this turn may look at. `changes` is the number that the
+    /// store has written so far. A member that is short of space does not save its steps.
+    pub(super) fn take(&mut self, load: Load, changes: u64, is_short: bool) -> usize {
+        let written = changes.saturating_sub(std::mem::replace(&mut self.changes, changes));
+        let written = usize::try_from(written.min(WRITTEN_MAX)).expect("the number is small");
+        let mut steps = load.steps().get();
+        if load == Load::Busy && !is_short {
+            steps = steps.min(STEPS_PER_TICK - self.spent);
+            self.spent += steps;
+        }
+        steps + STEPS_PER_CHANGE * written
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of_turns(pace: &mut Pace, turns: usize, load: Load, is_short: bool) -> usize {
+        (0..turns).map(|_| pace.take(load, 0, is_short)).sum()
+    }
+
+    #[test]
+    fn more_busy_turns_in_a_tick_do_not_compact_more() {
+        let mut pace = Pace::default();
+        assert_eq!(of_turns(&mut pace, 1000, Load::Busy, false), STEPS_PER_TICK);
+        pace.on_tick();
+        assert_eq!(of_turns(&mut pace, 100, Load::Busy, false), STEPS_PER_TICK);
+    }
+
+    #[test]
+    fn idle_member_and_one_that_is_short_of_space_are_not_held_back() {
+        let mut pace = Pace::default();
+        of_turns(&mut pace, 1000, Load::Busy, false);
+        assert_eq!(of_turns(&mut pace, 1000, Load::Busy, true), 100_000);
+        assert_eq!(of_turns(&mut pace, 10, Load::Idle, false), 20_000);
+    }
+
+    #[test]
+    fn compaction_stays_ahead_of_the_writes_without_a_long_turn() {
+        let mut pace = Pace::default();
+        of_turns(&mut pace, 1000, Load::Busy, false);
+        let steps = [128, 256, 9_000_000, 5].map(|changes| pace.take(Load::Busy, changes, false));
+        assert_eq!(steps, [256, 256, 20_000, 0]);
+    }
+}
