@@ -1,6 +1,7 @@
 //! Decoding commands. Their bytes are untrusted input, so everything in them is checked.
 
 mod follow;
+mod members;
 mod users;
 
 use std::str;
@@ -8,15 +9,14 @@ use std::str;
 use bytes::Bytes;
 
 use super::{
-    COMMAND_FORMAT, CONTEXT_FORMAT, DecodeError, GROUP_BITS, MORE, TXN_DEPTH_MAX, change, kind,
-    operation, put_flag, range_flag,
+    COMMAND_FORMAT, DecodeError, GROUP_BITS, MORE, TXN_DEPTH_MAX, kind, operation, put_flag,
+    range_flag,
 };
 use crate::command::{
     AlarmAction, AlarmKind, Caller, CallerRef, Command, Compare, CompareResult, CompareWith,
-    DeleteRange, MembershipContext, Operation, Order, Put, Range, RequestId, Target, Txn,
+    DeleteRange, Operation, Order, Put, Range, RequestId, Target, Txn,
 };
 use crate::lineage::HistoryId;
-use crate::members::MemberAttributes;
 
 /// Minimum size of an operation in bytes: its kind, and a deletion with empty keys.
 const OPERATION_BYTES_MIN: usize = 4;
@@ -174,21 +174,6 @@ impl<'a> Reader<'a> {
         })
     }
 
-    pub(super) fn membership(&mut self) -> Result<MembershipContext, DecodeError> {
-        self.format(CONTEXT_FORMAT)?;
-        let kind = self.byte()?;
-        let member = self.unsigned()?;
-        match kind {
-            change::ADDED => {
-                let attributes = self.attributes()?;
-                Ok(MembershipContext::Added { member, attributes })
-            }
-            change::PROMOTED => Ok(MembershipContext::Promoted { member }),
-            change::REMOVED => Ok(MembershipContext::Removed { member }),
-            other => Err(self.unknown("kind of a change", other)),
-        }
-    }
-
     // === Parts of commands ===
 
     pub(super) fn put_ref(&mut self) -> Result<PutRef<'a>, DecodeError> {
@@ -311,19 +296,6 @@ impl<'a> Reader<'a> {
             operation::DELETE_RANGE => Operation::DeleteRange(self.delete_range()?),
             operation::TXN => Operation::Txn(self.txn(depth_max)?),
             other => return Err(self.unknown("kind of an operation", other)),
-        })
-    }
-
-    pub(crate) fn attributes(&mut self) -> Result<MemberAttributes, DecodeError> {
-        Ok(MemberAttributes {
-            name: self.text()?,
-            peer_urls: self.texts()?,
-            client_urls: self.texts()?,
-            becomes_voter: match self.byte()? {
-                0 => false,
-                1 => true,
-                other => return Err(self.unknown("flag for becoming a voter", other)),
-            },
         })
     }
 
