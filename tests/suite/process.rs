@@ -34,6 +34,7 @@ mod large;
 mod leader_leases;
 mod leases;
 mod limits;
+mod log_place;
 mod long_answers;
 mod membership;
 mod names;

@@ -24,6 +24,9 @@ const INDEX_DIVISOR: u64 = 3;
 /// An index below this size never raises the alarm about space, in bytes.
 const INDEX_BYTES_MIN: u64 = 64 << 20;
 
+/// Up to this limit, the memory that the allocator holds back could get the member killed.
+const LIMIT_TIGHT_MAX: u64 = 1 << 30;
+
 /// How often a member that joins looks whether it knows its format.
 const FORMAT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -102,6 +105,11 @@ impl Budget {
             );
         }
     }
+}
+
+/// Returns whether the process can have only little memory.
+pub(crate) fn is_limit_tight() -> bool {
+    LIMITS.cgroup.or(LIMITS.machine).is_some_and(|limit| limit <= LIMIT_TIGHT_MAX)
 }
 
 /// Logs the format of the member's data as soon as it is known, and what it means for memory.

@@ -16,6 +16,7 @@ use replica::Replica;
 use settings::{Config, ConfigError, LogOutput};
 
 pub(crate) mod foreign;
+pub(crate) mod log_place;
 pub(crate) mod restoring;
 
 /// Beginning of the names of directories with old data, beside that of the member.
@@ -114,11 +115,18 @@ fn link(wal_dir: &Path, link: &Path) -> io::Result<()> {
     match fs::canonicalize(link) {
         Ok(there) if there == wal_dir => Ok(()),
         Ok(there) => Err(io::Error::other(format!(
-            "the log of this member is in {}: set --wal-dir to that directory, or move the log \
-             while the member is stopped",
+            "the log of this member is in {}: set --wal-dir to that directory, or move all its \
+             files to --wal-dir while the member is stopped",
             there.display()
         ))),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            if let Ok(gone) = fs::read_link(link) {
+                return Err(io::Error::other(format!(
+                    "the log of this member was in {}, which is missing: mount it again, or set \
+                     --wal-dir to the directory that has its files",
+                    gone.display()
+                )));
+            }
             if let Some(entry) = foreign::first_entry_of_log(&wal_dir)? {
                 if let Some(etcd) = foreign::of_etcd(&entry) {
                     return Err(io::Error::other(etcd));

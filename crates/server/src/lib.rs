@@ -12,6 +12,7 @@
 //! | `run` | Starts a member, runs it, and shuts it down. Read it first. |
 //! | `start` | Opens the data directory, or founds or joins a cluster. |
 //! | `budget` | How much memory the store may use. |
+//! | `lost_log` | Notices that the log was deleted. |
 //! | `tuning` | Settings of the allocator and the C library. |
 //! | `bootstrap` | Computes the IDs of members and clusters, as etcd does. |
 //! | `admission` | The service through which the operator founds, extends and recovers a cluster. |
@@ -34,6 +35,7 @@ mod health;
 mod import;
 mod layout;
 mod log;
+mod lost_log;
 mod metered_disk;
 mod metrics_page;
 mod parts;

@@ -40,7 +40,7 @@ use crate::health::MemberHealth;
 use crate::metrics_page::Metrics;
 use crate::parts::Parts;
 use crate::start::{CLOSE_TIMEOUT, known_peers, open, own_address};
-use crate::{layout, log, systemd};
+use crate::{layout, log, lost_log, systemd};
 
 /// Time limit for handing over leadership before this member stops, in addition to two election
 /// timeouts. It equals the time limit of a request, because the successor's disk may be slow.
@@ -142,6 +142,9 @@ async fn run_member(config: Config) -> Result<ExitCode> {
         _ = terminate.recv() => stop(&parts, server, driver).await?,
         _ = interrupt.recv() => stop(&parts, server, driver).await?,
         () = decisions.made() => stop(&parts, server, driver).await?,
+        () = lost_log::watch(layout::member_dir(&config.data_dir), handle.clone()) => {
+            return Ok(ExitCode::FAILURE);
+        }
     };
     if let Some(spans) = spans {
         spans.close(SPANS_TIMEOUT).await;

@@ -50,6 +50,7 @@ pub(crate) async fn open(
     backups: &LostBackups,
 ) -> Result<(Replica, Incarnations)> {
     let disk = disk(config);
+    layout::log_place::find(&layout::member_dir(&config.data_dir), config.wal_dir.as_deref())?;
     force_new_cluster::recover(&layout::member_dir(&config.data_dir))?;
     recovery::carry_out(config, backups, |dir, member_id| options(config, dir, member_id)).await?;
     let dir = layout::prepare(&config.data_dir, config.wal_dir.as_deref())?;
@@ -69,6 +70,7 @@ pub(crate) async fn open(
         let incarnations = Incarnations::resume(disk.clone(), &dir)?;
         let replica = Replica::open(disk, options)?;
         layout::restoring::end(&dir)?;
+        layout::log_place::claim(&dir);
         if let Some(damage) = replica.damage() {
             warn!(damage, "newest snapshot is damaged, recovered from an older one and the log");
         }
@@ -87,6 +89,7 @@ pub(crate) async fn open(
     info!(member = format!("{member_id:x}"), ?bootstrap, "created new member");
     let incarnations = Incarnations::begin(disk.clone(), &dir)?;
     let replica = Replica::create(disk, options(config, &dir, member_id), bootstrap)?;
+    layout::log_place::claim(&dir);
     if let Some(order) = order {
         let cluster_id = replica.status().cluster_id;
         // The caller may be gone.

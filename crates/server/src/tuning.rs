@@ -9,11 +9,16 @@ use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
 
+use crate::budget::is_limit_tight;
+
 /// The time for which freed memory is kept, in milliseconds. With the default of 10, the next batch
 /// of requests faults it in again, which takes a tenth of the CPU time of a write.
 const DELAY: (&str, &str) = ("MIMALLOC_PURGE_DELAY", "500");
 /// The factor of that time for large blocks, which is ten by default.
 const LARGE_FACTOR: (&str, &str) = ("MIMALLOC_ARENA_PURGE_MULT", "1");
+/// With little memory, nothing that is freed is kept, and there are no huge pages. Either would
+/// cost some megabytes for each thread, and dozens of threads read cold values.
+const TIGHT: [(&str, &str); 2] = [(DELAY.0, "0"), ("MIMALLOC_ALLOW_THP", "0")];
 /// Keeps glibc from copying with the instruction `rep movsb`. On AMD's Zen 3, that is over 20 times
 /// slower if the target is a few bytes further into its page than the source, as the payload of a
 /// TLS record is.
@@ -24,7 +29,7 @@ const PROGRAM: &str = "/proc/self/exe";
 const NAME: &str = "/proc/self/comm";
 
 /// Starts this program again with these settings. Returns if the delay is given already, or
-/// if that fails, as it does without `/proc`. Call it before anything is read or opened.
+/// if that fails, as it does without `/proc`. Call it before any file is kept open.
 pub(crate) fn configure() {
     let mut arguments = env::args_os();
     let Some(first) = arguments.next() else { return };
@@ -41,13 +46,10 @@ pub(crate) fn configure() {
         return;
     }
     let mut again = Command::new(PROGRAM);
-    again.arg0(first).args(arguments).env(DELAY.0, DELAY.1);
-    if env::var_os(LARGE_FACTOR.0).is_none() {
-        again.env(LARGE_FACTOR.0, LARGE_FACTOR.1);
-    }
-    if is_amd() && env::var_os(COPIES.0).is_none() {
-        again.env(COPIES.0, COPIES.1);
-    }
+    let allocator = if is_limit_tight() { TIGHT } else { [DELAY, LARGE_FACTOR] };
+    let settings = allocator.into_iter().chain(is_amd().then_some(COPIES));
+    again.arg0(first).args(arguments);
+    again.envs(settings.filter(|(name, _)| env::var_os(name).is_none()));
     _ = again.exec();
 }
 

@@ -20,7 +20,7 @@ fn options() -> Options {
     Options::new(Server::Holdfast, 3)
 }
 
-fn copy(from: &Path, to: &Path) -> Result<()> {
+pub(super) fn copy(from: &Path, to: &Path) -> Result<()> {
     let copied = Command::new("cp").args(["-a", "--sparse=always"]).args([from, to]).status()?;
     ensure!(copied.success(), "cannot copy {}", from.display());
     Ok(())
