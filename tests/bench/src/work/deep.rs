@@ -20,8 +20,9 @@ impl Bench {
         let filled = run(&["--op=put", "--total=10000", "--order=sequential", "--seconds=120"])?;
         ensure!(filled.failed() == 0, "{} puts failed", filled.failed());
         // The warm-up is a run of its own, so that the CPU time belongs to counted requests only.
+        // It lasts until the members' memory has stopped growing with the first checkpoints.
         let op = format!("--op={op}");
-        run(&[&op, "--warm-up=0", "--seconds=1"])?;
+        run(&[&op, "--warm-up=0", &format!("--seconds={}", self.scaled(5, 1))])?;
         let (meter, mut values) = (Meter::start(cluster)?, Values::new());
         let summary = run(&[&op, "--warm-up=0", &format!("--seconds={}", self.scaled(8, 1))])?;
         meter.finish(cluster, summary.answered as f64, &mut values)?;
