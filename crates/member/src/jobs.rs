@@ -1,14 +1,20 @@
 //! Runs the background jobs of the replica.
 
+use std::cell::Cell;
 use std::sync::Arc;
-use std::time::Instant;
+use std::thread;
+use std::time::{Duration, Instant};
 
+use raft::Index;
 use replica::{Event, Finished, Job};
 use tracing::warn;
 
 use crate::counters::Metrics;
 use crate::handle::Shared;
 use crate::priority;
+
+/// The pause between two parts of a compaction's hash, each of which takes about a tenth of it.
+const HASH_REST: Duration = Duration::from_millis(3);
 
 /// Starts a job on another thread. Its result arrives in the inbox.
 pub(crate) fn start(job: Job, shared: Arc<Shared>, metrics: Arc<Metrics>) {
@@ -24,10 +30,29 @@ pub(crate) fn start(job: Job, shared: Arc<Shared>, metrics: Arc<Metrics>) {
             | Job::Places(..)
             | Job::Warming(_) => false,
         };
-        let run = || run_job(job, &metrics);
+        let run = || {
+            if let Job::Hash(hash) = &job {
+                let seen = Cell::new((Index::ZERO, Instant::now()));
+                hash.compute_resting(&|| rest_if_busy(&shared, &seen));
+            }
+            run_job(job, &metrics)
+        };
         let finished = if is_urgent { run() } else { priority::run_low(run) };
         shared.inbox.push(Event::Finished(finished));
     });
+}
+
+/// Pauses if the member has just applied entries. All members hash at the same moment, and even
+/// with low priority that delays clients on a busy machine. `seen` is the last applied index, and
+/// when it was first seen.
+fn rest_if_busy(shared: &Shared, seen: &Cell<(Index, Instant)>) {
+    let applied = shared.published().applied.index;
+    if seen.get().0 != applied {
+        seen.set((applied, Instant::now()));
+    }
+    if seen.get().1.elapsed() < HASH_REST {
+        thread::sleep(HASH_REST);
+    }
 }
 
 /// Runs a background job, and records its metrics and warnings.

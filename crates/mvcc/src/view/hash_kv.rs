@@ -12,7 +12,9 @@
 //! So compacting at R changes the hash at R. etcd remembers the hashes from before the last ten
 //! compactions and returns these. So do we.
 
+use std::cell::Cell;
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
 
 use triomphe::Arc;
@@ -27,6 +29,9 @@ use crate::version::Version;
 
 /// Number of compactions whose hashes are remembered, as in etcd.
 const REMEMBERED_MAX: usize = 10;
+
+/// Number of keys or changes between two rests of a hash in the background.
+const STEPS_PER_REST: usize = 2048;
 
 /// Hash of a store's contents, for comparing members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +53,8 @@ struct Remembered {
     revision: Revision,
     before: Mutex<Option<View>>,
     hash: OnceLock<HashKv>,
+    /// Whether somebody waits for the hash.
+    is_awaited: AtomicBool,
 }
 
 /// What the hash of another store depends on, apart from its contents.
@@ -82,7 +89,7 @@ impl View {
         }
         let revision = revision.unwrap_or(self.revision);
         self.admit(revision)?;
-        Ok(self.hash_at(revision, &self.itself(), Reason::Request))
+        Ok(self.hash_at(revision, &self.itself(), Reason::Request, &|| {}))
     }
 
     /// Hashes the contents up to a revision as another store does, to compare this store with it.
@@ -94,7 +101,7 @@ impl View {
         self.admit(revision)?;
         match self.compacted {
             Some(ours) if other.compacted < Some(ours) => Err(ReadError::Compacted(ours)),
-            Some(_) | None => Ok(self.hash_at(revision, other, Reason::Request)),
+            Some(_) | None => Ok(self.hash_at(revision, other, Reason::Request, &|| {})),
         }
     }
 
@@ -107,7 +114,8 @@ impl View {
     /// Remembers the hash at a revision that is about to be compacted.
     pub(crate) fn remember_hash(&mut self, revision: Revision) {
         let before = Mutex::new(Some(self.clone()));
-        let known = Remembered { revision, before, hash: OnceLock::new() };
+        let known =
+            Remembered { revision, before, hash: OnceLock::new(), is_awaited: false.into() };
         let compactions = Arc::make_mut(&mut self.compactions);
         compactions.push(CompactionHash(Arc::new(known)));
         if compactions.len() > REMEMBERED_MAX {
@@ -119,13 +127,20 @@ impl View {
         Other { compacted: self.compacted, skips: &[] }
     }
 
-    fn hash_at(&self, revision: Revision, other: &Other<'_>, reason: Reason) -> HashKv {
+    /// Calls `step` for each key and change that it visits.
+    fn hash_at(
+        &self,
+        revision: Revision,
+        other: &Other<'_>,
+        reason: Reason,
+        step: &dyn Fn(),
+    ) -> HashKv {
         let compacted = other.compacted;
         let first = compacted.map_or(self.log.start(), |compacted| self.end_of(compacted));
         let newer = self.log.rows(first..self.end_of(revision)).map(|row| {
             self.crc_of(row.own().change(), || self.version(row.slot(), row.stored(Side::Own)))
         });
-        let older = compacted.map(|compacted| self.older_at(revision, compacted, reason));
+        let older = compacted.map(|compacted| self.older_at(revision, compacted, reason, step));
         let mut hash = crc32c::crc32c(b"key");
         // The record that a restore leaves for skipped revisions has no value.
         let of_skip = |skip: &Revision| RecordCrc::of(Change::first_of(*skip), Kind::Put, &[]);
@@ -135,6 +150,7 @@ impl View {
                 hash = of_skip(skip).after(hash);
             }
             hash = crc.after(hash);
+            step();
         }
         let hash = skips.fold(hash, |hash, skip| of_skip(skip).after(hash));
         HashKv { hash, revision, compacted }
@@ -155,6 +171,7 @@ impl View {
         revision: Revision,
         compacted: Revision,
         reason: Reason,
+        step: &dyn Fn(),
     ) -> impl Iterator<Item = (Change, RecordCrc)> {
         let is_empty = self.all_at(KeyRange::all(), revision).next().is_none()
             && (reason == Reason::Request || !self.has_tombstone_at(revision));
@@ -165,7 +182,7 @@ impl View {
         let live = self.live.range(0..self.live.len()).map(|slot| (self.log.meta(slot, now), slot));
         let superseded = self.log.rows(then..now).map(|row| (row.before(), row.slot()));
         let is_older = |it: &Meta| !it.is_tombstone() && it.mod_revision() <= compacted.min(at);
-        let older = live.chain(superseded).filter(|(meta, _)| is_older(meta));
+        let older = live.chain(superseded).inspect(|_| step()).filter(|(meta, _)| is_older(meta));
         let mut older: Vec<_> = older.map(|(meta, slot)| (meta.change(), slot)).collect();
         older.sort_unstable_by_key(|(change, _)| *change);
         older.into_iter().map(move |(change, slot)| {
@@ -192,11 +209,25 @@ impl Other<'_> {
 impl CompactionHash {
     /// Returns the hash. Blocks while another thread computes it.
     pub fn compute(&self) -> HashKv {
-        let Remembered { revision, before, hash } = &*self.0;
+        self.0.is_awaited.store(true, Ordering::Relaxed);
+        self.compute_resting(&|| {})
+    }
+
+    /// Like [`CompactionHash::compute`], but calls `rest` every few thousand keys and changes,
+    /// until somebody waits for the hash.
+    pub fn compute_resting(&self, rest: &dyn Fn()) -> HashKv {
+        let Remembered { revision, before, hash, is_awaited } = &*self.0;
+        let steps = Cell::new(0);
+        let step = || {
+            steps.set((steps.get() + 1) % STEPS_PER_REST);
+            if steps.get() == 0 && !is_awaited.load(Ordering::Relaxed) {
+                rest();
+            }
+        };
         *hash.get_or_init(|| {
             let before = before.lock().expect("no thread panics while it holds the lock").take();
             let before = before.expect("the view is kept until the hash is computed");
-            before.hash_at(*revision, &before.itself(), Reason::Compaction)
+            before.hash_at(*revision, &before.itself(), Reason::Compaction, &step)
         })
     }
 }
@@ -352,5 +383,21 @@ mod tests {
         );
         let oldest = store.now().hash_kv(Some(Revision(11))).unwrap();
         assert_eq!((oldest.revision, oldest.compacted), (Revision(11), Some(Revision(10))));
+    }
+
+    #[test]
+    fn hash_in_the_background_rests_until_somebody_waits_for_it() {
+        let mut store = Store::new();
+        for number in 0..3 * STEPS_PER_REST {
+            store.write().put(&number.to_le_bytes(), b"value", None);
+        }
+        let expected = store.now().hash_kv(None).unwrap();
+        store.compact(expected.revision).unwrap();
+        let (hash, rests) = (store.now().unhashed_compaction().unwrap(), Cell::new(0));
+        let rest = || {
+            rests.set(rests.get() + 1);
+            hash.0.is_awaited.store(rests.get() == 2, Ordering::Relaxed);
+        };
+        assert_eq!((hash.compute_resting(&rest), rests.get()), (expected, 2));
     }
 }
