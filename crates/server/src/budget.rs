@@ -10,6 +10,7 @@ use replica::StorageFormat;
 use settings::{Config, QUOTA_BYTES_DEFAULT};
 use tokio::time::sleep;
 use tracing::{info, warn};
+use transport::Options;
 
 /// The budget without a limit: live data of the default quota stays resident, with its history.
 const BYTES_DEFAULT: u64 = 2 * QUOTA_BYTES_DEFAULT;
@@ -26,6 +27,9 @@ const INDEX_BYTES_MIN: u64 = 64 << 20;
 
 /// Up to this limit, the memory that the allocator holds back could get the member killed.
 const LIMIT_TIGHT_MAX: u64 = 1 << 30;
+
+/// Long requests in progress may take this fraction of the memory that the process can have.
+const REQUESTS_DIVISOR: u64 = 16;
 
 /// How often a member that joins looks whether it knows its format.
 const FORMAT_INTERVAL: Duration = Duration::from_secs(1);
@@ -110,6 +114,15 @@ impl Budget {
 /// Returns whether the process can have only little memory.
 pub(crate) fn is_limit_tight() -> bool {
     LIMITS.cgroup.or(LIMITS.machine).is_some_and(|limit| limit <= LIMIT_TIGHT_MAX)
+}
+
+/// Lowers the limit for long requests in progress if the process can have only little memory.
+pub(crate) fn limit_requests(options: Options) -> Options {
+    let share = LIMITS.cgroup.or(LIMITS.machine).map(|limit| limit / REQUESTS_DIVISOR);
+    let share = share.and_then(|share| usize::try_from(share).ok()).unwrap_or(usize::MAX);
+    // One connection gets a quarter, in which the longest request should fit.
+    let request_bytes_max = options.request_bytes_max.min(share.max(4 * options.message_bytes_max));
+    Options { request_bytes_max, ..options }
 }
 
 /// Logs the format of the member's data as soon as it is known, and what it means for memory.

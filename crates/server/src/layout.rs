@@ -120,13 +120,6 @@ fn link(wal_dir: &Path, link: &Path) -> io::Result<()> {
             there.display()
         ))),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            if let Ok(gone) = fs::read_link(link) {
-                return Err(io::Error::other(format!(
-                    "the log of this member was in {}, which is missing: mount it again, or set \
-                     --wal-dir to the directory that has its files",
-                    gone.display()
-                )));
-            }
             if let Some(entry) = foreign::first_entry_of_log(&wal_dir)? {
                 if let Some(etcd) = foreign::of_etcd(&entry) {
                     return Err(io::Error::other(etcd));

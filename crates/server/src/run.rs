@@ -35,7 +35,7 @@ use transport::spans::Spans;
 use transport::{self, Routes, Shards, descriptors};
 
 use crate::admission::{Admitted, Decisions};
-use crate::budget::{Budget, log_format};
+use crate::budget::{Budget, limit_requests, log_format};
 use crate::health::MemberHealth;
 use crate::metrics_page::Metrics;
 use crate::parts::Parts;
@@ -124,7 +124,7 @@ async fn run_member(config: Config) -> Result<ExitCode> {
         pages,
         tls: tls.client_server(),
         metrics: Arc::clone(&metrics.clients),
-        options: addresses::options(&config),
+        options: limit_requests(addresses::options(&config)),
         spans: spans.clone(),
         opened,
     });

@@ -72,6 +72,9 @@ fn log_and_data_directory_can_be_moved() {
         for file in files(&first)? {
             fs::rename(&file, second.join(file.strip_prefix(&first)?))?;
         }
+        launch(&mut cluster, &first)?;
+        let said = cluster.await_end(0)?;
+        ensure!(said.contains("first, which is empty or missing"), "{said}");
         ensure!(visit(&mut cluster, &second, "first", "second").await?, "the move lost a key");
 
         let mut moved = single()?;

@@ -170,7 +170,9 @@ pub(super) struct EtcdLog {
 impl EtcdLog {
     /// Reads all files of a directory. The entries up to `applied` are only checked.
     pub(super) fn read(dir: &Path, applied: u64) -> Result<EtcdLog> {
-        let files = files(dir).with_context(|| format!("{} cannot be read", dir.display()))?;
+        let files = files(dir).with_context(|| {
+            format!("{} cannot be read; use --from-wal-dir if the log is elsewhere", dir.display())
+        })?;
         ensure!(
             !files.is_empty(),
             "{} has no files of etcd's log; use --from-wal-dir if they are elsewhere",

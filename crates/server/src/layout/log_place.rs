@@ -34,8 +34,9 @@ enum Holds {
 /// What a start does about the log.
 #[derive(Debug, PartialEq, Eq)]
 enum Step<'h> {
-    /// Nothing. Later checks refuse a log that is missing, or not in `--wal-dir`.
+    /// Nothing. A later check refuses a log that is not in `--wal-dir`.
     Keep,
+    Missing,
     Relink,
     /// The log belongs to the member in this directory.
     Refuse(&'h Path),
@@ -47,7 +48,8 @@ fn decide<'h>(linked: &'h Holds, given: Option<&'h Holds>) -> Step<'h> {
         (Holds::Nothing | Holds::LogOf(_), Some(Holds::Log)) => Step::Relink,
         (Holds::LogOf(owner), _) | (_, Some(Holds::LogOf(owner))) => Step::Refuse(owner),
         // Of two logs, either may be an old copy.
-        (Holds::Log, _) | (Holds::Nothing, Some(Holds::Nothing) | None) => Step::Keep,
+        (Holds::Log, _) => Step::Keep,
+        (Holds::Nothing, Some(Holds::Nothing) | None) => Step::Missing,
     }
 }
 
@@ -55,7 +57,7 @@ fn decide<'h>(linked: &'h Holds, given: Option<&'h Holds>) -> Step<'h> {
 ///
 /// # Errors
 ///
-/// If another member uses the log, or the link cannot be replaced.
+/// If such a log is missing or belongs to another member, or the link cannot be replaced.
 pub(crate) fn find(member: &Path, wal_dir: Option<&Path>) -> Result<()> {
     if !has_file(member, |name| name.starts_with("checkpoint-")).unwrap_or(false) {
         return Ok(());
@@ -75,7 +77,12 @@ pub(crate) fn find(member: &Path, wal_dir: Option<&Path>) -> Result<()> {
         ),
         (Step::Relink, Some(given)) => relink(&link, &given)
             .with_context(|| format!("cannot replace {} by a link to --wal-dir", link.display())),
-        (Step::Relink | Step::Keep, _) => Ok(()),
+        (Step::Missing, _) if let Ok(dir) = fs::read_link(&link) => bail!(
+            "the log of this member was in {}, which is empty or missing: mount it again, or set \
+             --wal-dir to the directory that has its files. If they are lost, replace this member",
+            dir.display(),
+        ),
+        (Step::Relink | Step::Keep | Step::Missing, _) => Ok(()),
     }
 }
 
@@ -152,7 +159,8 @@ mod tests {
         for linked in &all {
             for given in all.iter().map(Some).chain([None]) {
                 match decide(linked, given) {
-                    Step::Keep => assert!(*linked != all[2], "{linked:?}, {given:?}"),
+                    Step::Keep => assert!(*linked == all[1], "{linked:?}, {given:?}"),
+                    Step::Missing => assert!(*linked == all[0] && given != Some(&all[1])),
                     Step::Relink => assert!(*linked != all[1] && given == Some(&all[1])),
                     Step::Refuse(_) => assert!(*linked == all[2] || given == Some(&all[2])),
                 }
