@@ -2,7 +2,7 @@
 //!
 //! Writes to the open file still succeed, but no start would find them.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use member::Handle;
@@ -12,15 +12,16 @@ use tokio::time::sleep;
 use tracing::error;
 
 use crate::layout::log_place::has_log;
+use crate::layout::member_dir;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Returns when the member in `dir` must stop, because it has lost its log and has peers.
+/// Returns when the member must stop, because it has lost its log and has peers.
 ///
 /// A single member has the only copy of its data in memory and in open files. So it raises the
 /// alarm `CORRUPT`, which refuses writes, and goes on so that a snapshot can be saved.
-pub(crate) async fn watch(dir: PathBuf, handle: Handle) {
-    let log = dir.join("wal");
+pub(crate) async fn watch(data_dir: &Path, handle: &Handle) {
+    let log = member_dir(data_dir).join("wal");
     // A listing can miss a file that is renamed meanwhile.
     while !(is_missing(&log).await && is_missing(&log).await) {}
     let dir = log.display().to_string();

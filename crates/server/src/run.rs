@@ -142,9 +142,7 @@ async fn run_member(config: Config) -> Result<ExitCode> {
         _ = terminate.recv() => stop(&parts, server, driver).await?,
         _ = interrupt.recv() => stop(&parts, server, driver).await?,
         () = decisions.made() => stop(&parts, server, driver).await?,
-        () = lost_log::watch(layout::member_dir(&config.data_dir), handle.clone()) => {
-            return Ok(ExitCode::FAILURE);
-        }
+        () = lost_log::watch(&config.data_dir, &handle) => return Ok(ExitCode::FAILURE),
     };
     if let Some(spans) = spans {
         spans.close(SPANS_TIMEOUT).await;

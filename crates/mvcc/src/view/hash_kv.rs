@@ -334,7 +334,8 @@ mod tests {
                     found.map(|(slot, it)| (it.meta.change(), view.version(slot, it).crc()));
                 let mut found: Vec<_> = found.collect();
                 found.sort_by_key(|(change, _)| *change);
-                let older: Vec<_> = view.older_at(revision, compacted, Reason::Request).collect();
+                let older: Vec<_> =
+                    view.older_at(revision, compacted, Reason::Request, &|| {}).collect();
                 assert_eq!(older, found, "at {revision}, compacted at {compacted}");
             }
         }
