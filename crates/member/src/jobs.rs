@@ -13,7 +13,7 @@ use crate::counters::Metrics;
 use crate::handle::Shared;
 use crate::priority;
 
-/// The pause between two parts of a compaction's hash, each of which takes about a tenth of it.
+/// How long a busy member pauses between two parts of a compaction's hash.
 const HASH_REST: Duration = Duration::from_millis(3);
 
 /// Starts a job on another thread. Its result arrives in the inbox.

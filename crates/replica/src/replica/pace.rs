@@ -1,7 +1,7 @@
 //! Decides how much compacted history a turn drops.
 //!
-//! All members compact at the same moment. At full speed, that would take the processors from the
-//! clients for seconds. So a busy member only stays ahead of its writes.
+//! All members compact at the same moment. At full speed, that would delay clients for seconds. So
+//! a busy member compacts only a few times as fast as it writes.
 
 use std::num::NonZeroUsize;
 
@@ -13,7 +13,7 @@ pub(super) const STEPS_WHEN_IDLE: NonZeroUsize = NonZeroUsize::new(2000).expect(
 const STEPS_PER_TICK: usize = 4000;
 /// A turn gets this many more for each change that was written since the turn before.
 const STEPS_PER_CHANGE: usize = 2;
-/// The most changes that count. A store that was replaced has quite another number of them.
+/// Upper limit for those changes, because their count jumps when a snapshot replaces the store.
 const WRITTEN_MAX: u64 = 10_000;
 
 /// Whether a turn has anything to do besides compaction and eviction.
@@ -48,7 +48,7 @@ impl Pace {
     }
 
     /// Returns the number of changes that this turn may look at. `changes` is the number that the
-    /// store has written so far. A member that is short of space does not save its steps.
+    /// store has written so far. The limit per tick does not apply while space is short.
     pub(super) fn take(&mut self, load: Load, changes: u64, is_short: bool) -> usize {
         let written = changes.saturating_sub(std::mem::replace(&mut self.changes, changes));
         let written = usize::try_from(written.min(WRITTEN_MAX)).expect("the number is small");

@@ -86,7 +86,7 @@ pub(crate) fn find(member: &Path, wal_dir: Option<&Path>) -> Result<()> {
     }
 }
 
-/// Names the member in the directory of its log, if that is elsewhere.
+/// Writes the path of the member to the file `owner`, if its log is outside the data directory.
 pub(crate) fn claim(member: &Path) {
     let link = member.join("wal");
     let write = || {
@@ -101,7 +101,7 @@ pub(crate) fn claim(member: &Path) {
     if link.is_symlink()
         && let Err(error) = write()
     {
-        warn!(%error, "cannot name this member in --wal-dir, so a copy of it could use its log");
+        warn!(%error, "cannot write `owner` in --wal-dir: a copy of this member could use its log");
     }
 }
 
