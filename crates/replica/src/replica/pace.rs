@@ -15,6 +15,8 @@ const STEPS_PER_TICK: usize = 4000;
 const STEPS_PER_CHANGE: usize = 2;
 /// Upper limit for those changes, because their count jumps when a snapshot replaces the store.
 const WRITTEN_MAX: u64 = 10_000;
+/// With this many changes in a tick, a member is busy even in the gaps between its requests.
+const BUSY_CHANGES_PER_TICK: usize = 100;
 
 /// Whether a turn has anything to do besides compaction and eviction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +32,8 @@ pub(super) struct Pace {
     spent: usize,
     /// The store's number of changes at the last turn.
     changes: u64,
+    /// The number of changes that were written in this tick, and in the one before.
+    written: [usize; 2],
 }
 
 impl Load {
@@ -44,7 +48,14 @@ impl Load {
 
 impl Pace {
     pub(super) fn on_tick(&mut self) {
-        self.spent = 0;
+        (self.spent, self.written) = (0, [0, self.written[0]]);
+    }
+
+    /// Returns the load that counts for a turn. A turn without other work also follows each write
+    /// to the log, so that alone does not show that no clients wait.
+    pub(super) fn load(&self, of_turn: Load) -> Load {
+        let is_busy = self.written.iter().any(|written| BUSY_CHANGES_PER_TICK <= *written);
+        if is_busy { Load::Busy } else { of_turn }
     }
 
     /// Returns the number of changes that this turn may look at. `changes` is the number that the
@@ -52,6 +63,8 @@ impl Pace {
     pub(super) fn take(&mut self, load: Load, changes: u64, is_short: bool) -> usize {
         let written = changes.saturating_sub(std::mem::replace(&mut self.changes, changes));
         let written = usize::try_from(written.min(WRITTEN_MAX)).expect("the number is small");
+        self.written[0] += written;
+        let load = if is_short { load } else { self.load(load) };
         let mut steps = load.steps().get();
         if load == Load::Busy && !is_short {
             steps = steps.min(STEPS_PER_TICK - self.spent);
@@ -83,6 +96,17 @@ mod tests {
         of_turns(&mut pace, 1000, Load::Busy, false);
         assert_eq!(of_turns(&mut pace, 1000, Load::Busy, true), 100_000);
         assert_eq!(of_turns(&mut pace, 10, Load::Idle, false), 20_000);
+    }
+
+    #[test]
+    fn gaps_between_many_writes_do_not_count_as_idle() {
+        let mut pace = Pace::default();
+        pace.take(Load::Busy, 1400, false);
+        let of_tick = |_| {
+            pace.on_tick();
+            (0..100).map(|_| pace.take(Load::Idle, 1400, false)).sum::<usize>()
+        };
+        assert_eq!([1, 2].map(of_tick), [STEPS_PER_TICK, 200_000]);
     }
 
     #[test]

@@ -247,7 +247,8 @@ impl Replica {
             let progress = self.state_machine.compact_step(changes_max);
             // The published state keeps dropped history in memory until the next one is published.
             // To free all of it at once would take long.
-            self.publication.is_stale |= load == Load::Idle || progress == Progress::Finished;
+            self.publication.is_stale |=
+                self.pace.load(load) == Load::Idle || progress == Progress::Finished;
         }
     }
 
