@@ -19,7 +19,7 @@ use self::damage::Damage;
 pub use self::damage::Finding;
 pub use self::format::SegmentSink;
 pub(crate) use self::format::{Index, Writer};
-pub(crate) use self::list::Segments;
+pub(crate) use self::list::{Cursor, Segments};
 pub(crate) use self::scattered::{Placed, scattered};
 use crate::crc::RecordCrc;
 use crate::meta::{Kind, split_word};

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use super::Segment;
+use super::{Entry, Segment};
 use crate::revision::{Change, Revision};
 
 /// The segments at the time of a view, and those that were added since. The values of a view may be
@@ -16,6 +16,13 @@ pub(crate) struct Segments {
     /// The last revision that the list is responsible for.
     upto: Revision,
     later: Arc<Later>,
+}
+
+/// Finds records in the list. That needs no search if each is the neighbor of the one before.
+pub(crate) struct Cursor<'s> {
+    segments: &'s Segments,
+    /// The records after the last one that was found, in its segment.
+    rest: &'s [Entry],
 }
 
 /// The segments that the next save adds, before any cleaning.
@@ -37,6 +44,18 @@ fn search(list: &[Arc<Segment>], change: Change) -> Option<(&Arc<Segment>, usize
     let segment =
         &list[list.partition_point(|segment| segment.first() <= change).checked_sub(1)?];
     Some((segment, segment.find(change)?))
+}
+
+impl<'s> Cursor<'s> {
+    /// Returns the record at [`Segments::position`].
+    pub(crate) fn find(&mut self, change: Change) -> Option<&'s Entry> {
+        let is_next = self.rest.first().is_some_and(|next| next.change() == change);
+        if !is_next || self.segments.upto < change.revision {
+            let (at, record) = self.segments.position(change)?;
+            self.rest = &self.segments.list[at].table()[record..];
+        }
+        self.rest.split_off_first()
+    }
 }
 
 impl Segments {
@@ -64,6 +83,10 @@ impl Segments {
         }
         let at = self.firsts.partition_point(|first| *first <= change).checked_sub(1)?;
         Some((at, self.list[at].find(change)?))
+    }
+
+    pub(crate) fn cursor(&self) -> Cursor<'_> {
+        Cursor { segments: self, rest: &[] }
     }
 
     /// Returns the segment and the record of a change, if it was saved.

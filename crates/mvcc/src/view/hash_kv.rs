@@ -25,6 +25,7 @@ use crate::key_range::KeyRange;
 use crate::log::Side;
 use crate::meta::{Kind, Meta};
 use crate::revision::{Change, Revision};
+use crate::segment::{Cursor, Entry};
 use crate::version::Version;
 
 /// Number of compactions whose hashes are remembered, as in etcd.
@@ -137,8 +138,10 @@ impl View {
     ) -> HashKv {
         let compacted = other.compacted;
         let first = compacted.map_or(self.log.start(), |compacted| self.end_of(compacted));
-        let newer = self.log.rows(first..self.end_of(revision)).map(|row| {
-            self.crc_of(row.own().change(), || self.version(row.slot(), row.stored(Side::Own)))
+        let mut saved = self.segments.cursor();
+        let newer = self.log.rows(first..self.end_of(revision)).map(move |row| {
+            let version = || self.version(row.slot(), row.stored(Side::Own));
+            crc_of(&mut saved, row.own().change(), version)
         });
         let older = compacted.map(|compacted| self.older_at(revision, compacted, reason, step));
         let mut hash = crc32c::crc32c(b"key");
@@ -154,14 +157,6 @@ impl View {
         }
         let hash = skips.fold(hash, |hash, skip| of_skip(skip).after(hash));
         HashKv { hash, revision, compacted }
-    }
-
-    /// Returns a change with its CRC. Calls `version` only if the change is not saved.
-    fn crc_of(&self, change: Change, version: impl FnOnce() -> Version) -> (Change, RecordCrc) {
-        match self.segments.position(change) {
-            Some((at, record)) => (change, self.segments.list()[at].table()[record].crc()),
-            None => (change, version().crc()),
-        }
     }
 
     /// Returns the versions up to the compacted revision that the hash includes, in the order of
@@ -185,8 +180,9 @@ impl View {
         let older = live.chain(superseded).inspect(|_| step()).filter(|(meta, _)| is_older(meta));
         let mut older: Vec<_> = older.map(|(meta, slot)| (meta.change(), slot)).collect();
         older.sort_unstable_by_key(|(change, _)| *change);
+        let mut saved = self.segments.cursor();
         older.into_iter().map(move |(change, slot)| {
-            self.crc_of(change, || self.version(slot, self.log.find(slot, then).0))
+            crc_of(&mut saved, change, || self.version(slot, self.log.find(slot, then).0))
         })
     }
 
@@ -194,6 +190,15 @@ impl View {
         let rows = self.log.position(Change::first_of(revision))..self.end_of(revision);
         self.log.rows(rows).any(|row| row.own().is_tombstone())
     }
+}
+
+/// Returns a change with its CRC. Calls `version` only if the change is not saved.
+fn crc_of(
+    saved: &mut Cursor<'_>,
+    change: Change,
+    version: impl FnOnce() -> Version,
+) -> (Change, RecordCrc) {
+    (change, saved.find(change).map_or_else(|| version().crc(), Entry::crc))
 }
 
 impl Other<'_> {
