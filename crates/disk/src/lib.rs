@@ -96,6 +96,9 @@ pub trait Disk: fmt::Debug + Send + Sync {
         None
     }
 
+    /// Returns whether it is certain that there is no file at a path.
+    fn is_missing(&self, path: &Path) -> bool;
+
     /// Syncs a directory: makes the names in it durable.
     fn sync_dir(&self, dir: &Path) -> Result<(), DiskError>;
 

@@ -140,6 +140,10 @@ impl Disk for RealDisk {
         Some(found.f_bavail.saturating_mul(found.f_frsize))
     }
 
+    fn is_missing(&self, path: &Path) -> bool {
+        matches!(fs::exists(path), Ok(false))
+    }
+
     fn sync_dir(&self, dir: &Path) -> Result<(), DiskError> {
         let sync = || if self.syncs { Ok(fsync(File::open(dir)?)?) } else { Ok(()) };
         failed(sync(), || Action::SyncDir, dir)

@@ -272,6 +272,10 @@ impl Disk for SimDisk {
         Some(self.state().files.free())
     }
 
+    fn is_missing(&self, path: &Path) -> bool {
+        self.state().files.file(path).is_none()
+    }
+
     fn sync_dir(&self, dir: &Path) -> Result<(), DiskError> {
         let sync = || {
             let (mut state, _) = self.call(Call::SyncDir)?;

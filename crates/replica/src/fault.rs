@@ -166,11 +166,17 @@ impl Fault {
         self.disk().is_some_and(DiskError::is_full)
     }
 
-    /// Returns whether the call may be repeated because the disk is sound and nothing is lost: the
-    /// disk is full, or the kernel lacks another resource.
+    /// Returns whether the call may be repeated because the disk is sound: it is full, the kernel
+    /// lacks another resource, or the log's file is not in its place.
     #[must_use]
     pub fn is_temporary(&self) -> bool {
-        self.disk().is_some_and(DiskError::is_temporary)
+        matches!(self, Fault::Wal(error) if error.is_temporary())
+            || self.disk().is_some_and(DiskError::is_temporary)
+    }
+
+    /// Returns whether a file or a directory was not found.
+    pub(crate) fn is_missing(&self) -> bool {
+        self.disk().is_some_and(|error| matches!(error.cause(), Cause::NotFound))
     }
 
     /// Returns the message with those of its causes, which name the file and the system's error.

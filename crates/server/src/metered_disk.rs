@@ -54,6 +54,10 @@ impl Disk for MeteredDisk {
         self.disk.remove(path)
     }
 
+    fn is_missing(&self, path: &Path) -> bool {
+        self.disk.is_missing(path)
+    }
+
     fn sync_dir(&self, dir: &Path) -> Result<(), DiskError> {
         self.disk.sync_dir(dir)
     }

@@ -14,6 +14,9 @@ pub enum WalError {
     Disk(DiskError),
     /// The files do not contain what was written. Nothing was changed.
     Corruption(Box<Corruption>),
+    /// The segment at this path was deleted while it was written. No start would find the log, so
+    /// it takes no more batches. It continues if the file is put back.
+    Deleted(PathBuf),
     /// A write or a sync has failed before. The contents of the disk are unknown until they are
     /// read again.
     Poisoned,
@@ -55,10 +58,10 @@ impl WalError {
         self.disk().is_some_and(DiskError::is_full)
     }
 
-    /// Returns whether the call may be repeated later: the disk is sound and nothing is lost.
+    /// Returns whether the call may be repeated later: the disk is sound, and the queue is kept.
     #[must_use]
     pub fn is_temporary(&self) -> bool {
-        self.disk().is_some_and(DiskError::is_temporary)
+        matches!(self, WalError::Deleted(_)) || self.disk().is_some_and(DiskError::is_temporary)
     }
 
     /// Returns the disk error that caused this error, if there is one.
@@ -66,7 +69,10 @@ impl WalError {
     pub fn disk(&self) -> Option<&DiskError> {
         match self {
             WalError::Disk(error) => Some(error),
-            WalError::Corruption(_) | WalError::Poisoned | WalError::BatchTooLarge { .. } => None,
+            WalError::Corruption(_)
+            | WalError::Deleted(_)
+            | WalError::Poisoned
+            | WalError::BatchTooLarge { .. } => None,
         }
     }
 }
@@ -88,6 +94,12 @@ impl fmt::Display for WalError {
         match self {
             WalError::Disk(_) => write!(f, "the log's files cannot be read or written"),
             WalError::Corruption(corruption) => corruption.fmt(f),
+            WalError::Deleted(path) => write!(
+                f,
+                "the log's file {} was deleted, so this member cannot start again: replace it, or \
+                 if it is the only member, run `holdfast snapshot save` before you stop it",
+                path.display()
+            ),
             WalError::Poisoned => {
                 write!(f, "an earlier write to the log failed: restart the member to read it again")
             }
@@ -117,7 +129,10 @@ impl std::error::Error for WalError {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         match self {
             WalError::Disk(error) => Some(error),
-            WalError::Corruption(_) | WalError::Poisoned | WalError::BatchTooLarge { .. } => None,
+            WalError::Corruption(_)
+            | WalError::Deleted(_)
+            | WalError::Poisoned
+            | WalError::BatchTooLarge { .. } => None,
         }
     }
 }

@@ -63,6 +63,8 @@ struct UnderWay {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Health {
     Sound,
+    /// The last rotation has found that the segment was deleted.
+    Deleted,
     Poisoned,
 }
 
@@ -303,9 +305,10 @@ impl Wal {
     }
 
     /// Returns the job that creates the next segment, so that [`Wal::commit`] need not create it;
-    /// `None` if there is one already. Its result goes to [`Wal::adopt`].
+    /// `None` if there is one already, or the log was deleted. Its result goes to [`Wal::adopt`].
     pub fn prepare_next(&mut self) -> Option<Preparation> {
-        self.spares.is_empty().then(|| self.preparation(self.options.sectors()))
+        let is_needed = self.spares.is_empty() && self.health != Health::Deleted;
+        is_needed.then(|| self.preparation(self.options.sectors()))
     }
 
     /// Returns whether the next segment was created.
@@ -383,6 +386,7 @@ impl Wal {
             spare: spare.ok_or_else(|| self.preparation(sectors)),
             durable: self.durable.clone(),
             current: (self.active.file.clone(), self.active.at, self.active.contents),
+            path: self.active.path.clone(),
         }
     }
 
@@ -398,16 +402,18 @@ impl Wal {
 
     /// After an error that is not temporary, makes the log refuse all further calls.
     fn poisoning<T>(&mut self, done: Result<T, WalError>) -> Result<T, WalError> {
-        assert!(self.health == Health::Sound, "the log has failed before");
-        if done.as_ref().is_err_and(|error| !error.is_temporary()) {
-            self.health = Health::Poisoned;
-        }
+        assert!(self.health != Health::Poisoned, "the log has failed before");
+        self.health = match &done {
+            Err(WalError::Deleted(_)) => Health::Deleted,
+            Err(error) if !error.is_temporary() => Health::Poisoned,
+            Ok(_) | Err(_) => Health::Sound,
+        };
         done
     }
 
     fn check_health(&self) -> Result<(), WalError> {
         match self.health {
-            Health::Sound => Ok(()),
+            Health::Sound | Health::Deleted => Ok(()),
             Health::Poisoned => Err(WalError::Poisoned),
         }
     }

@@ -26,12 +26,23 @@ pub(crate) struct Rotation {
     pub(crate) durable: Outline,
     /// The current segment: its file, end and contents.
     pub(crate) current: (Arc<dyn DiskFile>, Position, Contents),
+    /// The path of the current segment.
+    pub(crate) path: PathBuf,
 }
 
 impl Rotation {
-    /// Returns the next segment.
+    /// Returns the next segment, unless the current one was deleted: it would continue nothing.
     pub(crate) fn run(self) -> Result<Active, WalError> {
-        let Rotation { disk, dir, id, spare, durable, current: (file, end, contents) } = self;
+        let (disk, path) = (self.disk.clone(), self.path.clone());
+        let deleted = || disk.is_missing(&path).then(|| WalError::Deleted(path.clone()));
+        match deleted() {
+            Some(deleted) => Err(deleted),
+            None => self.rotate().map_err(|error| deleted().unwrap_or(error)),
+        }
+    }
+
+    fn rotate(self) -> Result<Active, WalError> {
+        let Rotation { disk, dir, id, spare, durable, current: (file, end, contents), .. } = self;
         let spare = spare.or_else(Preparation::run)?;
         let header = Header { id, sectors: spare.sectors, previous: end, last: durable.last };
         let next = Active::begin(&*disk, &dir, spare, header, &durable, None)?;

@@ -1,6 +1,9 @@
 //! A log that is opened again and again takes no more space, and loses nothing.
 
-use disk::{Call, Fault, SimDisk, Survivors};
+use std::path::{Path, PathBuf};
+
+use disk::{Call, Disk, Fault, SimDisk, Survivors};
+use fastrand::Rng;
 use raft::{Entry, Payload, Term};
 use wal::{Wal, WalError};
 
@@ -35,8 +38,7 @@ fn restarts_of_an_idle_log_add_no_files() {
                 wal.close().unwrap();
             }
         }
-        let is_segment =
-            |path: &&std::path::PathBuf| path.extension().is_some_and(|it| it == "wal");
+        let is_segment = |path: &&PathBuf| path.extension().is_some_and(|it| it == "wal");
         assert_eq!(disk.paths().iter().filter(is_segment).count(), 6);
     }
 }
@@ -105,4 +107,28 @@ fn start_on_a_full_disk_makes_the_name_of_its_segment_durable() {
         disk.crash(Survivors::None);
         run.check(&open(&disk).unwrap().1, &what);
     }
+}
+
+#[test]
+fn log_whose_segment_is_gone_begins_no_other_until_it_is_back() {
+    let (disk, mut rng) = (disk(1), Rng::with_seed(4));
+    let (mut run, mut wal) = (Run::of(Model::default()), open(&disk).unwrap().0);
+    let is_segment = |path: &PathBuf| path.extension().is_some_and(|it| it == "wal");
+    let segment = disk.paths().into_iter().find(is_segment).unwrap();
+    let away = Path::new("data/away");
+    disk.rename(&segment, away).unwrap();
+    let error = (0..1000).find_map(|_| {
+        let op = run.newest().draw(&mut rng);
+        run.queue(&mut wal, &op).unwrap();
+        run.commit(&mut wal).err()
+    });
+    assert!(matches!(&error, Some(WalError::Deleted(path)) if *path == segment), "{error:?}");
+    assert!(wal.commit().is_err_and(|error| error.is_temporary()), "it is still gone");
+    assert!(wal.prepare_next().is_none() && !disk.paths().iter().any(is_segment));
+
+    disk.rename(away, &segment).unwrap();
+    run.commit(&mut wal).unwrap();
+    drop(wal);
+    disk.crash(Survivors::None);
+    run.check(&open(&disk).unwrap().1, "after it came back");
 }

@@ -2,10 +2,11 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use tests::{Cluster, Options, Server, wait};
+use tests::{Cluster, Options, Server, programs, wait};
 
 use super::copied_disks::copy;
 use super::run;
@@ -105,6 +106,44 @@ fn single_member_whose_log_is_deleted_refuses_writes_and_keeps_running() {
         let refusal = wait::until_async("a refusal", PATIENCE, refusal).await?;
         ensure!(refusal.to_string().contains("corrupt cluster"), "{refusal}");
         ensure!(cluster.is_running(0), "the member has stopped");
+        Ok(())
+    });
+}
+
+#[test]
+fn busy_single_member_whose_directory_is_deleted_can_still_be_saved() {
+    run(async {
+        let options = Options::new(Server::Holdfast, 1).flags(&["--memory-budget-bytes=4194304"]);
+        let mut cluster = Cluster::start(options)?;
+        let (client, value) = (cluster.client(0)?, "v".repeat(1 << 20));
+        client.put("before", &value).await?;
+        let gone = cluster.directory().join("gone");
+        fs::rename(cluster.data(0), &gone)?;
+        // Even commands that the alarm refuses fill the log, until it needs its next file.
+        let mut written = vec!["before".to_owned()];
+        for number in 0.. {
+            ensure!(number < 100, "the log goes on without its files");
+            let key = format!("key-{number}");
+            match client.put(&key, &value).await {
+                Ok(_) => written.push(key),
+                Err(refusal) if refusal.message().contains("corrupt cluster") => {}
+                Err(_) => break,
+            }
+        }
+        ensure!(cluster.is_running(0), "the member has stopped");
+
+        let file = cluster.directory().join("snapshot.db");
+        let mut save = Command::new(programs::holdfast()?);
+        save.args(["snapshot", "save", "--endpoints", &cluster.client_url(0)]).arg(&file);
+        let saved = save.output()?;
+        ensure!(saved.status.success(), "{}", String::from_utf8_lossy(&saved.stderr));
+        let mut restored = single()?;
+        super::formats::restore(&file, &restored)?;
+        restored.start_all()?;
+        for key in &written {
+            ensure!(restored.client(0)?.range(key).await?.count == 1, "{key} is missing");
+        }
+        restored.client(0)?.put("after", "").await?;
         Ok(())
     });
 }

@@ -357,7 +357,7 @@ impl Replica {
                 self.journal.adopt(spare);
                 self.has_yielded_leadership &= self.is_short_of_space();
             }
-            Err(fault) if fault.is_temporary() => {
+            Err(fault) if self.may_retry(&fault) => {
                 self.snapshots.segment = BackgroundJob::Idle { from: self.now + RETRY_TICKS };
                 self.snapshots.shortages[1] = Some(Shortage::of(&fault));
                 self.remove_oldest(KEPT)?;
@@ -386,7 +386,7 @@ impl Replica {
             Err(Fault::Unreadable(_)) if is_incremental => {
                 self.snapshots.log_bytes += self.snapshots.begun_bytes;
             }
-            Err(fault) if fault.is_temporary() => {
+            Err(fault) if self.may_retry(&fault) => {
                 self.snapshots.job = BackgroundJob::Idle { from: self.now + RETRY_TICKS };
                 self.snapshots.log_bytes += self.snapshots.begun_bytes;
                 self.snapshots.shortages[0] = Some(Shortage::of(&fault));

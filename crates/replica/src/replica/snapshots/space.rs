@@ -48,6 +48,12 @@ impl Replica {
         shortages.chain(&self.snapshots.room.shortage).any(|it| it.of == Resource::Space)
     }
 
+    /// Returns whether the member goes on after a job has failed with this fault. If its files were
+    /// deleted, a single member has the only copy of the data, which a client can still save.
+    pub(super) fn may_retry(&self, fault: &Fault) -> bool {
+        fault.is_temporary() || (fault.is_missing() && self.core.membership().members().len() == 1)
+    }
+
     /// Compares the free space with what checkpoints need, if a measurement is due.
     pub(in crate::replica) fn measure_space(&mut self) -> Result<(), Fault> {
         if !self.has_segments() || self.lacks_first_save() {
