@@ -392,8 +392,11 @@ impl Driver {
             }
             self.on_leadership(&before, &published);
         }
-        // Recoveries and promotions wait for these changes, and then rely on the status.
-        if before.leader != published.leader || before.follow.stage() != published.follow.stage() {
+        // Other tasks wait for these changes, and then rely on the status.
+        if before.leader != published.leader
+            || before.follow.stage() != published.follow.stage()
+            || before.alarms != published.alarms
+        {
             self.shared.publish_status(self.replica.status());
         }
         self.shared.publish(published);

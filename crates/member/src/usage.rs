@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use mvcc::{Depth, RowKind, UsageRow, View};
-use replica::Unavailable;
+use replica::{Full, Unavailable};
 use store::AlarmKind;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
@@ -61,20 +61,31 @@ pub(crate) async fn report_alarm(handle: Handle) {
             let counted = count(&handle, Vec::new(), ROWS_DEFAULT, Depth::Largest).await;
             let Ok((view, rows)) = counted else { return };
             let (sizes, quota_bytes) = (view.sizes(), handle.identity().quota_bytes);
+            let status = handle.status();
             warn!(
                 live_bytes = sizes.live_bytes,
                 history_bytes = sizes.past_bytes,
                 quota_bytes,
-                index_bytes = handle.status().footprint.index_bytes,
+                index_bytes = status.footprint.index_bytes,
                 largest = largest(&rows),
-                "alarm NOSPACE refuses writes, because the quota, a disk or the memory for the \
-                 index is full: enlarge it, or delete keys and compact; see `holdfast usage`"
+                "alarm NOSPACE refuses writes, because {}, or delete keys and compact; see \
+                 `holdfast usage`",
+                cause_and_remedy(status.full)
             );
         } else if was_raised && !is_raised {
             info!("alarm NOSPACE has ended");
         }
         was_raised = is_raised;
         sleep(ALARM_INTERVAL).await;
+    }
+}
+
+fn cause_and_remedy(full: Option<Full>) -> &'static str {
+    match full {
+        Some(Full::Disk) => "the disk of this member is full: enlarge it",
+        Some(Full::Quota) => "the quota is used up: raise --quota-backend-bytes",
+        Some(Full::Index) => "the index fills its memory: raise the memory limit and the budget",
+        None => "the quota, disk or index of another member is full: enlarge what its log names",
     }
 }
 

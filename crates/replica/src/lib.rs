@@ -166,6 +166,6 @@ pub use replica::{Capture, Identity, Replica, SoleMember};
 pub use rollback::{Mark, Report, SaveMarks};
 pub use snapshot_file::{SnapshotJob, SnapshotOutcome, SnapshotReader, Stock};
 pub use snapshot_store::{SnapshotReceiver, SnapshotStore};
-pub use status::{Behind, Replaced, Resource, Shortage, Status, Unsynced};
+pub use status::{Behind, Full, Replaced, Resource, Shortage, Status, Unsynced};
 pub use verify::{VerifiedSnapshot, VerifyReport, verify};
 pub use wal::{UnitWrite, Written};

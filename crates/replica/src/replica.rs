@@ -377,6 +377,7 @@ impl Replica {
             proposals_bytes: self.proposals.bytes(),
             disk_full: self.journal.is_full(),
             shortage: self.shortage().cloned(),
+            full: self.cause_of_space_alarm(),
             compacting: self.state_machine.is_compacting(),
             dropped: self.dropped,
             violations: self.violations,

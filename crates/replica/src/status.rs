@@ -57,6 +57,9 @@ pub struct Status {
     /// The resource that the member lacks to write its files; `None` if it lacks nothing. It is
     /// known before the log must wait, because the next segment is prepared in advance.
     pub shortage: Option<Shortage>,
+    /// What keeps the alarm about space raised; `None` without the alarm, or if the cause has ended
+    /// or is on another member.
+    pub full: Option<Full>,
     /// Whether a compaction is in progress.
     pub compacting: bool,
     /// The number of dropped messages that are normal in a network, such as late or repeated ones.
@@ -67,6 +70,17 @@ pub struct Status {
     pub retries: u64,
     /// What this member does because its disk was put back to an earlier state.
     pub behind: Option<Behind>,
+}
+
+/// A cause of the alarm about space.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Full {
+    /// This member's disk.
+    Disk,
+    /// The quota.
+    Quota,
+    /// The memory that this member has for the index.
+    Index,
 }
 
 /// A damaged segment that is no longer in use.
@@ -101,7 +115,7 @@ pub struct Shortage {
 pub enum Resource {
     /// Space on the disk or in a disk quota.
     Space,
-    /// File descriptors, memory, or another resource that the kernel reports.
+    /// File descriptors, memory, another resource that the kernel reports, or a deleted file.
     Other,
 }
 

@@ -416,7 +416,7 @@ fn alarm_is_raised_when_the_index_fills_the_budget_and_lowered_when_it_shrinks()
     let mut settings = settings(None);
     settings.storage.index_bytes_max = 12_000;
     let mut cluster = filled(settings);
-    assert!(!cluster.published(1).alarms.is_empty());
+    assert_eq!(cluster.status(1).full, Some(replica::Full::Index));
     assert!((30..50).contains(&cluster.status(1).sizes.keys), "{:?}", cluster.status(1));
     cluster.run(400);
     assert!(!cluster.published(1).alarms.is_empty(), "nothing was freed");

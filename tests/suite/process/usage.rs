@@ -22,7 +22,10 @@ fn warning_about_a_full_store_names_the_three_largest_prefixes() {
             }
         }
         let member = cluster.process_mut(0)?;
-        member.wait_for("alarm NOSPACE refuses writes", Duration::from_secs(30))?;
+        member.wait_for(
+            "NOSPACE refuses writes, because the quota is used up",
+            Duration::from_secs(30),
+        )?;
         let said = member.said();
         let warning = said.lines().find(|line| line.contains("alarm NOSPACE")).unwrap_or_default();
         let places = ["events/*", "pods", "leases/*"].map(|name| warning.find(name));

@@ -11,6 +11,7 @@ use super::change::RemoteChange;
 use super::leases::Postponed;
 use crate::lease::LeaseClock;
 use crate::message::{ForwardRefusal, LeaseRequestKind};
+use crate::status::Full;
 
 /// The state that only a leader has. It ends with the term.
 #[derive(Debug)]
@@ -196,6 +197,20 @@ impl Replica {
         if let Some(lead) = &mut self.lead {
             lead.alarm = at;
             lead.is_space_short = true;
+        }
+    }
+
+    /// Returns why the alarm about space is raised, if this member can see the cause.
+    pub(super) fn cause_of_space_alarm(&self) -> Option<Full> {
+        let mut alarms = self.state_machine.alarms().iter();
+        let (member, _) = alarms.find(|(_, kind)| *kind == AlarmKind::NoSpace)?;
+        let by_quota = self.state_machine.space_verdict(*member, self.options.quota_bytes);
+        if self.is_short_of_space() {
+            Some(Full::Disk)
+        } else if by_quota != SpaceVerdict::Lower {
+            Some(Full::Quota)
+        } else {
+            (self.with_index_verdict(by_quota, true) != SpaceVerdict::Lower).then_some(Full::Index)
         }
     }
 
