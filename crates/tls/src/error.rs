@@ -113,8 +113,8 @@ pub enum TlsError {
 /// Explains why a TLS handshake failed, for the log of the server side.
 pub fn handshake_failure(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::UnexpectedEof {
-        return "TLS handshake failed: the other side closed the connection; it may not trust this \
-                member's certificate"
+        return "TLS handshake failed: the other side closed the connection; it has stopped, or \
+                does not trust this member's certificate"
             .to_owned();
     }
     match error.get_ref().and_then(|cause| cause.downcast_ref()) {

@@ -256,7 +256,11 @@ impl Frames {
             if self.buffer.capacity() - self.buffer.len() < ROOM_BYTES_MIN {
                 self.buffer.reserve(BUFFER_BYTES);
             }
-            let len = stream.read_buf(&mut self.buffer).await?;
+            let len = match stream.read_buf(&mut self.buffer).await {
+                // A peer that stops does not end TLS first.
+                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => 0,
+                read => read?,
+            };
             if len == 0 {
                 return Ok(None);
             }
