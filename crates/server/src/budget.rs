@@ -80,7 +80,7 @@ impl Budget {
             }
             (None, None, _) => (BYTES_DEFAULT, "the default without a memory limit"),
         };
-        let limit = limits.cgroup.or(limits.machine);
+        let limit = limits.lowest();
         let room = limit.map_or(u64::MAX, |limit| limit / INDEX_DIVISOR);
         let index_bytes_max = bytes.min(room).max(INDEX_BYTES_MIN);
         // The rest is for requests that come faster than values can go.
@@ -99,8 +99,7 @@ impl Budget {
                 "the memory budget is tiny, so most reads wait for the disk; it is in bytes"
             );
         }
-        if let Some(limit_bytes) = LIMITS.cgroup.or(LIMITS.machine).filter(|limit| *limit <= bytes)
-        {
+        if let Some(limit_bytes) = LIMITS.lowest().filter(|limit| *limit <= bytes) {
             warn!(
                 bytes,
                 limit_bytes,
@@ -113,12 +112,12 @@ impl Budget {
 
 /// Returns whether the process can have only little memory.
 pub(crate) fn is_limit_tight() -> bool {
-    LIMITS.cgroup.or(LIMITS.machine).is_some_and(|limit| limit <= LIMIT_TIGHT_MAX)
+    LIMITS.lowest().is_some_and(|limit| limit <= LIMIT_TIGHT_MAX)
 }
 
 /// Lowers the limit for long requests in progress if the process can have only little memory.
 pub(crate) fn limit_requests(options: Options) -> Options {
-    let share = LIMITS.cgroup.or(LIMITS.machine).map(|limit| limit / REQUESTS_DIVISOR);
+    let share = LIMITS.lowest().map(|limit| limit / REQUESTS_DIVISOR);
     let share = share.and_then(|share| usize::try_from(share).ok()).unwrap_or(usize::MAX);
     // One connection gets a quarter, in which the longest request should fit.
     let request_bytes_max = options.request_bytes_max.min(share.max(4 * options.message_bytes_max));
@@ -147,6 +146,10 @@ pub(crate) async fn log_format(handle: Handle, is_budget_given: bool) {
 }
 
 impl Limits {
+    fn lowest(self) -> Option<u64> {
+        self.cgroup.or(self.machine)
+    }
+
     fn read(read: Read<'_>) -> Limits {
         let machine = read(Path::new("/proc/meminfo")).and_then(|text| {
             let total = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
