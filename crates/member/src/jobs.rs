@@ -1,20 +1,17 @@
 //! Runs the background jobs of the replica.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::sync::Arc;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use raft::Index;
 use replica::{Event, Finished, Job};
 use tracing::warn;
 
 use crate::counters::Metrics;
 use crate::handle::Shared;
 use crate::priority;
-
-/// How long a busy member pauses between two parts of a compaction's hash.
-const HASH_REST: Duration = Duration::from_millis(3);
+use crate::rests::{REST, Rests};
 
 /// Starts a job on another thread. Its result arrives in the inbox.
 pub(crate) fn start(job: Job, shared: Arc<Shared>, metrics: Arc<Metrics>) {
@@ -31,34 +28,23 @@ pub(crate) fn start(job: Job, shared: Arc<Shared>, metrics: Arc<Metrics>) {
             | Job::Warming(_) => false,
         };
         let run = || {
-            if let Job::Hash(hash) = &job {
-                let seen = Cell::new((Index::ZERO, Instant::now()));
-                hash.compute_resting(&|| rest_if_busy(&shared, &seen));
-            }
-            run_job(job, &metrics)
+            let applied_bytes = || shared.published().applied_bytes;
+            let rests = RefCell::new(Rests::new(applied_bytes()));
+            run_job(job, &metrics, &|| {
+                if rests.borrow_mut().is_due(applied_bytes(), Instant::now()) {
+                    thread::sleep(REST);
+                }
+            })
         };
         let finished = if is_urgent { run() } else { priority::run_low(run) };
         shared.inbox.push(Event::Finished(finished));
     });
 }
 
-/// Pauses if the member has just applied entries. All members hash at the same moment, and even
-/// with low priority that delays clients on a busy machine. `seen` is the last applied index, and
-/// when it was first seen.
-fn rest_if_busy(shared: &Shared, seen: &Cell<(Index, Instant)>) {
-    let applied = shared.published().applied.index;
-    if seen.get().0 != applied {
-        seen.set((applied, Instant::now()));
-    }
-    if seen.get().1.elapsed() < HASH_REST {
-        thread::sleep(HASH_REST);
-    }
-}
-
 /// Runs a background job, and records its metrics and warnings.
-fn run_job(job: Job, metrics: &Metrics) -> Finished {
+fn run_job(job: Job, metrics: &Metrics, rest: &dyn Fn()) -> Finished {
     let began = Instant::now();
-    let finished = job.run();
+    let finished = job.run_resting(rest);
     match &finished {
         Finished::Snapshot(outcome) => match outcome.bytes() {
             Some(bytes) => {

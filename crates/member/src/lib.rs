@@ -48,6 +48,7 @@ mod recorder;
 mod refusal;
 mod remembered;
 mod repairs;
+mod rests;
 mod tick_clock;
 mod token_uses;
 pub mod usage;

@@ -7,7 +7,7 @@ use disk::{Cause, Disk, DiskError, DiskFile, OpenMode};
 
 /// The size of one write in bytes. Writes bypass the kernel's cache, which would pass gigabytes to
 /// the device at once. So a sync of the log waits behind only one of them.
-const WRITE_BYTES: usize = 256 << 10;
+pub(crate) const WRITE_BYTES: usize = 256 << 10;
 /// The number of bytes between two syncs, for file systems and devices that cache writes anyway.
 const SYNC_BYTES: u64 = 16 << 20;
 

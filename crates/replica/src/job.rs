@@ -72,8 +72,14 @@ const RECORDS_BYTES: usize = 1 << 20;
 impl Job {
     /// Runs the job. It uses no file that the replica uses at the same time.
     pub fn run(self) -> Finished {
+        self.run_resting(&|| {})
+    }
+
+    /// Like [`Job::run`]. Work that no client waits for calls `rest` after each of its parts,
+    /// which take about a millisecond.
+    pub fn run_resting(self, rest: &dyn Fn()) -> Finished {
         match self {
-            Job::Snapshot(job) => Finished::Snapshot(job.run()),
+            Job::Snapshot(job) => Finished::Snapshot(job.run(rest)),
             Job::Segment(preparation) => Finished::Segment(preparation.run().map_err(Fault::Wal)),
             Job::Execution(job) => Finished::Execution(job.run()),
             Job::Removal(job) => Finished::Removal(job.run()),
@@ -98,7 +104,7 @@ impl Job {
                 )
             }
             Job::Hash(hash) => {
-                hash.compute();
+                hash.compute_resting(rest);
                 Finished::Hash
             }
             Job::Discard(state) => {

@@ -93,7 +93,7 @@ pub(super) fn create(
         .then(|| (state_machine.begin_save(options.storage.segment_bytes), segments.writer()));
     let head = Head { cluster_id, member_id: options.core.id.0, meta: meta.clone() };
     let job = SnapshotJob::new(disk.clone(), dir.clone(), head, state_machine.snapshot(), save);
-    let (unfinished, written) = job.write_unfinished()?;
+    let (unfinished, written) = job.write_unfinished(&|| {})?;
     state_machine.end_save(written.saved.as_deref());
     let id = meta.id;
     let hard_state = HardState { term: id.term, vote: None, commit: id.index };

@@ -4,11 +4,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use disk::Disk;
+use mvcc::{SegmentFile, SegmentSink};
 use raft::SnapshotMeta;
 use store::{Chunks, Save, Saved, Snapshot};
 
 use super::{Head, SnapshotReader, name_of};
-use crate::block_file::BlockFile;
+use crate::block_file::{BlockFile, WRITE_BYTES};
 use crate::fault::Fault;
 use crate::segment_files::SegmentWriter;
 
@@ -44,6 +45,25 @@ pub(crate) struct Written {
     pub(crate) saved: Option<Box<Saved>>,
 }
 
+/// Writes segments, and calls a function after each block.
+struct Resting<'j>(&'j mut SegmentWriter, &'j dyn Fn());
+
+impl SegmentSink for Resting<'_> {
+    type Error = Fault;
+
+    fn write(&mut self, bytes: &[u8]) -> Result<(), Fault> {
+        let Resting(writer, rest) = self;
+        let before = writer.bytes / WRITE_BYTES as u64;
+        writer.write(bytes)?;
+        (before..writer.bytes / WRITE_BYTES as u64).for_each(|_| rest());
+        Ok(())
+    }
+
+    fn finish(&mut self, checksum: u64) -> Result<Arc<dyn SegmentFile>, Fault> {
+        self.0.finish(checksum)
+    }
+}
+
 impl SnapshotOutcome {
     /// Returns the size of the new durable files in bytes; `None` if they could not be written.
     #[must_use]
@@ -71,26 +91,28 @@ impl SnapshotJob {
     }
 
     /// Runs the job. If there is no space, no incomplete file is left behind.
-    pub(crate) fn run(self) -> SnapshotOutcome {
+    pub(crate) fn run(self, rest: &dyn Fn()) -> SnapshotOutcome {
         let (meta, is_incremental) = (self.head.meta.clone(), self.is_urgent());
-        SnapshotOutcome { meta, written: self.write(), is_incremental }
+        // A save of the whole store would take too long with rests, and has a low priority instead.
+        let written = self.write(if is_incremental { rest } else { &|| {} });
+        SnapshotOutcome { meta, written, is_incremental }
     }
 
     /// Writes the file and makes it durable before it gets its final name.
-    fn write(self) -> Result<Written, Fault> {
+    fn write(self, rest: &dyn Fn()) -> Result<Written, Fault> {
         let (disk, dir) = (self.disk.clone(), self.dir.clone());
         let path = dir.join(name_of(self.head.meta.id.index));
-        let (unfinished, written) = self.write_unfinished()?;
+        let (unfinished, written) = self.write_unfinished(rest)?;
         disk.rename(&unfinished, &path)?;
         disk.sync_dir(&dir)?;
         Ok(written)
     }
 
     /// Writes the file under a temporary name and makes it durable, and returns that name.
-    pub(crate) fn write_unfinished(mut self) -> Result<(PathBuf, Written), Fault> {
+    pub(crate) fn write_unfinished(mut self, rest: &dyn Fn()) -> Result<(PathBuf, Written), Fault> {
         let (mut saved, mut segment_bytes) = (None, 0);
         if let Some((save, mut writer)) = self.save.take() {
-            saved = Some(Box::new(save.run(&mut writer)?));
+            saved = Some(Box::new(save.run(&mut Resting(&mut writer, rest))?));
             writer.sync_names()?;
             // The next checkpoint replaces those that are gone.
             saved.iter().flat_map(|it| it.segments()).for_each(|segment| segment.check_place());
