@@ -142,7 +142,7 @@ pub use snapshot::{
 };
 pub use spill::{Scratch, ScratchError, Spill};
 pub use store::{CompactError, Footprint, Progress, Store, Transaction};
-pub use touch::touch_all;
+pub use touch::{prefetch_bytes, touch_all};
 pub use usage::{Amount, Depth, RowKind, UsageRow};
 pub use version::{Resident, Version};
 pub use view::{CompactionHash, HashKv, Other, ReadError, Sizes, View};

@@ -16,7 +16,7 @@ use crate::changes::Changes;
 use crate::log::Tail;
 use crate::revision::Change;
 use crate::segment::{Entry, Segment, SegmentSink, Unreadable, Writer};
-use crate::touch::touch_bytes;
+use crate::touch::prefetch_bytes;
 use crate::version::{Resident, Version};
 use crate::view::View;
 
@@ -191,11 +191,14 @@ fn write_all<S: SegmentSink>(
     writer: &mut Writer<'_, S>,
     versions: impl Iterator<Item = Version>,
 ) -> Result<(), S::Error> {
-    Resident::stream(versions).try_for_each(|version| {
-        let version = version?;
-        touch_bytes(version.record());
-        writer.add(version.mod_revision(), version.word(), version.record())
-    })
+    let mut versions = Resident::stream(versions).peekable();
+    while let Some(version) = versions.next().transpose()? {
+        if let Some(Ok(next)) = versions.peek() {
+            prefetch_bytes(next.encoded());
+        }
+        writer.add(version.mod_revision(), version.word(), version.record())?;
+    }
+    Ok(())
 }
 
 impl Saved {

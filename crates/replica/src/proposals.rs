@@ -30,7 +30,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use raft::membership::Change;
 use raft::{MemberId, Term};
-use store::{MembershipContext, RequestId};
+use store::{Command, Encoder, MembershipContext, RequestId};
 
 use crate::event::Ticket;
 use crate::output::Unavailable;
@@ -50,6 +50,7 @@ pub(crate) struct Proposals {
     /// bytes.
     sent_bytes: usize,
     retries: u64,
+    encoder: Encoder,
 }
 
 #[derive(Debug)]
@@ -96,8 +97,8 @@ impl Proposals {
     /// Returns an empty table. The sequence numbers start at a random value among 2^64, which
     /// follows from the seed, so that they differ from those before a restart.
     pub(crate) fn new(member: MemberId, seed: u64) -> Proposals {
-        let (table, due) = (BTreeMap::new(), VecDeque::new());
-        Proposals { member, next: spread(seed), table, due, bytes: 0, sent_bytes: 0, retries: 0 }
+        let (table, due, bytes, sent_bytes, retries, encoder) = Default::default();
+        Proposals { member, next: spread(seed), table, due, bytes, sent_bytes, retries, encoder }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -118,9 +119,9 @@ impl Proposals {
         self.retries
     }
 
-    /// Returns the request ID of the next command.
-    pub(crate) fn next_id(&self) -> RequestId {
-        RequestId { origin: self.member.0, sequence: self.next }
+    /// Encodes a command with the next request ID.
+    pub(crate) fn encode(&mut self, command: &Command) -> Bytes {
+        self.encoder.encode(command, self.id(self.next))
     }
 
     /// Returns the request ID of a command of this member.
@@ -128,8 +129,7 @@ impl Proposals {
         RequestId { origin: self.member.0, sequence }
     }
 
-    /// Adds a command, which must be encoded with [`Proposals::next_id`], and returns its sequence
-    /// number.
+    /// Adds a command, which must come from [`Proposals::encode`], and returns its sequence number.
     pub(crate) fn insert(&mut self, ticket: Ticket, content: Content) -> u64 {
         let sequence = self.next;
         self.next = self.next.wrapping_add(1);

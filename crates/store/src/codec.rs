@@ -70,6 +70,7 @@
 //!  3    removed
 //! ```
 
+mod encoder;
 mod lengths;
 mod read;
 #[cfg(test)]
@@ -79,6 +80,7 @@ mod write;
 use bytes::Bytes;
 use thiserror::Error;
 
+pub use self::encoder::Encoder;
 pub(crate) use self::read::{PutRef, Reader};
 pub(crate) use self::write::{
     alarm_kind, attributes, bytes, history, length, permission, permission_kind,

@@ -122,7 +122,7 @@ pub use auth::{
 pub use backup::History;
 pub use change_file::{CaughtUp, ChangeFile, ChangeFileError, Moment, Until};
 pub use check::{check_delete_range, check_put, check_range, check_txn};
-pub use codec::{DecodeError, TXN_DEPTH_FIRST_RELEASE, TXN_DEPTH_MAX, decode_if_of_users};
+pub use codec::{DecodeError, Encoder, TXN_DEPTH_FIRST_RELEASE, TXN_DEPTH_MAX, decode_if_of_users};
 pub use command::{
     AlarmAction, AlarmKind, AuthChange, Caller, CallerRef, Command, Compare, CompareResult,
     CompareWith, DeleteRange, FollowChange, MembershipContext, Operation, Order, Permission,

@@ -6,6 +6,7 @@
 mod call;
 mod inflow;
 mod outflow;
+mod packing;
 mod ready;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

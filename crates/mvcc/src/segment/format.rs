@@ -35,6 +35,9 @@ const END_BYTES: u64 = 16;
 /// Usual size of a record's part of the index, in bytes.
 pub(super) const INDEX_BYTES_ESTIMATE: u64 = 80;
 
+/// Number of records from which the size of a full segment's index is estimated.
+const SAMPLED_RECORDS: usize = 4096;
+
 /// Where new segments are written, one after the other.
 pub trait SegmentSink {
     /// Why a segment cannot be written.
@@ -112,6 +115,11 @@ impl<'s, S: SegmentSink> Writer<'s, S> {
         let is_next = self.table.last().is_none_or(|last| last.change() < entry.change());
         assert!(is_next, "{entry:?} is out of order");
         let at = self.index.len();
+        if self.table.len() == SAMPLED_RECORDS {
+            // Growing in steps would copy the index, and fault in new memory for each step.
+            let parts = self.segment_bytes / (self.offset + at as u64);
+            self.index.reserve(at * usize::try_from(parts).expect("a segment ends after 1 GiB"));
+        }
         self.index.extend([word, entry.crc, entry.len, 0].into_iter().flat_map(u32::to_le_bytes));
         fields.encode(&mut self.index);
         let fields_len = short(self.index.len() - at - 16);

@@ -11,7 +11,7 @@
 use std::collections::VecDeque;
 use std::mem;
 
-use mvcc::PREFETCHED;
+use mvcc::{PREFETCHED, prefetch_bytes};
 use raft::{Entry, Index, Input, MembershipChange, Payload, Snapshot};
 use store::{Execution, LeaseChange, StateMachine};
 
@@ -98,6 +98,11 @@ impl Replica {
             }
             let Some(entry) = self.backlog.entries.pop_front() else { break };
             prefetched -= 1;
+            if let Some(Entry { payload: Payload::Command(next), .. }) =
+                self.backlog.entries.front()
+            {
+                prefetch_bytes(next);
+            }
             self.apply(entry)?;
         }
         if before != self.applied {

@@ -42,7 +42,7 @@ enum Sending {
 impl Replica {
     /// Handles a client's command.
     pub(super) fn on_propose(&mut self, ticket: Ticket, command: &Command) {
-        let encoded = command.encode(self.proposals.next_id());
+        let encoded = self.proposals.encode(command);
         // A transaction that is nested too deeply can be encoded, but not decoded.
         let is_too_deep =
             matches!(command.content(), Command::Txn(txn) if TXN_DEPTH_MAX < txn.depth());

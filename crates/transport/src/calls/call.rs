@@ -19,6 +19,7 @@ use tonic::Status;
 
 use super::inflow::{Inflow, inflow};
 use super::outflow::{Outflow, Progress, has_room};
+use super::packing;
 use super::ready::CallWaker;
 use crate::dispatch::{Answer, AnswerBody, Dispatch, is_grpc};
 use crate::memory::Charge;
@@ -85,7 +86,7 @@ impl Call {
             && message_len(bytes).is_some_and(|len| HEAD_BYTES + len == bytes.len())
             && (bytes.len() <= TINY_BYTES_MAX || charge.grow(bytes.len()).is_ok());
         if is_whole {
-            *message = Some(Bytes::copy_from_slice(bytes));
+            *message = Some(packing::copy(bytes));
         }
         if !is_whole && (message.is_none() || !bytes.is_empty()) {
             let released = self.leave_to_service(dispatch);
