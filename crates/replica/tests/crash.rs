@@ -213,6 +213,16 @@ fn interrupted_creation_may_be_followed_by_another_kind() {
     }
 }
 
+#[test]
+fn restored_member_that_never_ran_is_not_created_anew_without_its_checkpoint() {
+    let disk = empty_disk(1);
+    create(&disk, founded(1)).and_then(Replica::close).expect("it can be created");
+    let checkpoint = Path::new(DIR).join("checkpoint-0000000000000001");
+    disk::Disk::remove(&disk, &checkpoint).expect("it has this checkpoint");
+    let fault = create(&disk, founded(1)).map(drop).expect_err("its data would be deleted");
+    assert!(fault.to_string().contains("but no checkpoint"), "{fault}");
+}
+
 pub(crate) const WRITES: u64 = 64;
 
 /// Runs until the power fails at the `nth` call, if it does, and returns the run.

@@ -20,7 +20,7 @@ use raft::{
     DurableState, EntryId, HardState, Index, Membership, Raft, RoleKind, SnapshotMeta, Term,
 };
 use store::{MemberAttributes, MembershipContext, StateMachine};
-use wal::{Batch, Recovered, Wal, WalError};
+use wal::{Batch, Recovered, Start, Wal, WalError};
 
 use self::origin::{Candidates, Origin};
 use super::apply::Backlog;
@@ -148,8 +148,10 @@ pub(super) fn check_unused(disk: &dyn Disk, dir: &Path) -> Result<(), Fault> {
         let is_used = log.base != log.last
             || log.hard_state.vote.is_some()
             || first.term < log.hard_state.term
-            || mark.is_some_and(|mark| first.index < mark.id.index);
-        is_used.then_some("a log that was used, but no checkpoint")
+            || mark.as_ref().is_some_and(|mark| first.index < mark.id.index);
+        // A restore closes the log when it is complete.
+        let is_complete = log.start == Start::Closed && mark.is_some();
+        (is_used || is_complete).then_some("a log that was used, but no checkpoint")
     } else {
         // Creation makes the log before it writes a segment.
         let has_segments = disk.list(dir)?.iter().any(|name| name.starts_with(PREFIX));
