@@ -168,8 +168,10 @@ impl Replica {
         }
         self.watch_transfers();
         self.core.feed(Input::Tick);
-        if self.journal.is_full() && self.core.is_disk_stalled() {
-            // A leader must be able to log its clients' commands.
+        let has_successor = || self.core.membership().voters().any(|voter| voter != self.id);
+        if self.journal.is_full() && self.core.is_disk_stalled() && has_successor() {
+            // A leader must be able to log its clients' commands. The only voter stays, because
+            // reads and logins need a leader.
             self.core.resign();
         }
         self.follow_role();
