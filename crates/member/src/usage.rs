@@ -85,7 +85,10 @@ fn cause_and_remedy(full: Option<Full>) -> &'static str {
         Some(Full::Disk) => "the disk of this member is full: enlarge it",
         Some(Full::Quota) => "the quota is used up: raise --quota-backend-bytes",
         Some(Full::Index) => "the index fills its memory: raise the memory limit and the budget",
-        None => "the quota, disk or index of another member is full: enlarge what its log names",
+        None => {
+            "the quota, a disk or an index was full a moment ago, or is full on another member: \
+             enlarge it"
+        }
     }
 }
 
