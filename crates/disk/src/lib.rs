@@ -35,6 +35,7 @@
 //!   a file.
 
 mod error;
+mod pinned;
 mod real;
 mod sim;
 
@@ -43,6 +44,7 @@ use std::fmt;
 use std::path::Path;
 
 pub use error::{Action, Cause, DiskError};
+pub use pinned::PinnedDisk;
 pub use real::RealDisk;
 pub use sim::{Call, Chances, Fault, SimDisk, Survivors};
 

@@ -3,7 +3,7 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
-use disk::{Cause, Disk, OpenMode, RealDisk};
+use disk::{Cause, Disk, OpenMode, PinnedDisk, RealDisk};
 
 /// Creates an empty directory for one test.
 fn fresh(name: &str) -> PathBuf {
@@ -111,4 +111,33 @@ fn large_file_is_shortened_in_steps_only_after_its_last_name_is_removed() {
     assert!(disk.list(&dir).unwrap().is_empty(), "all names are gone");
     let error = disk.remove_in_steps(&dir.join("a")).expect_err("it does not exist");
     assert!(matches!(error.cause(), Cause::NotFound), "{error}");
+}
+
+#[test]
+fn pinned_disk_leaves_a_new_directory_at_the_same_path_alone() {
+    let parent = fresh("pinned");
+    let [dir, away, file, other] = ["dir", "away", "dir/a", "dir/b"].map(|it| parent.join(it));
+    std::fs::create_dir(&dir).unwrap();
+    let disk = PinnedDisk::new(RealDisk::new(), &[&dir]).unwrap();
+    disk.open(&file, OpenMode::CreateNew).unwrap();
+
+    std::fs::rename(&dir, &away).unwrap();
+    std::fs::create_dir(&dir).unwrap();
+    std::fs::write(&file, "of another process").unwrap();
+    let results = [
+        disk.open(&other, OpenMode::CreateNew).map(drop),
+        disk.rename(&file, &other),
+        disk.remove(&file),
+        disk.remove_in_steps(&file),
+        disk.list(&dir).map(drop),
+    ];
+    for result in results {
+        assert!(result.is_err_and(|error| matches!(error.cause(), Cause::NotFound)));
+    }
+    assert!(disk.is_missing(&file));
+    assert_eq!(RealDisk::new().list(&dir).unwrap(), ["a"]);
+
+    std::fs::remove_dir_all(&dir).unwrap();
+    std::fs::rename(&away, &dir).unwrap();
+    disk.remove(&file).expect("its own directory is back");
 }

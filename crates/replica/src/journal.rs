@@ -283,7 +283,11 @@ impl Journal {
 }
 
 /// Returns whether the directory of a member has files of a log.
-pub(crate) fn has_log(disk: &dyn Disk, dir: &Path) -> Result<bool, Fault> {
+///
+/// # Errors
+///
+/// If the log's directory exists, and cannot be read.
+pub fn has_log(disk: &dyn Disk, dir: &Path) -> Result<bool, Fault> {
     match disk.list(&dir.join(WAL)) {
         Ok(names) => Ok(names.iter().any(|name| name.ends_with(".wal"))),
         Err(error) if matches!(error.cause(), Cause::NotFound) => Ok(false),

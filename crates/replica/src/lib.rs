@@ -159,6 +159,7 @@ pub use address::AddressFacts;
 pub use event::{Event, Ticket};
 pub use fault::{DamagedSnapshot, Fault};
 pub use job::{ExecutionJob, ExecutionOutcome, Finished, Job, RemovalJob};
+pub use journal::has_log;
 pub use message::{ForwardRefusal, LeaseRequestKind, LeaseTtl, MembershipRefusal, PeerMessage};
 pub use options::{Bootstrap, EXECUTED_KEYS_MAX, Options, Storage, StorageFormat};
 pub use output::{Outgoing, Output, Published, Reply, TransferRefusal, Unavailable};

@@ -3,16 +3,21 @@
 //! Writes to the open file still succeed, but no start would find them.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::Result;
+use disk::Disk;
 use member::Handle;
+use replica::has_log;
+use settings::Config;
 use store::{AlarmAction, AlarmKind, Command};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::error;
 
-use crate::layout::log_place::has_log;
 use crate::layout::member_dir;
+use crate::start::own_disk;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -20,13 +25,14 @@ const INTERVAL: Duration = Duration::from_secs(1);
 ///
 /// A single member has the only copy of its data in memory and in open files. So it raises the
 /// alarm `CORRUPT`, which refuses writes, and goes on so that a snapshot can be saved.
-pub(crate) async fn watch(data_dir: &Path, handle: &Handle) {
-    let log = member_dir(data_dir).join("wal");
+pub(crate) async fn watch(config: &Config, handle: &Handle) -> Result<()> {
+    let (disk, member) = (own_disk(config)?, member_dir(&config.data_dir));
     // A listing can miss a file that is renamed meanwhile.
-    while !(is_missing(&log).await && is_missing(&log).await) {}
-    let dir = log.display().to_string();
+    while !(is_missing(&disk, &member).await && is_missing(&disk, &member).await) {}
+    let dir = member.join("wal").display().to_string();
     if handle.published().members.len() > 1 {
-        return error!(dir, "stopping: the files of the log were deleted; replace this member");
+        error!(dir, "stopping: the files of the log were deleted; replace this member");
+        return Ok(());
     }
     error!(
         dir,
@@ -41,8 +47,8 @@ pub(crate) async fn watch(data_dir: &Path, handle: &Handle) {
     std::future::pending().await
 }
 
-async fn is_missing(log: &Path) -> bool {
+async fn is_missing(disk: &Arc<dyn Disk>, member: &Path) -> bool {
     sleep(INTERVAL).await;
-    let log = log.to_owned();
-    matches!(spawn_blocking(move || has_log(&log)).await, Ok(Ok(false)))
+    let (disk, member) = (disk.clone(), member.to_owned());
+    matches!(spawn_blocking(move || has_log(&*disk, &member)).await, Ok(Ok(false)))
 }

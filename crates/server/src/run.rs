@@ -142,7 +142,7 @@ async fn run_member(config: Config) -> Result<ExitCode> {
         _ = terminate.recv() => stop(&parts, server, driver).await?,
         _ = interrupt.recv() => stop(&parts, server, driver).await?,
         () = decisions.made() => stop(&parts, server, driver).await?,
-        () = lost_log::watch(&config.data_dir, &handle) => return Ok(ExitCode::FAILURE),
+        lost = lost_log::watch(&config, &handle) => return lost.map(|()| ExitCode::FAILURE),
     };
     if let Some(spans) = spans {
         spans.close(SPANS_TIMEOUT).await;

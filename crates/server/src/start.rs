@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use backup::lost::LostBackups;
-use disk::{Disk, RealDisk};
+use disk::{Disk, PinnedDisk, RealDisk};
 use etcd_api::holdfast::FormResponse;
 use etcd_api::holdfast::admission_server::AdmissionServer;
 use member::peer::{Host, Incarnations};
@@ -49,24 +49,25 @@ pub(crate) async fn open(
     host: &Host,
     backups: &LostBackups,
 ) -> Result<(Replica, Incarnations)> {
-    let disk = disk(config);
+    let disk = RealDisk::new();
     layout::log_place::find(&layout::member_dir(&config.data_dir), config.wal_dir.as_deref())?;
     force_new_cluster::recover(&layout::member_dir(&config.data_dir))?;
     recovery::carry_out(config, backups, |dir, member_id| options(config, dir, member_id)).await?;
     let dir = layout::prepare(&config.data_dir, config.wal_dir.as_deref())?;
-    if Replica::exists(&*disk, &dir)? {
-        let identity = Replica::read_identity(&*disk, &dir)?;
+    if Replica::exists(&disk, &dir)? {
+        let identity = Replica::read_identity(&disk, &dir)?;
         let options = options(config, &dir, identity.member_id);
         if config.cluster.force_new {
             let peer_urls = config.urls.advertise_peer.iter().map(Url::to_string).collect();
             force_new_cluster::force(&dir, options.clone(), &config.name, peer_urls)?;
         }
-        let identity = Replica::read_identity(&*disk, &dir)?;
+        let identity = Replica::read_identity(&disk, &dir)?;
         info!(
             member = format!("{:x}", identity.member_id),
             cluster = format!("{:x}", identity.cluster_id),
             "opened existing data"
         );
+        let disk = own_disk(config)?;
         let incarnations = Incarnations::resume(disk.clone(), &dir)?;
         let replica = Replica::open(disk, options)?;
         layout::restoring::end(&dir)?;
@@ -81,12 +82,13 @@ pub(crate) async fn open(
         return Ok((replica, incarnations));
     }
     // Before the peers are asked, whose refusal would hide this cause.
-    Replica::check_unused(&*disk, &dir)?;
+    Replica::check_unused(&disk, &dir)?;
     config.cluster.check_first_start()?;
     host.set_new();
     let NewMember { member_id, bootstrap, order } =
         create_member(config, tls, host, pages, metrics).await?;
     info!(member = format!("{member_id:x}"), ?bootstrap, "created new member");
+    let disk = own_disk(config)?;
     let incarnations = Incarnations::begin(disk.clone(), &dir)?;
     let replica = Replica::create(disk, options(config, &dir, member_id), bootstrap)?;
     layout::log_place::claim(&dir);
@@ -98,11 +100,17 @@ pub(crate) async fn open(
     Ok((replica, incarnations))
 }
 
-fn disk(config: &Config) -> Arc<dyn Disk> {
-    Arc::new(match config.storage.durability {
+/// Returns the disk for the running member. It finds no file once the directory of the member or of
+/// its log is deleted, because a restore or another member may then use the same path.
+pub(crate) fn own_disk(config: &Config) -> Result<Arc<dyn Disk>> {
+    let disk = match config.storage.durability {
         Durability::Synced => RealDisk::new(),
         Durability::Unsafe => RealDisk::unsynced(),
-    })
+    };
+    let dir = layout::member_dir(&config.data_dir);
+    let log = dir.join("wal");
+    disk.create_dir(&log)?;
+    Ok(Arc::new(PinnedDisk::new(disk, &[&dir, &log])?))
 }
 
 /// Returns what this process knows about its address at its start.
@@ -113,7 +121,7 @@ pub(crate) fn own_address(config: &Config) -> Result<Address> {
     let has_name = |url: &Url| url.host().split('.').next() == pod.as_deref();
     let is_pod =
         matches!(config.cluster.start, ClusterStart::Join(_)) && advertised.iter().all(has_name);
-    Ok(Address::read(disk(config), &layout::member_dir(&config.data_dir), advertised, is_pod)?)
+    Ok(Address::read(own_disk(config)?, &layout::member_dir(&config.data_dir), advertised, is_pod)?)
 }
 
 /// Determines the identity of a new member. While a joining member waits for admission, it serves

@@ -130,20 +130,25 @@ fn busy_single_member_whose_directory_is_deleted_can_still_be_saved() {
                 Err(_) => break,
             }
         }
-        ensure!(cluster.is_running(0), "the member has stopped");
+        ensure!(client.range("before").await?.count == 1, "a linearizable read misses a key");
 
         let file = cluster.directory().join("snapshot.db");
         let mut save = Command::new(programs::holdfast()?);
         save.args(["snapshot", "save", "--endpoints", &cluster.client_url(0)]).arg(&file);
         let saved = save.output()?;
         ensure!(saved.status.success(), "{}", String::from_utf8_lossy(&saved.stderr));
-        let mut restored = single()?;
-        super::formats::restore(&file, &restored)?;
-        restored.start_all()?;
+
+        // The old process keeps trying to write a checkpoint, and must leave this directory alone.
+        super::formats::restore(&file, &cluster)?;
+        let restored = files(&cluster.data(0).join("member"))?;
+        ensure!(client.put("late", "").await.is_err(), "a write was acknowledged");
+        ensure!(files(&cluster.data(0).join("member"))? == restored, "the old process has written");
+        cluster.kill(0);
+        cluster.start_all()?;
         for key in &written {
-            ensure!(restored.client(0)?.range(key).await?.count == 1, "{key} is missing");
+            ensure!(cluster.client(0)?.range(key).await?.count == 1, "{key} is missing");
         }
-        restored.client(0)?.put("after", "").await?;
+        cluster.client(0)?.put("after", "").await?;
         Ok(())
     });
 }

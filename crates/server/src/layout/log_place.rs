@@ -105,15 +105,6 @@ pub(crate) fn claim(member: &Path) {
     }
 }
 
-/// Returns whether a directory has a file of a log.
-///
-/// # Errors
-///
-/// If it exists and cannot be read.
-pub(crate) fn has_log(dir: &Path) -> io::Result<bool> {
-    has_file(dir, |name| Path::new(name).extension().is_some_and(|it| it == "wal"))
-}
-
 fn has_file(dir: &Path, is_wanted: fn(&str) -> bool) -> io::Result<bool> {
     let entries = match fs::read_dir(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
@@ -124,7 +115,7 @@ fn has_file(dir: &Path, is_wanted: fn(&str) -> bool) -> io::Result<bool> {
 
 /// Looks into a directory, whose path is canonical. One that cannot be read may hold the log.
 fn holds(dir: &Path, member: &Path) -> Holds {
-    if has_log(dir).is_ok_and(|has_log| !has_log) {
+    if has_file(dir, |name| name.ends_with(".wal")).is_ok_and(|has_log| !has_log) {
         return Holds::Nothing;
     }
     let file_id = |path: &Path| fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));
