@@ -8,7 +8,7 @@ use std::path::Path;
 use crate::error::{Action, Cause, DiskError};
 use crate::{DirLock, Disk, DiskFile, OpenMode, RealDisk};
 
-/// A disk on which no path is found while one of some directories is not in its place.
+/// A disk whose calls fail with "not found" while a pinned directory is deleted, moved or replaced.
 #[derive(Debug)]
 pub struct PinnedDisk {
     disk: RealDisk,
@@ -17,8 +17,7 @@ pub struct PinnedDisk {
 }
 
 impl PinnedDisk {
-    /// Remembers which directories are at these paths now. Leaves out those that the file system
-    /// does not let it recognize.
+    /// Pins the directories that are at these paths now. Skips those without a stable inode number.
     ///
     /// # Errors
     ///

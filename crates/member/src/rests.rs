@@ -8,14 +8,14 @@ use std::time::{Duration, Instant};
 /// The length of a rest. A member that has applied nothing for this long is idle.
 pub(crate) const REST: Duration = Duration::from_millis(5);
 
-/// A job rests only while it has done one part for this many bytes that were applied since it
-/// began. A part of a checkpoint is four times as large.
+/// To stay ahead of the writes, a job must finish one part whenever this many bytes are applied.
+/// A part of a checkpoint is four times as large.
 const BYTES_PER_PART: u64 = 64 << 10;
 
 /// The rests of one job.
 #[derive(Debug)]
 pub(crate) struct Rests {
-    /// The number of applied bytes that the parts so far make up for.
+    /// The job is ahead of the writes while the number of applied bytes is below this.
     allowed_bytes: u64,
     /// The last number of applied bytes, and when it was first seen; `None` before it has changed.
     seen: (u64, Option<Instant>),

@@ -12,7 +12,7 @@ pub fn touch_all(counts: impl Iterator<Item = usize>) {
     std::hint::black_box(counts.fold(0, usize::wrapping_add));
 }
 
-/// Begins to load some bytes, and does not wait for them where the processor allows that.
+/// Prefetches some bytes into the cache. On x86-64 it does not wait for them.
 pub fn prefetch_bytes(bytes: &[u8]) {
     let lines = bytes.iter().step_by(LINE_BYTES).take(LINES_MAX);
     #[cfg(target_arch = "x86_64")]

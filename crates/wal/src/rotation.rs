@@ -31,7 +31,7 @@ pub(crate) struct Rotation {
 }
 
 impl Rotation {
-    /// Returns the next segment, unless the current one was deleted: it would continue nothing.
+    /// Returns the next segment, or fails if the current one was deleted.
     pub(crate) fn run(self) -> Result<Active, WalError> {
         let (disk, path) = (self.disk.clone(), self.path.clone());
         let deleted = || disk.is_missing(&path).then(|| WalError::Deleted(path.clone()));

@@ -51,8 +51,8 @@ impl Pace {
         (self.spent, self.written) = (0, [0, self.written[0]]);
     }
 
-    /// Returns the load that counts for a turn. A turn without other work also follows each write
-    /// to the log, so that alone does not show that no clients wait.
+    /// Treats an idle turn as busy if many changes were written recently. Even a busy member has an
+    /// idle turn after each write to the log.
     pub(super) fn load(&self, of_turn: Load) -> Load {
         let is_busy = self.written.iter().any(|written| BUSY_CHANGES_PER_TICK <= *written);
         if is_busy { Load::Busy } else { of_turn }
