@@ -148,6 +148,10 @@ impl Segment {
         self.table[0].change()
     }
 
+    pub(crate) fn last(&self) -> Change {
+        self.table[self.table.len() - 1].change()
+    }
+
     /// Returns the number of the record of a change.
     pub(crate) fn find(&self, change: Change) -> Option<usize> {
         search(&self.table, change)

@@ -1,5 +1,6 @@
 //! What a store knows of its segments: what is saved, which records are dead, and which are lost.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::{Footprint, Store};
@@ -53,6 +54,19 @@ impl Saving {
         if let Some((at, record)) = segments.position(change) {
             self.disk.dead_bytes += self.held[at].kill(record);
         }
+    }
+
+    /// Returns the segments of a save, those that were held all along with today's dead records.
+    /// Also returns the changes in the other segments, which lack the deaths during the save.
+    fn carry_over(&self, saved: &[Held]) -> (Vec<Held>, Vec<RangeInclusive<Change>>) {
+        let current = |it: &Held| {
+            let at = self.held.partition_point(|old| old.segment.first() < it.segment.first());
+            self.held.get(at).filter(|old| Arc::ptr_eq(&old.segment, &it.segment))
+        };
+        let runs = saved.chunk_by(|a, b| current(a).is_none() && current(b).is_none());
+        let new = runs.filter(|run| current(&run[0]).is_none());
+        let new = new.map(|run| run[0].segment.first()..=run[run.len() - 1].segment.last());
+        (saved.iter().map(|it| current(it).unwrap_or(it).clone()).collect(), new.collect())
     }
 
     /// Takes the segments that hold everything before a row.
@@ -118,10 +132,14 @@ impl Store {
                 saving.skipped_upto = compacted;
             }
             segments.advance(list_of(held, view.revision), added.clone());
-            saving.hold(held.clone(), view.log.tail().clone());
+            let (held, new) = saving.carry_over(held);
+            saving.hold(held, view.log.tail().clone());
             saving.disk.unsaved_bytes -= bytes;
             for at in died_before..saving.died.len() {
-                saving.kill(saving.died[at], segments);
+                // A search for each of them would stop the writer for long during a compaction.
+                if new.iter().any(|changes| changes.contains(&saving.died[at])) {
+                    saving.kill(saving.died[at], segments);
+                }
             }
             self.memory.on_saved();
         }
