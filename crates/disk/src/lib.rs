@@ -89,7 +89,8 @@ pub trait Disk: fmt::Debug + Send + Sync {
     fn remove(&self, path: &Path) -> Result<(), DiskError>;
 
     /// Removes a large file that nobody reads, without delaying the syncs of other files for long.
-    fn remove_in_steps(&self, path: &Path) -> Result<(), DiskError> {
+    /// Calls `rest` between two steps.
+    fn remove_in_steps(&self, path: &Path, _rest: &dyn Fn()) -> Result<(), DiskError> {
         self.remove(path)
     }
 

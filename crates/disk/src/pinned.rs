@@ -59,8 +59,8 @@ impl Disk for PinnedDisk {
         self.checked()?.remove(path)
     }
 
-    fn remove_in_steps(&self, path: &Path) -> Result<(), DiskError> {
-        self.checked()?.remove_in_steps(path)
+    fn remove_in_steps(&self, path: &Path, rest: &dyn Fn()) -> Result<(), DiskError> {
+        self.checked()?.remove_in_steps(path, rest)
     }
 
     fn free_bytes(&self, dir: &Path) -> Option<u64> {

@@ -24,7 +24,7 @@ const LOCK_NAME: &str = "LOCK";
 
 /// Bytes of a large file that are freed at once. A file system that is mounted with `discard` makes
 /// the syncs of all files wait while the device frees them.
-const FREED_BYTES: u64 = 4 << 20;
+const FREED_BYTES: u64 = 1 << 20;
 
 /// The real file system of this machine.
 #[derive(Clone, Copy, Debug)]
@@ -113,14 +113,14 @@ impl Disk for RealDisk {
         failed(fs::remove_file(path), || Action::Remove, path)
     }
 
-    fn remove_in_steps(&self, path: &Path) -> Result<(), DiskError> {
+    fn remove_in_steps(&self, path: &Path, rest: &dyn Fn()) -> Result<(), DiskError> {
         let file = OpenOptions::new().write(true).open(path);
         self.remove(path)?;
         let (Ok(file), Some(dir)) = (file, path.parent()) else { return Ok(()) };
         // Truncating a file that still has a hard link would destroy that copy.
         let unnamed = file.metadata().ok().filter(|metadata| metadata.nlink() == 0);
         let steps = unnamed.map_or(0, |metadata| metadata.len() / FREED_BYTES);
-        if steps < 2 || !self.syncs {
+        if steps < 4 || !self.syncs {
             return Ok(());
         }
         // Otherwise a power loss could bring the file back, truncated.
@@ -130,6 +130,7 @@ impl Disk for RealDisk {
                 // Closing the file frees the rest.
                 break;
             }
+            rest();
         }
         Ok(())
     }

@@ -103,13 +103,15 @@ fn large_file_is_shortened_in_steps_only_after_its_last_name_is_removed() {
     std::fs::hard_link(dir.join("a"), dir.join("copy")).unwrap();
     std::os::unix::fs::symlink("copy", dir.join("link")).unwrap();
     for name in ["a", "link"] {
-        disk.remove_in_steps(&dir.join(name)).unwrap();
+        disk.remove_in_steps(&dir.join(name), &|| {}).unwrap();
         assert_eq!(file.size().unwrap(), BYTES, "the copy is whole without {name}");
     }
-    disk.remove_in_steps(&dir.join("copy")).unwrap();
-    assert!(file.size().unwrap() < BYTES / 2, "little is left to free at once");
+    let left = std::cell::RefCell::new(Vec::new());
+    let rest = || left.borrow_mut().push(file.size().unwrap() >> 20);
+    disk.remove_in_steps(&dir.join("copy"), &rest).unwrap();
+    assert_eq!(left.into_inner(), (1..20).rev().collect::<Vec<_>>(), "a rest after each MiB");
     assert!(disk.list(&dir).unwrap().is_empty(), "all names are gone");
-    let error = disk.remove_in_steps(&dir.join("a")).expect_err("it does not exist");
+    let error = disk.remove_in_steps(&dir.join("a"), &|| {}).expect_err("it does not exist");
     assert!(matches!(error.cause(), Cause::NotFound), "{error}");
 }
 
@@ -128,7 +130,7 @@ fn pinned_disk_leaves_a_new_directory_at_the_same_path_alone() {
         disk.open(&other, OpenMode::CreateNew).map(drop),
         disk.rename(&file, &other),
         disk.remove(&file),
-        disk.remove_in_steps(&file),
+        disk.remove_in_steps(&file, &|| {}),
         disk.list(&dir).map(drop),
     ];
     for result in results {

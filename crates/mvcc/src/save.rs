@@ -158,9 +158,14 @@ impl Save {
         for old in &held[cleaned.clone()] {
             let table = old.segment.table();
             let alive: Vec<usize> = (0..table.len()).filter(|at| !old.is_dead(*at)).collect();
-            old.segment.read(&alive, |at, record| match (record, &all) {
-                (Err(lost), Some(all)) => salvage(&mut writer, &table[at], all.find(lost.0)),
-                (record, _) => writer.add(table[at].change().revision, table[at].word(), record?),
+            let mut next = 0;
+            old.segment.read(&alive, |at, record| {
+                writer.skip(&table[std::mem::replace(&mut next, at + 1)..at]);
+                let entry = &table[at];
+                match (record, &all) {
+                    (Err(lost), Some(all)) => salvage(&mut writer, entry, all.find(lost.0)),
+                    (record, _) => writer.add(entry.change().revision, entry.word(), record?),
+                }
             })?;
         }
         let moved = writer.finish()?;

@@ -16,6 +16,8 @@ pub(crate) struct File(pub(crate) Mutex<Vec<u8>>, pub(crate) Option<u64>);
 pub(crate) struct Files {
     pending: Vec<u8>,
     pub(crate) written: Vec<(u64, Arc<File>)>,
+    /// The size of the dead records that cleanings have reported, in bytes.
+    pub(crate) skipped_bytes: u64,
 }
 
 impl SegmentFile for File {
@@ -42,6 +44,10 @@ impl SegmentSink for Files {
     fn write(&mut self, bytes: &[u8]) -> Result<(), Unreadable> {
         self.pending.extend_from_slice(bytes);
         Ok(())
+    }
+
+    fn on_skipped(&mut self, bytes: u64) {
+        self.skipped_bytes += bytes;
     }
 
     fn finish(&mut self, checksum: u64) -> Result<Arc<dyn SegmentFile>, Unreadable> {

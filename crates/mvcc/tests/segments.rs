@@ -83,6 +83,29 @@ fn put_stays_dead_when_its_tombstone_is_cleaned_away_first() {
 }
 
 #[test]
+fn versions_that_die_during_a_save_are_dead_in_kept_moved_and_new_segments() {
+    let (mut store, mut files) = (Store::new(), Files::default());
+    let compact = |store: &mut Store| {
+        store.compact(store.now().revision()).unwrap();
+        store.compact_step(NonZeroUsize::MAX);
+    };
+    (0..15).for_each(|number| _ = put(&mut store, &format!("kept{number}"), &value(number)));
+    files.save(&mut store, SEGMENT_BYTES);
+    (0..14).for_each(|number| _ = put(&mut store, "dead", &value(number)));
+    put(&mut store, "moved", &value(0));
+    files.save(&mut store, SEGMENT_BYTES);
+    put(&mut store, "new", &value(0));
+    put(&mut store, "dead", "");
+    compact(&mut store);
+    let save = store.begin_save(SEGMENT_BYTES);
+    ["kept0", "moved", "new"].iter().for_each(|key| _ = put(&mut store, key, ""));
+    compact(&mut store);
+    store.end_save(Some(&save.run(&mut files).unwrap()));
+    assert_eq!(files.skipped_bytes / 1000, 14, "the second segment was cleaned");
+    assert_eq!(store.footprint().dead_bytes / 1000, 3);
+}
+
+#[test]
 fn value_that_was_read_outlasts_those_that_were_not() {
     let (mut store, mut files) = (Store::new(), Files::default());
     (0..100).for_each(|number| _ = put(&mut store, &number.to_string(), &value(number)));

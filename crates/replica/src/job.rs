@@ -82,7 +82,7 @@ impl Job {
             Job::Snapshot(job) => Finished::Snapshot(job.run(rest)),
             Job::Segment(preparation) => Finished::Segment(preparation.run().map_err(Fault::Wal)),
             Job::Execution(job) => Finished::Execution(job.run()),
-            Job::Removal(job) => Finished::Removal(job.run()),
+            Job::Removal(job) => Finished::Removal(job.run(rest)),
             Job::Verification(segment) => {
                 segment.verify();
                 Finished::Verification
@@ -125,8 +125,8 @@ pub struct RemovalJob {
 }
 
 impl RemovalJob {
-    fn run(self) -> Result<(), Fault> {
-        self.run_with(SnapshotStore::remove_in_steps)
+    fn run(self, rest: &dyn Fn()) -> Result<(), Fault> {
+        self.run_with(|store, name| store.remove_in_steps(name, rest))
     }
 
     /// Deletes the files quickly, which may delay the log.
@@ -134,7 +134,10 @@ impl RemovalJob {
         self.run_with(SnapshotStore::remove)
     }
 
-    fn run_with(self, remove: fn(&SnapshotStore, &str) -> Result<(), Fault>) -> Result<(), Fault> {
+    fn run_with(
+        self,
+        remove: impl Fn(&SnapshotStore, &str) -> Result<(), Fault>,
+    ) -> Result<(), Fault> {
         self.names.iter().try_for_each(|name| remove(&self.store, name))?;
         if self.named.is_empty() { Ok(()) } else { self.store.sync_dir() }
     }

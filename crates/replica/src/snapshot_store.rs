@@ -196,8 +196,8 @@ impl SnapshotStore {
     }
 
     /// Like [`Self::remove`], but takes longer and hardly delays the log.
-    pub(crate) fn remove_in_steps(&self, name: &str) -> Result<(), Fault> {
-        ignore_missing_or_temporary(self.disk.remove_in_steps(&self.dir.join(name)))
+    pub(crate) fn remove_in_steps(&self, name: &str, rest: &dyn Fn()) -> Result<(), Fault> {
+        ignore_missing_or_temporary(self.disk.remove_in_steps(&self.dir.join(name), rest))
     }
 
     /// Makes removals durable. After a temporary error, they may be undone by a power loss.

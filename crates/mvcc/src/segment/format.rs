@@ -50,6 +50,10 @@ pub trait SegmentSink {
     /// The bytes cannot be written.
     fn write(&mut self, bytes: &[u8]) -> Result<(), Self::Error>;
 
+    /// Reports that a cleaning has left out dead records of this size, in bytes. The disk may have
+    /// read them all the same.
+    fn on_skipped(&mut self, _bytes: u64) {}
+
     /// Ends the current file, whose contents have this checksum, and opens it for reading.
     ///
     /// # Errors
@@ -88,6 +92,11 @@ impl<'s, S: SegmentSink> Writer<'s, S> {
         self.append(word, crc, KeyValue { value: &[], mod_revision: revision.0, ..fields }, record)
     }
 
+    /// Leaves out dead records.
+    pub(crate) fn skip(&mut self, dead: &[Entry]) {
+        self.sink.on_skipped(dead.iter().map(|entry| u64::from(entry.len)).sum());
+    }
+
     /// Appends a record whose value is lost. It keeps its CRC, so reading it still fails, and the
     /// right bytes still repair it.
     pub(crate) fn add_lost(&mut self, entry: &Entry, fields: KeyValue<'_>) -> Result<(), S::Error> {
@@ -118,7 +127,9 @@ impl<'s, S: SegmentSink> Writer<'s, S> {
         if self.table.len() == SAMPLED_RECORDS {
             // Growing in steps would copy the index, and fault in new memory for each step.
             let parts = self.segment_bytes / (self.offset + at as u64);
-            self.index.reserve(at * usize::try_from(parts).expect("a segment ends after 1 GiB"));
+            let parts = usize::try_from(parts).expect("a segment ends after 1 GiB");
+            self.index.reserve(at * parts);
+            self.table.reserve(SAMPLED_RECORDS * parts);
         }
         self.index.extend([word, entry.crc, entry.len, 0].into_iter().flat_map(u32::to_le_bytes));
         fields.encode(&mut self.index);

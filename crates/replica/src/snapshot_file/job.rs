@@ -45,22 +45,39 @@ pub(crate) struct Written {
     pub(crate) saved: Option<Box<Saved>>,
 }
 
-/// Writes segments, and calls a function after each block.
-struct Resting<'j>(&'j mut SegmentWriter, &'j dyn Fn());
+/// Writes segments, and rests after each block that it has written or skipped.
+struct Resting<'j> {
+    writer: &'j mut SegmentWriter,
+    rest: &'j dyn Fn(),
+    passed_bytes: u64,
+}
+
+impl Resting<'_> {
+    fn pass(&mut self, bytes: u64) {
+        let before = self.passed_bytes / WRITE_BYTES as u64;
+        self.passed_bytes += bytes;
+        (before..self.passed_bytes / WRITE_BYTES as u64).for_each(|_| (self.rest)());
+    }
+}
 
 impl SegmentSink for Resting<'_> {
     type Error = Fault;
 
     fn write(&mut self, bytes: &[u8]) -> Result<(), Fault> {
-        let Resting(writer, rest) = self;
-        let before = writer.bytes / WRITE_BYTES as u64;
-        writer.write(bytes)?;
-        (before..writer.bytes / WRITE_BYTES as u64).for_each(|_| rest());
+        // The index comes at once, and has many blocks.
+        for piece in bytes.chunks(WRITE_BYTES) {
+            self.writer.write(piece)?;
+            self.pass(piece.len() as u64);
+        }
         Ok(())
     }
 
+    fn on_skipped(&mut self, bytes: u64) {
+        self.pass(bytes);
+    }
+
     fn finish(&mut self, checksum: u64) -> Result<Arc<dyn SegmentFile>, Fault> {
-        self.0.finish(checksum)
+        self.writer.finish(checksum)
     }
 }
 
@@ -112,7 +129,8 @@ impl SnapshotJob {
     pub(crate) fn write_unfinished(mut self, rest: &dyn Fn()) -> Result<(PathBuf, Written), Fault> {
         let (mut saved, mut segment_bytes) = (None, 0);
         if let Some((save, mut writer)) = self.save.take() {
-            saved = Some(Box::new(save.run(&mut Resting(&mut writer, rest))?));
+            let mut sink = Resting { writer: &mut writer, rest, passed_bytes: 0 };
+            saved = Some(Box::new(save.run(&mut sink)?));
             writer.sync_names()?;
             // The next checkpoint replaces those that are gone.
             saved.iter().flat_map(|it| it.segments()).for_each(|segment| segment.check_place());
