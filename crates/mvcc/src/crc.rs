@@ -11,8 +11,7 @@ use std::sync::LazyLock;
 use crate::meta::Kind;
 use crate::revision::Change;
 
-/// The polynomial of CRC-32C, with the coefficient of x^0 in the highest bit.
-const POLYNOMIAL: u32 = 0x82F6_3B78;
+/// The polynomial 1. The coefficient of x^0 is in the highest bit.
 const ONE: u32 = 1 << 31;
 
 /// Number of bits of a length that one table covers.
@@ -70,13 +69,17 @@ fn key_len(kind: Kind) -> usize {
 }
 
 /// Multiplies two polynomials, modulo that of the CRC.
-fn multiply(a: u32, mut b: u32) -> u32 {
-    let mut product = 0;
-    for bit in (0..32).rev() {
-        product ^= b & ((a >> bit) & 1).wrapping_neg();
-        b = (b >> 1) ^ (POLYNOMIAL & (b & 1).wrapping_neg());
-    }
-    product
+fn multiply(a: u32, b: u32) -> u32 {
+    // With only every fourth bit set, the carries of a multiplication stay in the gaps.
+    const SPACED: u64 = 0x1111_1111_1111_1111;
+    let [a, b] = [a, b].map(|it| [0, 1, 2, 3].map(|shift| u64::from(it) & (SPACED << shift)));
+    let part = |shift: usize| {
+        (0..4).fold(0, |sum, at| sum ^ (a[at] * b[(4 + shift - at) % 4])) & (SPACED << shift)
+    };
+    let product = (0..4).fold(0, |product, shift| product | part(shift));
+    // The first bytes have the powers from x^32 on. Their plain CRC is their remainder.
+    let [high @ .., b4, b5, b6, b7] = (product << 1).to_le_bytes();
+    u32::from_le_bytes([b4, b5, b6, b7]) ^ !crc32c::crc32c_append(u32::MAX, &high)
 }
 
 #[cfg(test)]

@@ -178,10 +178,12 @@ impl View {
         let superseded = self.log.rows(then..now).map(|row| (row.before(), row.slot()));
         let is_older = |it: &Meta| !it.is_tombstone() && it.mod_revision() <= compacted.min(at);
         let older = live.chain(superseded).inspect(|_| step()).filter(|(meta, _)| is_older(meta));
-        let mut older: Vec<_> = older.map(|(meta, slot)| (meta.change(), slot)).collect();
-        older.sort_unstable_by_key(|(change, _)| *change);
+        // Growing in steps would fault in twice the memory.
+        let mut sorted = Vec::with_capacity(self.live.len());
+        sorted.extend(older.map(|(meta, slot)| (meta.change(), slot)));
+        sort_in_steps(&mut sorted, step);
         let mut saved = self.segments.cursor();
-        older.into_iter().map(move |(change, slot)| {
+        sorted.into_iter().map(move |(change, slot)| {
             crc_of(&mut saved, change, || self.version(slot, self.log.find(slot, then).0))
         })
     }
@@ -190,6 +192,17 @@ impl View {
         let rows = self.log.position(Change::first_of(revision))..self.end_of(revision);
         self.log.rows(rows).any(|row| row.own().is_tombstone())
     }
+}
+
+/// Sorts by change, in parts that are as long as the work between two rests.
+fn sort_in_steps<T>(items: &mut [(Change, T)], step: &dyn Fn()) {
+    if items.len() <= 4 * STEPS_PER_REST {
+        items.sort_unstable_by_key(|(change, _)| *change);
+        return (0..items.len() / 2).for_each(|_| step());
+    }
+    let (low, _, high) = items.select_nth_unstable_by_key(items.len() / 2, |(change, _)| *change);
+    sort_in_steps(low, step);
+    sort_in_steps(high, step);
 }
 
 /// Returns a change with its CRC. Calls `version` only if the change is not saved.
@@ -254,6 +267,17 @@ mod tests {
     use super::*;
     use crate::store::Progress;
     use crate::store::Store;
+
+    #[test]
+    fn long_list_is_sorted_with_steps_all_along() {
+        let all = (0..50_000).map(|number| (Change::first_of(Revision(number)), ()));
+        let (sorted, steps): (Vec<_>, _) = (all.collect(), Cell::new(0));
+        let mut items = sorted.clone();
+        fastrand::Rng::with_seed(1).shuffle(&mut items);
+        sort_in_steps(&mut items, &|| steps.set(steps.get() + 1));
+        assert!(items == sorted);
+        assert!(10 * STEPS_PER_REST < steps.get(), "only {} steps", steps.get());
+    }
 
     /// Returns a store with `a`=1, `a`=2, `b`=x and the deletion of `a`, at revisions 2 to 5.
     fn store() -> Store {
