@@ -18,7 +18,11 @@ const WAYS: usize = 7;
 const KEYS_PER_BUCKET: usize = 4;
 
 #[derive(Default)]
-pub(crate) struct Hints(Vec<Bucket>);
+pub(crate) struct Hints {
+    buckets: Vec<Bucket>,
+    /// Number of buckets at the start whose entries are still placed for a smaller table.
+    unmoved: usize,
+}
 
 /// The entries in one line of the processor's cache.
 #[derive(Clone, Default)]
@@ -45,7 +49,7 @@ impl Hints {
     /// Returns the slot of a key and its latest version, if the key exists and has a hint.
     pub(crate) fn get(&self, key: &[u8]) -> Option<(&Slot, Meta)> {
         let (place, tag) = self.place(key);
-        let slot = self.0.get(place)?.get(tag).filter(|slot| slot.key() == key)?;
+        let slot = self.buckets.get(place)?.get(tag).filter(|slot| slot.key() == key)?;
         // A deleted key may have another slot by now.
         let meta = slot.lock().stored.meta;
         (!meta.is_tombstone()).then_some((slot, meta))
@@ -55,7 +59,7 @@ impl Hints {
     pub(crate) fn prefetch<'k>(&self, mut keys: impl Iterator<Item = &'k [u8]>) {
         let buckets = [(); PREFETCHED].map(|()| {
             let (place, tag) = self.place(keys.next()?);
-            Some((self.0.get(place)?, tag))
+            Some((self.buckets.get(place)?, tag))
         });
         touch_all(buckets.iter().flatten().map(|(bucket, _)| usize::from(bucket.next)));
         let slots = buckets.map(|found| found.and_then(|(bucket, tag)| bucket.get(tag)));
@@ -67,28 +71,38 @@ impl Hints {
     /// Remembers a slot of a store with this number of keys.
     pub(crate) fn insert(&mut self, slot: &Slot, keys: usize) {
         let len = keys.div_ceil(KEYS_PER_BUCKET).next_power_of_two().clamp(LEN_MIN, LEN_MAX);
-        if self.0.len() < len {
-            // Half of the old entries are now in the wrong place, until they are replaced. Moving
-            // them would stop the writer for long.
-            self.0.resize(len, Bucket::default());
+        if self.buckets.len() < len {
+            self.unmoved = self.buckets.len();
+            self.buckets.resize(len, Bucket::default());
         }
+        // Moving all entries at once would stop the writer for long.
+        if let Some(at) = self.unmoved.checked_sub(1) {
+            self.unmoved = at;
+            let Bucket { slots, .. } = std::mem::take(&mut self.buckets[at]);
+            touch_all(slots.iter().flatten().map(Slot::holders));
+            slots.into_iter().flatten().for_each(|slot| self.put(slot));
+        }
+        self.put(slot.clone());
+    }
+
+    fn put(&mut self, slot: Slot) {
         let (place, tag) = self.place(slot.key());
-        let bucket = &mut self.0[place];
+        let bucket = &mut self.buckets[place];
         let way = bucket.position(tag).unwrap_or_else(|| {
             let way = usize::from(bucket.next);
             bucket.next = if way + 1 == WAYS { 0 } else { bucket.next + 1 };
             way
         });
-        (bucket.tags[way], bucket.slots[way]) = (tag, Some(slot.clone()));
+        (bucket.tags[way], bucket.slots[way]) = (tag, Some(slot));
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        size_of_val(&*self.0)
+        size_of_val(&*self.buckets)
     }
 
     /// Returns the bucket of a key, and its tag. Only unused entries have the tag zero.
     fn place(&self, key: &[u8]) -> (usize, u8) {
-        let (hash, mask) = (hash(key, 0), self.0.len().saturating_sub(1) as u64);
+        let (hash, mask) = (hash(key, 0), self.buckets.len().saturating_sub(1) as u64);
         let [.., tag] = hash.to_le_bytes();
         (usize::try_from(hash & mask).expect("the mask is a length"), tag.max(1))
     }
@@ -101,13 +115,13 @@ mod tests {
     use crate::meta::Stored;
 
     #[test]
-    fn nearly_all_keys_of_a_full_table_keep_their_hints() {
+    fn nearly_all_keys_keep_their_hints_while_the_table_grows() {
         let (mut hints, len) = (Hints::default(), 1024 * KEYS_PER_BUCKET);
         let keys: Vec<String> = (0..len).map(|number| format!("/pods/{number}")).collect();
-        for key in keys.iter().map(String::as_bytes) {
+        for (before, key) in keys.iter().map(String::as_bytes).enumerate() {
             let slot = Slot::new(key);
             slot.lock().stored = Stored::of(0, &KeyValue { key, ..KeyValue::default() }, key);
-            hints.insert(&slot, len);
+            hints.insert(&slot, before + 1);
         }
         let found = keys.iter().filter(|key| hints.get(key.as_bytes()).is_some()).count();
         assert!(len * 95 / 100 < found, "only {found} of {len} keys have a hint");

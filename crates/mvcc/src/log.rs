@@ -19,6 +19,7 @@ pub(crate) use self::chunk::{ROW_BYTES, ROWS, Row, Side};
 use crate::meta::{Meta, Stored};
 use crate::revision::Change;
 use crate::slot::Slot;
+use crate::touch::prefetch_line;
 use crate::tree::{Entry, Probe, Tree};
 
 /// A link whose number is a multiple of one of these leads to the link that much later.
@@ -221,6 +222,10 @@ impl Log {
         let mut latest = slot.lock();
         let earlier = latest.replace(own.clone(), at);
         let previous = earlier.before.meta;
+        if let Some(body) = &earlier.before.body {
+            // Watchers will soon ask for it.
+            prefetch_line(&body.header.header);
+        }
         self.tail.link.chunk.write(at, slot, own, earlier);
         self.tail.end += 1;
         previous

@@ -20,3 +20,11 @@ pub fn prefetch_bytes(bytes: &[u8]) {
     #[cfg(not(target_arch = "x86_64"))]
     touch_all(lines.copied().map(usize::from));
 }
+
+/// Prefetches the line of a number, if the processor can do that without waiting for it.
+pub(crate) fn prefetch_line(number: &u32) {
+    #[cfg(target_arch = "x86_64")]
+    safe_arch::prefetch_t0(number);
+    #[cfg(not(target_arch = "x86_64"))]
+    let _ = number;
+}
