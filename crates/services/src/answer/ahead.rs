@@ -28,6 +28,9 @@ pub(super) const WINDOW_BYTES: usize = 1 << 20;
 /// Maximum number of versions in a window.
 const WINDOW_LEN_MAX: usize = 1024;
 
+/// While a version is sent, the one this far behind it is loaded into the processor's cache.
+const PREFETCH_DISTANCE: usize = 2;
+
 /// The versions of a response, which may be cold.
 pub(crate) struct Source {
     pub(crate) versions: Box<dyn Iterator<Item = Listed> + Send>,
@@ -112,6 +115,9 @@ impl Ahead {
             ready!(self.poll_window(context))?;
         }
         self.idle.on_taken();
+        if let Some(later) = self.current.as_slice().get(PREFETCH_DISTANCE) {
+            later.prefetch();
+        }
         Poll::Ready(Ok(self.current.next().expect("the source has as many versions as counted")))
     }
 

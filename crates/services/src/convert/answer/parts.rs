@@ -76,6 +76,11 @@ impl Loaded<Listed> {
         self.0.form.encoded_len(&self.0.version)
     }
 
+    /// Begins to load the bytes of the version into the processor's cache.
+    pub fn prefetch(&self) {
+        mvcc::prefetch_bytes(self.0.form.stored(&self.0.version).unwrap_or_default());
+    }
+
     /// Appends the version as a field.
     pub fn put(&self, tag: u8, buffer: &mut dyn BufMut) {
         let Listed { form, version } = &self.0;
