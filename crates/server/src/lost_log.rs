@@ -6,7 +6,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Result;
 use disk::Disk;
 use member::Handle;
 use replica::has_log;
@@ -17,7 +16,6 @@ use tokio::time::sleep;
 use tracing::error;
 
 use crate::layout::member_dir;
-use crate::start::own_disk;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -25,14 +23,14 @@ const INTERVAL: Duration = Duration::from_secs(1);
 ///
 /// A single member has the only copy of its data in memory and in open files. So it raises the
 /// alarm `CORRUPT`, which refuses writes, and goes on so that a snapshot can be saved.
-pub(crate) async fn watch(config: &Config, handle: &Handle) -> Result<()> {
-    let (disk, member) = (own_disk(config)?, member_dir(&config.data_dir));
+pub(crate) async fn watch(config: &Config, handle: &Handle, disk: Arc<dyn Disk>) {
+    let member = member_dir(&config.data_dir);
     // A listing can miss a file that is renamed meanwhile.
     while !(is_missing(&disk, &member).await && is_missing(&disk, &member).await) {}
     let dir = member.join("wal").display().to_string();
     if handle.published().members.len() > 1 {
         error!(dir, "stopping: the files of the log were deleted; replace this member");
-        return Ok(());
+        return;
     }
     error!(
         dir,

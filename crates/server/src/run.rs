@@ -17,10 +17,10 @@ use anyhow::{Context, Result};
 use backup_core::clock::millis;
 use backup_core::writer::COMPACTED_KEPT;
 use etcd_api::holdfast::admission_server::AdmissionServer;
-use member::peer::{self, Host, Incarnations, Local};
+use member::peer::{self, Host, Local};
 use member::{Driver, Exit, Handle, Identity, Shared, background};
 use raft::MemberId;
-use replica::{Replica, TransferRefusal};
+use replica::TransferRefusal;
 use services::{Authenticator, InspectionService, Inspector};
 use settings::{ClusterStart, Config, ETCD_VERSION, Url};
 use tls::TlsFactory;
@@ -39,7 +39,7 @@ use crate::budget::{Budget, limit_requests, log_format};
 use crate::health::MemberHealth;
 use crate::metrics_page::Metrics;
 use crate::parts::Parts;
-use crate::start::{CLOSE_TIMEOUT, known_peers, open, own_address};
+use crate::start::{CLOSE_TIMEOUT, Opened, known_peers, open, own_address};
 use crate::{layout, log, lost_log, systemd};
 
 /// Time limit for handing over leadership before this member stops, in addition to two election
@@ -90,13 +90,13 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let decisions = Arc::new(Decisions::new(&config));
-    let (replica, incarnations) = tokio::select! {
+    let state = tokio::select! {
         opened = open(&config, &tls, &pages, &metrics, &host, &decisions.backups) => opened?,
         _ = terminate.recv() => return Ok(ExitCode::SUCCESS),
         _ = interrupt.recv() => return Ok(ExitCode::SUCCESS),
     };
-    let (handle, local, mut driver) =
-        start(&config, replica, incarnations, &tls, metrics.member.clone())?;
+    let disk = state.disk.clone();
+    let (handle, local, mut driver) = start(&config, state, &tls, metrics.member.clone())?;
     host.set(local.clone());
     tokio::spawn(log_format(handle.clone(), config.storage.memory_bytes.is_some()));
     let known = known_peers(&config, tls.peer_client().as_ref())?;
@@ -142,7 +142,7 @@ async fn run_member(config: Config) -> Result<ExitCode> {
         _ = terminate.recv() => stop(&parts, server, driver).await?,
         _ = interrupt.recv() => stop(&parts, server, driver).await?,
         () = decisions.made() => stop(&parts, server, driver).await?,
-        lost = lost_log::watch(&config, &handle) => return lost.map(|()| ExitCode::FAILURE),
+        () = lost_log::watch(&config, &handle, disk) => return Ok(ExitCode::FAILURE),
     };
     if let Some(spans) = spans {
         spans.close(SPANS_TIMEOUT).await;
@@ -171,8 +171,7 @@ async fn listen_for_peers(
 /// Starts the driver of the replica.
 fn start(
     config: &Config,
-    mut replica: Replica,
-    incarnations: Incarnations,
+    Opened { mut replica, incarnations, disk }: Opened,
     tls: &TlsFactory,
     metrics: Arc<member::Metrics>,
 ) -> Result<(Handle, Arc<Local>, JoinHandle<Exit>)> {
@@ -190,7 +189,7 @@ fn start(
         quota_bytes: config.limits.quota_bytes,
         memory_bytes: Budget::of(config).in_memory(),
     };
-    let shared = Arc::new(Shared::new(identity, &replica, own_address(config)?));
+    let shared = Arc::new(Shared::new(identity, &replica, own_address(config, disk)?));
     let handle = Handle::new(shared.clone());
     let local = Local::new(
         shared.clone(),

@@ -40,6 +40,13 @@ pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Extra size of a command over the largest client request, for the command's own framing.
 const COMMAND_OVERHEAD_BYTES: usize = 512 << 10;
 
+/// The state of a member, and the disk that it is on.
+pub(crate) struct Opened {
+    pub(crate) replica: Replica,
+    pub(crate) incarnations: Incarnations,
+    pub(crate) disk: Arc<dyn Disk>,
+}
+
 /// Opens the state of this member, or creates it on the first start.
 pub(crate) async fn open(
     config: &Config,
@@ -48,7 +55,7 @@ pub(crate) async fn open(
     metrics: &Metrics,
     host: &Host,
     backups: &LostBackups,
-) -> Result<(Replica, Incarnations)> {
+) -> Result<Opened> {
     let disk = RealDisk::new();
     layout::log_place::find(&layout::member_dir(&config.data_dir), config.wal_dir.as_deref())?;
     force_new_cluster::recover(&layout::member_dir(&config.data_dir))?;
@@ -69,7 +76,7 @@ pub(crate) async fn open(
         );
         let disk = own_disk(config)?;
         let incarnations = Incarnations::resume(disk.clone(), &dir)?;
-        let replica = Replica::open(disk, options)?;
+        let replica = Replica::open(disk.clone(), options)?;
         layout::restoring::end(&dir)?;
         layout::log_place::claim(&dir);
         if let Some(damage) = replica.damage() {
@@ -79,7 +86,7 @@ pub(crate) async fn open(
             let millis = promise.as_millis();
             info!(millis, "refusing votes at first: a leader may rely on a lease from before");
         }
-        return Ok((replica, incarnations));
+        return Ok(Opened { replica, incarnations, disk });
     }
     // Before the peers are asked, whose refusal would hide this cause.
     Replica::check_unused(&disk, &dir)?;
@@ -90,19 +97,19 @@ pub(crate) async fn open(
     info!(member = format!("{member_id:x}"), ?bootstrap, "created new member");
     let disk = own_disk(config)?;
     let incarnations = Incarnations::begin(disk.clone(), &dir)?;
-    let replica = Replica::create(disk, options(config, &dir, member_id), bootstrap)?;
+    let replica = Replica::create(disk.clone(), options(config, &dir, member_id), bootstrap)?;
     layout::log_place::claim(&dir);
     if let Some(order) = order {
         let cluster_id = replica.status().cluster_id;
         // The caller may be gone.
         drop(order.send(Ok(FormResponse { cluster_id, member_id })));
     }
-    Ok((replica, incarnations))
+    Ok(Opened { replica, incarnations, disk })
 }
 
 /// Returns the disk for the running member. It finds no file once the directory of the member or of
 /// its log is deleted, because a restore or another member may then use the same path.
-pub(crate) fn own_disk(config: &Config) -> Result<Arc<dyn Disk>> {
+fn own_disk(config: &Config) -> Result<Arc<dyn Disk>> {
     let disk = match config.storage.durability {
         Durability::Synced => RealDisk::new(),
         Durability::Unsafe => RealDisk::unsynced(),
@@ -114,14 +121,14 @@ pub(crate) fn own_disk(config: &Config) -> Result<Arc<dyn Disk>> {
 }
 
 /// Returns what this process knows about its address at its start.
-pub(crate) fn own_address(config: &Config) -> Result<Address> {
+pub(crate) fn own_address(config: &Config, disk: Arc<dyn Disk>) -> Result<Address> {
     let advertised = config.urls.advertise_peer.clone();
     // Kubernetes sets both variables in each container, and the operator uses `--join`.
     let pod = env::var_os("KUBERNETES_SERVICE_HOST").and(env::var("HOSTNAME").ok());
     let has_name = |url: &Url| url.host().split('.').next() == pod.as_deref();
     let is_pod =
         matches!(config.cluster.start, ClusterStart::Join(_)) && advertised.iter().all(has_name);
-    Ok(Address::read(own_disk(config)?, &layout::member_dir(&config.data_dir), advertised, is_pod)?)
+    Ok(Address::read(disk, &layout::member_dir(&config.data_dir), advertised, is_pod)?)
 }
 
 /// Determines the identity of a new member. While a joining member waits for admission, it serves
