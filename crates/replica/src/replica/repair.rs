@@ -50,6 +50,9 @@ impl Replica {
             return;
         }
         let lost = self.state_machine.store().lost();
+        if self.repair.lost_len == 0 && !lost.is_empty() {
+            self.suspect_others();
+        }
         self.repair.lost_len = lost.len();
         if lost.is_empty() {
             self.repair.led_ticks = 0;

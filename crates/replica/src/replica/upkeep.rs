@@ -46,8 +46,6 @@ pub(super) struct Upkeep {
     verified: (u64, u64),
     /// The checksums of the segments that are verified next, because one was found damaged.
     suspect: Vec<u64>,
-    /// Whether records were lost at the last tick.
-    was_damaged: bool,
     /// The tick from which a segment with lost records is read again.
     reread_from: u64,
     /// The tick from which the next check for missing files is due.
@@ -68,7 +66,6 @@ impl Upkeep {
             warming: None,
             verified,
             suspect: Vec::new(),
-            was_damaged: false,
             reread_from: 0,
             place_from: PLACE_TICKS,
             received_at: 0,
@@ -165,7 +162,6 @@ impl Replica {
             self.snapshot_store.release_spare();
         }
         self.plan_cleaning()?;
-        self.suspect_others();
         self.start_reading();
         let names = self.snapshot_store.segments.take_unused();
         if names.is_empty() {
@@ -177,10 +173,8 @@ impl Replica {
 
     /// Schedules all segments for verification when one is damaged, because others may be too.
     /// Otherwise a backup or a transfer would fail once for each damaged segment.
-    fn suspect_others(&mut self) {
-        let is_damaged = self.repair.lost_len > 0;
-        let was_damaged = std::mem::replace(&mut self.upkeep.was_damaged, is_damaged);
-        if is_damaged && !was_damaged && self.upkeep.suspect.is_empty() {
+    pub(super) fn suspect_others(&mut self) {
+        if self.upkeep.suspect.is_empty() {
             let segments = self.state_machine.view_now().segments();
             self.upkeep.suspect = segments.iter().map(|segment| segment.checksum()).collect();
         }
