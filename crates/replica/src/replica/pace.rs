@@ -9,7 +9,7 @@ use std::num::NonZeroUsize;
 pub(super) const STEPS_WHEN_BUSY: NonZeroUsize = NonZeroUsize::new(100).expect("more than none");
 /// Number of changes for a turn without other work: it takes about a millisecond.
 pub(super) const STEPS_WHEN_IDLE: NonZeroUsize = NonZeroUsize::new(2000).expect("more than none");
-/// The busy turns of one tick together get this many, however many turns there are.
+/// The busy turns of one tick together get this many, unless their writes earn more.
 const STEPS_PER_TICK: usize = 4000;
 /// A turn gets this many more for each change that was written since the turn before.
 const STEPS_PER_CHANGE: usize = 2;
@@ -67,7 +67,8 @@ impl Pace {
         let load = if is_short { load } else { self.load(load) };
         let mut steps = load.steps().get();
         if load == Load::Busy && !is_short {
-            steps = steps.min(STEPS_PER_TICK - self.spent);
+            let earned = STEPS_PER_CHANGE * self.written[0];
+            steps = steps.min(STEPS_PER_TICK.saturating_sub(self.spent + earned));
             self.spent += steps;
         }
         steps + STEPS_PER_CHANGE * written
@@ -107,6 +108,13 @@ mod tests {
             (0..100).map(|_| pace.take(Load::Idle, 1400, false)).sum::<usize>()
         };
         assert_eq!([1, 2].map(of_tick), [STEPS_PER_TICK, 200_000]);
+    }
+
+    #[test]
+    fn steps_that_writes_have_earned_count_towards_those_of_the_tick() {
+        let mut pace = Pace::default();
+        let steps = (1..=100).map(|turn| pace.take(Load::Busy, 30 * turn, false));
+        assert!((6000..9000).contains(&steps.sum::<usize>()));
     }
 
     #[test]
