@@ -170,7 +170,12 @@ fn updates(keys: u64) {
     let limits = EventLimits { events_max: 100, bytes_max: usize::MAX, changes_max: usize::MAX };
     let (mut store, order) = (Store::new(), shuffled(keys / 10));
     let mut leases = order.iter().cycle();
-    (0..keys).for_each(|number| put(&mut store, number));
+    // With the sizes of the updates, so that the store does not grow.
+    let mut sizes = fastrand::Rng::with_seed(1);
+    for number in 0..keys {
+        let len = if number < keys / 10 { 500 } else { sizes.usize(500..value.len()) };
+        store.write().put(&key(number), &value[..len], None);
+    }
     store.drop_history();
     let mut view = store.view();
     measure("store: update as Kubernetes does", UPDATES, |rng| {
