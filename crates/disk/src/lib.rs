@@ -131,6 +131,9 @@ pub trait DiskFile: fmt::Debug + Send + Sync {
     /// Asks the kernel to read these bytes into its cache, and does not wait for that.
     fn prefetch(&self, _bytes: std::ops::Range<u64>) {}
 
+    /// Tells the kernel that its cache of this file is not needed any more.
+    fn uncache(&self) {}
+
     /// Writes up to `bytes.len()` bytes and returns how many. Returns zero only if `bytes` is
     /// empty.
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<usize, DiskError>;

@@ -193,6 +193,10 @@ impl DiskFile for RealFile {
         }
     }
 
+    fn uncache(&self) {
+        _ = fadvise(&self.file, 0, None, Advice::DontNeed);
+    }
+
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<usize, DiskError> {
         if let Some(written) = self.direct.as_ref().and_then(|it| it.write_at(offset, bytes)) {
             return Ok(written);

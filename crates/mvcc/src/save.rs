@@ -167,6 +167,10 @@ impl Save {
                     (record, _) => writer.add(entry.change().revision, entry.word(), record?),
                 }
             })?;
+            // Otherwise a cleaning would push gigabytes of dead records through the kernel's cache.
+            if !is_salvage {
+                old.segment.file().uncache();
+            }
         }
         let moved = writer.finish()?;
         if is_salvage {

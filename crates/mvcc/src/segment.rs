@@ -49,6 +49,9 @@ pub trait SegmentFile: fmt::Debug + Send + Sync {
     /// Announces that these bytes will be read soon.
     fn prefetch(&self, _bytes: Range<u64>) {}
 
+    /// Announces that the file will hardly be read again.
+    fn uncache(&self) {}
+
     /// Says why the next start would not find this file as it was opened. Reads none of it.
     fn displacement(&self) -> Option<Finding> {
         None

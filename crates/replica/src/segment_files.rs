@@ -76,6 +76,10 @@ impl SegmentFile for OpenSegment {
         self.file.prefetch(bytes);
     }
 
+    fn uncache(&self) {
+        self.file.uncache();
+    }
+
     fn displacement(&self) -> Option<Finding> {
         let (offset, found) = if self.is_recognizable && !self.file.is_at_path() {
             (0, "that it was deleted or replaced".to_owned())
