@@ -127,7 +127,10 @@ fn busy_single_member_whose_directory_is_deleted_can_still_be_saved() {
             match client.put(&key, &value).await {
                 Ok(_) => written.push(key),
                 Err(refusal) if refusal.message().contains("corrupt cluster") => {}
-                Err(_) => break,
+                Err(blocked) => {
+                    ensure!(blocked.message().contains("timed out"), "{blocked}");
+                    break;
+                }
             }
         }
         ensure!(client.range("before").await?.count == 1, "a linearizable read misses a key");
