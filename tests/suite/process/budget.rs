@@ -18,6 +18,16 @@ const KEYS: usize = 1_600;
 /// holds values takes a whole budget.
 const GROWTH_MAX: f64 = 0.6;
 
+/// Returns options for one member whose RSS follows the memory in use. By default, the allocator
+/// keeps freed memory for half a second, and takes huge pages of 2 MiB if the kernel has them.
+pub(super) fn with_exact_rss(flags: &[&str]) -> Options {
+    let mut options = Options::new(Server::Holdfast, 1).flags(flags);
+    for (name, value) in [("MIMALLOC_PURGE_DELAY", "10"), ("MIMALLOC_ALLOW_THP", "0")] {
+        options.variables.push((name.to_owned(), value.to_owned()));
+    }
+    options
+}
+
 fn put(number: usize) -> pb::PutRequest {
     let (key, value) = (format!("{number:04}").into(), vec![1; VALUE_BYTES].into());
     pb::PutRequest { key, value, ..Default::default() }
@@ -67,7 +77,7 @@ fn memory_does_not_grow_when_other_threads_read_and_write_values() {
         let budget = format!("--memory-budget-bytes={BUDGET_BYTES}");
         let flags =
             [&budget, "--client-threads=2", "--unsafe-no-fsync", "--snapshot-catchup-entries=1"];
-        let mut cluster = Cluster::start(Options::new(Server::Holdfast, 1).flags(&flags))?;
+        let mut cluster = Cluster::start(with_exact_rss(&flags))?;
         let writer = cluster.client(0)?;
         write(&writer).await?;
         let full = megabytes(&mut cluster)?;

@@ -13,7 +13,7 @@ use etcd_api::mvccpb::KeyValue;
 use pb::request_op::Request::{RequestPut, RequestRange};
 use serde_json::Value;
 use tests::wait::until_async;
-use tests::{Client, Cluster, Options, Server};
+use tests::{Client, Cluster, Options};
 use tonic::{Code, Streaming};
 
 use super::cold::metric;
@@ -36,14 +36,8 @@ const ALL: &str = r#""key":"ay8=","range_end":"azA=""#;
 /// allocator keeps for each thread that has read their values. Without the pool, they add 250 MB.
 const STALLED_GROWTH_MAX: f64 = 120.0;
 
-/// Returns options with which the RSS follows the memory in use. By default, the allocator keeps
-/// freed memory for half a second, and takes huge pages of 2 MiB if the kernel has them.
 fn options() -> Options {
-    let mut options = Options::new(Server::Holdfast, 1).flags(&FLAGS);
-    for (name, value) in [("MIMALLOC_PURGE_DELAY", "10"), ("MIMALLOC_ALLOW_THP", "0")] {
-        options.variables.push((name.to_owned(), value.to_owned()));
-    }
-    options
+    super::budget::with_exact_rss(&FLAGS)
 }
 
 fn key(number: usize) -> Bytes {
