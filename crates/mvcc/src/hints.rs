@@ -20,7 +20,7 @@ const KEYS_PER_BUCKET: usize = 4;
 #[derive(Default)]
 pub(crate) struct Hints {
     buckets: Vec<Bucket>,
-    /// Number of buckets at the start whose entries are still placed for a smaller table.
+    /// The buckets below this one have not been rehashed since the table grew.
     unmoved: usize,
 }
 

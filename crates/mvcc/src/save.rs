@@ -168,6 +168,7 @@ impl Save {
                 }
             })?;
             // Otherwise a cleaning would push gigabytes of dead records through the kernel's cache.
+            // A damaged file keeps its cache, because the disk may not be able to read it again.
             if !is_salvage {
                 old.segment.file().uncache();
             }

@@ -21,7 +21,7 @@ pub fn prefetch_bytes(bytes: &[u8]) {
     touch_all(lines.copied().map(usize::from));
 }
 
-/// Prefetches the line of a number, if the processor can do that without waiting for it.
+/// Prefetches the cache line that holds a number. Does nothing except on x86-64.
 pub(crate) fn prefetch_line(number: &u32) {
     #[cfg(target_arch = "x86_64")]
     safe_arch::prefetch_t0(number);

@@ -56,8 +56,8 @@ impl Saving {
         }
     }
 
-    /// Returns the segments of a save, those that were held all along with today's dead records.
-    /// Also returns the changes in the other segments, which lack the deaths during the save.
+    /// Returns the segments of a save, and the ranges of changes in the new ones. Old segments keep
+    /// their current dead bits. New ones still lack those of versions that died during the save.
     fn carry_over(&self, saved: &[Held]) -> (Vec<Held>, Vec<RangeInclusive<Change>>) {
         let current = |it: &Held| {
             let at = self.held.partition_point(|old| old.segment.first() < it.segment.first());
@@ -136,7 +136,7 @@ impl Store {
             saving.hold(held, view.log.tail().clone());
             saving.disk.unsaved_bytes -= bytes;
             for at in died_before..saving.died.len() {
-                // A search for each of them would stop the writer for long during a compaction.
+                // Looking up every dead version would stall the writer during a compaction.
                 if new.iter().any(|changes| changes.contains(&saving.died[at])) {
                     saving.kill(saving.died[at], segments);
                 }

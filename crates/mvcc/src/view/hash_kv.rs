@@ -194,7 +194,7 @@ impl View {
     }
 }
 
-/// Sorts by change, in parts that are as long as the work between two rests.
+/// Sorts by change in small parts, and calls `step` in between so that the job can rest.
 fn sort_in_steps<T>(items: &mut [(Change, T)], step: &dyn Fn()) {
     if items.len() <= 4 * STEPS_PER_REST {
         items.sort_unstable_by_key(|(change, _)| *change);

@@ -64,7 +64,7 @@ impl SegmentSink for Resting<'_> {
     type Error = Fault;
 
     fn write(&mut self, bytes: &[u8]) -> Result<(), Fault> {
-        // The index comes at once, and has many blocks.
+        // A segment's index arrives in one call, and can have megabytes.
         for piece in bytes.chunks(WRITE_BYTES) {
             self.writer.write(piece)?;
             self.pass(piece.len() as u64);

@@ -28,7 +28,7 @@ pub(super) const WINDOW_BYTES: usize = 1 << 20;
 /// Maximum number of versions in a window.
 const WINDOW_LEN_MAX: usize = 1024;
 
-/// While a version is sent, the one this far behind it is loaded into the processor's cache.
+/// How many versions ahead of the current one values are prefetched.
 const PREFETCH_DISTANCE: usize = 2;
 
 /// The versions of a response, which may be cold.
