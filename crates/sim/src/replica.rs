@@ -17,8 +17,8 @@
 //! First faults strike. Then a quorum is healed, while the other members keep their faults or are
 //! cut off: every healed member must execute a command, answer a read and renew a lease in time;
 //! all must reach the same state; and leases that are not renewed must expire. Finally the disks of
-//! that quorum become slow: a stall of one disk must not change the leader, and the members must be
-//! able to elect another leader with slow disks.
+//! that quorum become slow: a stall of one disk must not change a leader whose data is whole, and
+//! the members must be able to elect another leader with slow disks.
 //!
 //! # Contract
 //!

@@ -52,9 +52,16 @@ impl Cluster {
             let operation = self.clients.begin(0, self.now, Question::Nothing);
             self.request(index_of(*id), operation)?;
         }
-        self.run_until(self.now + stall + self.options.tick)?;
+        let end = self.now + stall + self.options.tick;
+        // A leader that lacks records for long hands over, whichever disk stalls.
+        let mut may_hand_over = false;
+        while self.now < end {
+            let leader = self.members[index_of(before.0)].process.as_ref();
+            may_hand_over |= leader.is_some_and(|it| it.replica.status().lost_len > 0);
+            self.run_until(end.min(self.now + self.options.tick))?;
+        }
         let after = self.healed_leader();
-        if after == Some(before) {
+        if after == Some(before) || may_hand_over {
             return Ok(());
         }
         let text =
