@@ -9,10 +9,11 @@
 //! ```
 //!
 //! Events that arrive during a turn form the batch of the next turn, without a timer unless the
-//! disk is slow (`linger`). Only one write to the log is in progress at a time, and entries that
-//! arrive meanwhile are written together by the next one. A separate thread writes, so turns
-//! continue during a write: however slow its own disk is, a leader sends heartbeats, serves reads,
-//! processes its followers' messages, and commits what a quorum of them has stored.
+//! disk is slow (`linger`) or a leader is busy with small batches (`batcher`). Only one write to
+//! the log is in progress at a time, and entries that arrive meanwhile are written together by the
+//! next one. A separate thread writes, so turns continue during a write: however slow its own disk
+//! is, a leader sends heartbeats, serves reads, processes its followers' messages, and commits what
+//! a quorum of them has stored.
 
 use std::io;
 use std::sync::Arc;
@@ -25,6 +26,7 @@ use tokio::time::{MissedTickBehavior, interval_at};
 use tracing::{debug, error, info, warn};
 
 use crate::absence::AbsenceLog;
+use crate::batcher::Batcher;
 use crate::counters::Metrics;
 use crate::handle::Shared;
 use crate::jobs;
@@ -84,6 +86,7 @@ pub struct Driver {
     /// Refusals for messages that could not be sent. Fed to the replica at the next tick.
     refused: Vec<Event>,
     published: Arc<Published>,
+    batcher: Batcher,
     linger: Linger,
     /// Start of the current write, if the driver does not wait for it.
     writing_since: Option<Instant>,
@@ -125,6 +128,7 @@ impl Driver {
             events: Vec::new(),
             refused: Vec::new(),
             published,
+            batcher: Batcher::new(Instant::now()),
             linger: Linger::default(),
             writing_since: None,
             compacting_since: None,
@@ -190,6 +194,7 @@ impl Driver {
             let ticked = tokio::select! {
                 () = self.shared.inbox.filled() => false,
                 _ = clock.tick() => true,
+                () = sleep_until(self.batcher.until()) => false,
                 () = sleep_until(self.linger.until()) => false,
                 () = tokio::time::sleep(rest), if self.replica.is_compacting() => false,
             };
@@ -199,6 +204,8 @@ impl Driver {
             // After the requests were taken: so a lease that is valid now is valid for them.
             let now = tick_clock::now();
             self.recorder.on_events(&self.events, &self.published, now);
+            let leads = self.published.role == RoleKind::Leader;
+            self.batcher.sift(&mut self.events, leads, Instant::now());
             if self.tick_clock.take_late(now) {
                 self.replica.feed(Event::TicksLate);
             }

@@ -27,6 +27,7 @@
 mod absence;
 mod address;
 pub mod background;
+mod batcher;
 mod bulk;
 mod clocks;
 mod counters;
@@ -49,6 +50,7 @@ mod refusal;
 mod remembered;
 mod repairs;
 mod rests;
+mod spacing;
 mod tick_clock;
 mod token_uses;
 pub mod usage;

@@ -46,8 +46,9 @@
 //!    [`Event::TicksLate`] if more than two ticks are missing;
 //! 2. carry out an [`Output`] in this order: published state, messages, replies, jobs;
 //! 3. deliver each [`PeerMessage`] at most once, and those from one member to another in order on
-//!    each connection. It may lose messages. For a receiver that a message certainly did not reach,
-//!    it may answer with [`PeerMessage::ForwardRefused`];
+//!    each connection, except that other kinds may overtake a [`PeerMessage::Forward`]. It may lose
+//!    messages. For a receiver that a message certainly did not reach, it may answer with
+//!    [`PeerMessage::ForwardRefused`];
 //! 4. send a snapshot beside the message that announces it ([`SnapshotStore`]), and
 //!    feed the message that the receiver returns at the end;
 //! 5. run each [`Job`] on any thread, and feed its result;
