@@ -25,6 +25,8 @@ const LOCK_NAME: &str = "LOCK";
 /// Bytes of a large file that are freed at once. A file system that is mounted with `discard` makes
 /// the syncs of all files wait while the device frees them.
 const FREED_BYTES: u64 = 1 << 20;
+/// A file of fewer such steps is freed at once.
+const FREED_STEPS_MIN: u64 = 4;
 
 /// The real file system of this machine.
 #[derive(Clone, Copy, Debug)]
@@ -120,7 +122,7 @@ impl Disk for RealDisk {
         // Truncating a file that still has a hard link would destroy that copy.
         let unnamed = file.metadata().ok().filter(|metadata| metadata.nlink() == 0);
         let steps = unnamed.map_or(0, |metadata| metadata.len() / FREED_BYTES);
-        if steps < 4 || !self.syncs {
+        if steps < FREED_STEPS_MIN || !self.syncs {
             return Ok(());
         }
         // Otherwise a power loss could bring the file back, truncated.

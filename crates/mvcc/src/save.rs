@@ -20,6 +20,10 @@ use crate::touch::prefetch_bytes;
 use crate::version::{Resident, Version};
 use crate::view::View;
 
+/// A cleaning reads through this many bytes of dead records. Otherwise it makes thousands of small
+/// reads a second, which cost more than these bytes, and compete with the syncs of the log.
+const DEAD_GAP_BYTES_MAX: u64 = 64 << 10;
+
 /// A segment, and which of its records compactions have dropped.
 #[derive(Clone)]
 pub(crate) struct Held {
@@ -124,7 +128,7 @@ impl Save {
             return;
         }
         let is_later = |entry: &Entry| revision < entry.change().revision;
-        self.held.retain(|held| held.segment.table().last().is_some_and(is_later));
+        self.held.retain(|held| revision < held.segment.last().revision);
         if let Some(first) = self.held.first_mut() {
             let known = first.segment.table().partition_point(|entry| !is_later(entry));
             (0..known).for_each(|record| _ = first.kill(record));
@@ -159,7 +163,7 @@ impl Save {
             let table = old.segment.table();
             let alive: Vec<usize> = (0..table.len()).filter(|at| !old.is_dead(*at)).collect();
             let mut next = 0;
-            old.segment.read(&alive, |at, record| {
+            old.segment.read_across(DEAD_GAP_BYTES_MAX, &alive, |at, record| {
                 writer.skip(&table[std::mem::replace(&mut next, at + 1)..at]);
                 let entry = &table[at];
                 match (record, &all) {

@@ -165,6 +165,16 @@ impl Segment {
     pub(crate) fn read<E>(
         &self,
         records: &[usize],
+        visit: impl FnMut(usize, Result<&[u8], Unreadable>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.read_across(GAP_BYTES_MAX, records, visit)
+    }
+
+    /// Like [`Segment::read`], for records that count as neighbors up to another gap.
+    pub(crate) fn read_across<E>(
+        &self,
+        gap_bytes_max: u64,
+        records: &[usize],
         mut visit: impl FnMut(usize, Result<&[u8], Unreadable>) -> Result<(), E>,
     ) -> Result<(), E> {
         let (mut rest, mut buffer) = (records, Vec::new());
@@ -173,7 +183,7 @@ impl Segment {
             let is_near = |pair: &&[usize]| {
                 let [last, next] = [pair[0], pair[1]].map(|record| &self.table[record]);
                 let gap = u64::from(next.offset).saturating_sub(last.end());
-                gap <= GAP_BYTES_MAX && next.end() - start <= READ_BYTES_MAX
+                gap <= gap_bytes_max && next.end() - start <= READ_BYTES_MAX
             };
             let run;
             (run, rest) = rest.split_at(1 + rest.windows(2).take_while(is_near).count());

@@ -1,11 +1,17 @@
 //! Segments in memory, which a test can damage.
 
+use std::cell::Cell;
 use std::io;
 use std::sync::{Arc, Mutex};
 
 use mvcc::{
     Finding, LoadError, Loader, Saved, SegmentFile, SegmentFiles, SegmentSink, Store, Unreadable,
 };
+
+thread_local! {
+    /// The number of reads that this thread has made.
+    pub(crate) static READS: Cell<usize> = const { Cell::new(0) };
+}
 
 /// The bytes of a file, and how many it had when it was finished as a segment.
 #[derive(Debug)]
@@ -26,6 +32,7 @@ impl SegmentFile for File {
     }
 
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        READS.set(READS.get() + 1);
         let (bytes, offset) = (self.0.lock().unwrap(), usize::try_from(offset).unwrap());
         let found = bytes.get(offset..offset + buffer.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
         buffer.copy_from_slice(found);

@@ -5,7 +5,7 @@ use std::num::NonZeroUsize;
 use mvcc::{Changes, KeyRange, LoadError, Progress, Revision, Store, Unreadable, Warming};
 
 use crate::contract::{delete, put};
-use crate::files::{Files, load};
+use crate::files::{Files, READS, load};
 
 const SEGMENT_BYTES: u64 = 20_000;
 
@@ -103,6 +103,21 @@ fn versions_that_die_during_a_save_are_dead_in_kept_moved_and_new_segments() {
     store.end_save(Some(&save.run(&mut files).unwrap()));
     assert_eq!(files.skipped_bytes / 1000, 14, "the second segment was cleaned");
     assert_eq!(store.footprint().dead_bytes / 1000, 3);
+}
+
+#[test]
+fn cleaning_reads_scattered_records_together() {
+    let (mut store, mut files) = (Store::new(), Files::default());
+    for number in 0..500 {
+        let key = if number % 25 == 0 { number.to_string() } else { "hot".to_owned() };
+        put(&mut store, &key, &value(number));
+    }
+    files.save(&mut store, 1 << 20);
+    store.compact(store.now().revision()).unwrap();
+    store.compact_step(NonZeroUsize::MAX);
+    let before = READS.get();
+    files.save(&mut store, 1 << 20);
+    assert_eq!((store.footprint().dead_bytes, READS.get() - before), (0, 1));
 }
 
 #[test]
