@@ -65,7 +65,7 @@
 //!   every crash.
 //! - A command is never proposed twice while its fate is unknown. If it is certain that it will
 //!   never be executed, it is sent again, until its client's deadline. The module `proposals`
-//!   explains when that is certain.
+//!   explains when that is certain. Pieces of a file are never sent in a later term.
 //! - The reply to a read comes after the state that it may see is published.
 //! - A lease is renewed only by a leader that has executed everything that was committed when a
 //!   quorum confirmed it, after the request or with a leader's lease. A lease never runs out early:

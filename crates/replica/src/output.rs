@@ -131,7 +131,8 @@ pub enum Reply {
 /// Why a request failed for now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Unavailable {
-    /// No leader is known, and none was found in time. Nothing was proposed.
+    /// No leader is known, and none was found in time; or only a leader may send this command.
+    /// It will not be executed.
     #[error("no leader is known")]
     NoLeader,
     /// Too many commands are waiting. Nothing was proposed.

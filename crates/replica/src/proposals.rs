@@ -44,6 +44,9 @@ pub(crate) struct Proposals {
     table: BTreeMap<u64, Proposal>,
     /// The commands to send, in order. Some may have been removed from the table.
     due: VecDeque<u64>,
+    /// The commands that this member may only propose itself, each as the leader of a term. Some
+    /// may have been removed from the table.
+    bound: Vec<(u64, Term)>,
     /// The size of all commands in the table, in bytes.
     bytes: usize,
     /// The size of the commands that were sent over a connection that has not broken since, in
@@ -97,8 +100,9 @@ impl Proposals {
     /// Returns an empty table. The sequence numbers start at a random value among 2^64, which
     /// follows from the seed, so that they differ from those before a restart.
     pub(crate) fn new(member: MemberId, seed: u64) -> Proposals {
-        let (table, due, bytes, sent_bytes, retries, encoder) = Default::default();
-        Proposals { member, next: spread(seed), table, due, bytes, sent_bytes, retries, encoder }
+        let (table, due, bound, bytes, sent_bytes, retries, encoder) = Default::default();
+        let next = spread(seed);
+        Proposals { member, next, table, due, bound, bytes, sent_bytes, retries, encoder }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -138,6 +142,22 @@ impl Proposals {
         assert!(before.is_none(), "two commands have the sequence number {sequence:x}");
         self.due.push_back(sequence);
         sequence
+    }
+
+    /// Allows a command to be sent only while this member leads in this term.
+    pub(crate) fn bind(&mut self, sequence: u64, term: Term) {
+        self.bound.push((sequence, term));
+    }
+
+    /// Returns the commands to send that are bound to another term than the one in which this
+    /// member leads, if it does.
+    pub(crate) fn outdated(&mut self, led: Option<Term>) -> Vec<u64> {
+        self.bound.retain(|(sequence, _)| self.table.contains_key(sequence));
+        let outdated = self.bound.iter().filter(|(_, term)| Some(*term) != led);
+        outdated
+            .map(|(sequence, _)| *sequence)
+            .filter(|it| self.table[it].fate == Fate::Due)
+            .collect()
     }
 
     /// Removes a command.

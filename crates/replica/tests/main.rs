@@ -6,6 +6,7 @@ mod crash;
 mod damage;
 mod draw;
 mod full_disk;
+mod pieces;
 mod promise;
 mod script;
 mod scripts;

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use raft::{EntryId, MemberId, ProposeError, Term};
-use store::{Applied, Command, Rejection, RequestId, TXN_DEPTH_MAX};
+use store::{Applied, Command, FollowChange, Rejection, RequestId, TXN_DEPTH_MAX};
 
 use super::Replica;
 use super::change::Attempt;
@@ -39,6 +39,17 @@ enum Sending {
     Busy,
 }
 
+/// Returns whether a command adds a piece to a file, or takes the file. Each leader of a cluster
+/// that follows sends its own file. If an earlier leader's piece were sent again, it would become
+/// a part of that one.
+fn is_part_of_a_file(command: &Command) -> bool {
+    use FollowChange::{Load, Piece, Reload, ReplayPieces};
+    matches!(
+        command,
+        Command::Follow(Piece { .. } | Load { .. } | Reload { .. } | ReplayPieces { .. })
+    )
+}
+
 impl Replica {
     /// Handles a client's command.
     pub(super) fn on_propose(&mut self, ticket: Ticket, command: &Command) {
@@ -63,6 +74,9 @@ impl Replica {
         }
         let sequence = self.proposals.insert(ticket, Content::Command(encoded));
         self.clients.insert(ticket, Waiting::Command(sequence), self.deadline());
+        if is_part_of_a_file(command) {
+            self.proposals.bind(sequence, self.core.term());
+        }
     }
 
     /// Returns whether there is no space to log this command. The alarm would refuse it too, but
@@ -100,6 +114,10 @@ impl Replica {
     pub(super) fn send_due(&mut self) {
         if !self.proposals.has_due() {
             return;
+        }
+        let led = (self.core.leader() == Some(self.id)).then(|| self.core.term());
+        for sequence in self.proposals.outdated(led) {
+            self.answer_proposal(sequence, Reply::Unavailable(Unavailable::NoLeader));
         }
         match self.leader_to_ask() {
             None => {}

@@ -15,8 +15,9 @@ use crate::report::{self, Sum};
 
 /// Number of fixed seeds in the smoke test.
 const SMOKE_KNOWN: u64 = 600;
-/// Seeds that once failed. In both, a leader with lost records hands over while a disk stalls.
-const SMOKE_FAILED: [u64; 2] = [30_012_519, 40_008_813];
+/// Seeds of rare cases. In two, a leader with lost records hands over while a disk stalls. In the
+/// last, a leader is deposed with the first piece of a copy in its log.
+const SMOKE_RARE: [u64; 3] = [30_012_519, 40_008_813, 50_006_835];
 /// Number of new seeds in the smoke test.
 const SMOKE_FRESH: u64 = 24;
 
@@ -82,7 +83,7 @@ pub(crate) fn smoke() -> ExitCode {
     let fresh = many::fresh_seed();
     println!("smoke test of whole members: seeds 0..{SMOKE_KNOWN}, and new ones from {fresh} on");
     let mut seeds = vec![0..SMOKE_KNOWN, fresh..fresh + SMOKE_FRESH];
-    seeds.extend(SMOKE_FAILED.map(|seed| seed..seed + 1));
+    seeds.extend(SMOKE_RARE.map(|seed| seed..seed + 1));
     let sum = many(Plan { seeds, time_max: None, threads: many::processors() });
     if sum == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
