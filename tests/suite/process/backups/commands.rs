@@ -1,11 +1,13 @@
 //! The commands, used as after a disaster.
 
 use std::fs;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 
 use super::single::{Single, now};
-use super::{backup, rfc3339, run};
+use super::{backup, programs, rfc3339, run};
 
 #[test]
 fn missing_file_is_an_error_that_names_the_last_good_moment() {
@@ -163,6 +165,36 @@ fn revert_keeps_writes_from_before_its_time_that_are_not_uploaded() {
         let time = rfc3339(u128::from(now()?) + 60_000)?;
         let reverted = single.run("revert", &[&single.endpoints(), "--time", &time])?;
         ensure!(single.keys().await? == 2, "{reverted:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn revert_asks_and_leaves_out_only_the_keys_that_are_written_meanwhile() {
+    run(async {
+        let single = Single::start(&[]).await?;
+        let revision = single.put("a", 1).await?;
+        single.put("b", 200).await?;
+        single.stored().await?;
+        let line = r#""$PROGRAM" backup revert "$URL" "$ENDPOINTS" --revision "$REVISION""#;
+        // `script` gives the command a terminal.
+        let mut revert = Command::new("script");
+        revert.args(["--quiet", "--return", "--command", line, "/dev/null"]);
+        revert.env("SHELL", "/bin/sh").env("PROGRAM", programs::holdfast()?);
+        revert.env("URL", &single.url).env("ENDPOINTS", single.endpoints());
+        revert.env("REVISION", revision.to_string());
+        let mut revert = revert.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        let mut output = BufReader::new(revert.stdout.take().context("it has no output")?);
+        let mut said = Vec::new();
+        while !said.ends_with(b"Revert? [y/N]") && output.read_until(b']', &mut said)? > 0 {}
+        let before = single.put("b", 3).await?;
+        revert.stdin.as_ref().context("it has no input")?.write_all(b"y\n")?;
+        output.read_to_end(&mut said)?;
+        let said = String::from_utf8(said)?;
+        ensure!(!revert.wait()?.success() && said.contains("3 keys were written"), "{said}");
+        ensure!(said.contains("197 deleted") && single.keys().await? == 4, "{said}");
+        let transactions = single.put("c", 1).await? - 1 - before;
+        ensure!(transactions == 2, "it took {transactions} transactions");
         Ok(())
     });
 }

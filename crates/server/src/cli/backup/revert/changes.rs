@@ -1,11 +1,13 @@
 //! Finds the keys that differ from an earlier state, and writes them back.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use etcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use etcd_api::etcdserverpb::kv_client::KvClient;
 use etcd_api::etcdserverpb::request_op::Request;
+use etcd_api::etcdserverpb::response_op::Response;
 use etcd_api::etcdserverpb::{
-    Compare, DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, RequestOp, TxnRequest,
+    Compare, DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, RequestOp, ResponseOp,
+    TxnRequest,
 };
 use mvcc::{KeyRange, RangeRequest as Keys, Resident, Unreadable, Version, View, hash};
 use tonic::Status;
@@ -21,6 +23,7 @@ const CHANGES_MAX: usize = 128;
 const CHANGES_BYTES: usize = 512 << 10;
 
 /// A key that differs.
+#[derive(Clone)]
 struct Change {
     key: Vec<u8>,
     /// Revision of the last change to the key; 0 if it does not exist.
@@ -140,8 +143,7 @@ fn difference(
     Ok(changes)
 }
 
-/// Writes changes in transactions. If a key of a transaction has changed meanwhile, the others are
-/// written one by one.
+/// Writes changes in transactions, except those whose keys have changed meanwhile.
 async fn write(
     client: &mut KvClient<Channel>,
     changes: Vec<Change>,
@@ -156,25 +158,58 @@ async fn write(
         };
         let len = rest.iter().take(len_max).take_while(fits).count().max(1);
         let (batch, after) = rest.split_at(len);
-        let is_written = match client.txn(transaction(batch)?).await {
-            Ok(answer) => answer.into_inner().succeeded,
+        match client.txn(transaction(batch)?).await {
+            Ok(answer) if answer.get_ref().succeeded => {
+                batch.iter().for_each(|it| summary.count(it))
+            }
+            Ok(_) => write_unchanged(client, batch.to_vec(), summary).await?,
             // The members have lower limits than the default ones.
             Err(status) if is_too_large(&status) && len > 1 => {
                 len_max = len / 2;
                 continue;
             }
-            Err(status) if is_too_large(&status) => false,
-            Err(status) => return Err(status.into()),
-        };
-        rest = after;
-        for change in batch {
-            match is_written || write_one(client, change).await? {
-                true => summary.count(change),
-                false => summary.changed += 1,
-            }
+            Err(status) => match batch[0].value()?.filter(|_| is_too_large(&status)) {
+                Some(earlier) => put_plainly(client, &batch[0], earlier.value(), summary).await?,
+                None => return Err(status.into()),
+            },
         }
+        rest = after;
     }
     Ok(())
+}
+
+/// Writes a transaction that has failed again, without the keys that have changed. One transaction
+/// for each key would take minutes beside a busy writer.
+async fn write_unchanged(
+    client: &mut KvClient<Channel>,
+    mut batch: Vec<Change>,
+    summary: &mut Summary,
+) -> Result<()> {
+    loop {
+        let (mut now, len) = (revisions(client, &batch).await?.into_iter(), batch.len());
+        batch.retain(|change| now.next() == Some(change.seen));
+        summary.changed += len - batch.len();
+        if batch.is_empty() || client.txn(transaction(&batch)?).await?.get_ref().succeeded {
+            batch.iter().for_each(|change| summary.count(change));
+            return Ok(());
+        }
+    }
+}
+
+/// Returns the revision of the last change to each key; 0 if it does not exist.
+async fn revisions(client: &mut KvClient<Channel>, changes: &[Change]) -> Result<Vec<i64>> {
+    let read = |change: &Change| RequestOp { request: Some(Request::RequestRange(change.read())) };
+    let reads = TxnRequest { success: changes.iter().map(read).collect(), ..Default::default() };
+    let answers = client.txn(reads).await?.into_inner().responses;
+    let revision = |answer: ResponseOp| match answer.response {
+        Some(Response::ResponseRange(found)) => Ok(revision_in(&found)),
+        _ => bail!("the answer to a read is of another kind"),
+    };
+    answers.into_iter().map(revision).collect()
+}
+
+fn revision_in(found: &RangeResponse) -> i64 {
+    found.kvs.first().map_or(0, |found| found.mod_revision)
 }
 
 fn is_too_large(status: &Status) -> bool {
@@ -182,22 +217,21 @@ fn is_too_large(status: &Status) -> bool {
     texts.iter().any(|text| status.message().contains(text))
 }
 
-/// Writes a change, unless its key has changed meanwhile. Returns whether it has written it.
-async fn write_one(client: &mut KvClient<Channel>, change: &Change) -> Result<bool> {
-    let answer = client.txn(transaction(std::slice::from_ref(change))?).await;
-    let earlier = match (answer, change.value()?) {
-        (Err(status), Some(earlier)) if is_too_large(&status) => earlier,
-        (answer, _) => return Ok(answer?.into_inner().succeeded),
-    };
-    // The value fits only into a plain put, so the comparison comes just before it.
-    let key = || change.key.clone().into();
-    let found = client.range(RangeRequest { key: key(), keys_only: true, ..Default::default() });
-    let now = found.await?.into_inner().kvs.first().map_or(0, |found| found.mod_revision);
-    if now == change.seen {
-        let value = earlier.value().to_vec().into();
-        client.put(PutRequest { key: key(), value, ..Default::default() }).await?;
+/// Writes a value that fits only into a plain put. So the comparison comes just before it.
+async fn put_plainly(
+    client: &mut KvClient<Channel>,
+    change: &Change,
+    value: &[u8],
+    summary: &mut Summary,
+) -> Result<()> {
+    if revision_in(client.range(change.read()).await?.get_ref()) != change.seen {
+        summary.changed += 1;
+        return Ok(());
     }
-    Ok(now == change.seen)
+    let (key, value) = (change.key.clone().into(), value.to_vec().into());
+    client.put(PutRequest { key, value, ..Default::default() }).await?;
+    summary.count(change);
+    Ok(())
 }
 
 /// Returns a transaction that changes keys, unless one of them is not as it was seen.
@@ -229,6 +263,11 @@ fn transaction(changes: &[Change]) -> Result<TxnRequest, Unreadable> {
 }
 
 impl Change {
+    /// Returns a request for the key without its value.
+    fn read(&self) -> RangeRequest {
+        RangeRequest { key: self.key.clone().into(), keys_only: true, ..Default::default() }
+    }
+
     /// Reads the earlier value; `None` if the key did not exist.
     fn value(&self) -> Result<Option<Resident>, Unreadable> {
         self.earlier.as_ref().map(Version::load).transpose()
