@@ -31,8 +31,10 @@ const ATTEMPTS: u64 = 1000;
 /// Percentage of the quota from which on this cluster is too full to be promoted.
 const FULL_PERCENT: u64 = 95;
 
-/// How many revisions this cluster may be behind when a promotion begins.
+/// How many revisions this cluster may be behind when a promotion begins…
 const BEHIND_MAX: u64 = 1000;
+/// … unless it makes them up within this time. Nobody can write for about as long.
+const CATCH_UP_MAX: Duration = Duration::from_secs(1);
 
 /// How long to wait for the last changes of the source.
 const LAST_CHANGES_TIMEOUT: Duration = Duration::from_secs(10);
@@ -208,9 +210,10 @@ impl<W: World> Follower<W> {
             return not_now(format!("the source is another cluster than before: {cluster:x}"));
         }
         let ours = self.revision();
-        if ours + BEHIND_MAX < revision {
+        if ours + BEHIND_MAX < revision && !self.reaches(revision, CATCH_UP_MAX).await {
             return not_now(format!(
-                "this cluster is at revision {ours}, and the source at {revision}: wait"
+                "this cluster is at revision {ours}, over a second behind the source at \
+                 {revision}: wait until it has caught up, or write less to the source"
             ));
         }
         if is_corrupt(&link, self.last_attempt()).await? {
@@ -303,6 +306,12 @@ impl<W: World> Follower<W> {
         Ok(last)
     }
 
+    /// Waits for a revision. Returns whether it has arrived in time.
+    async fn reaches(&self, revision: u64, limit: Duration) -> bool {
+        let has_it = move |state: &State| revision <= state.view.revision().0;
+        within(&*self.world, limit, self.world.until(&has_it)).await.is_some()
+    }
+
     /// Waits for a revision, and takes over all that no watch carries.
     async fn take_last_state(
         &self,
@@ -310,8 +319,7 @@ impl<W: World> Follower<W> {
         last: u64,
         replay: Replay,
     ) -> Result<(), Error> {
-        let has_last = move |state: &State| last <= state.view.revision().0;
-        if within(&*self.world, LAST_CHANGES_TIMEOUT, self.world.until(&has_last)).await.is_none() {
+        if !self.reaches(last, LAST_CHANGES_TIMEOUT).await {
             return not_now(format!("revision {last} of the source did not arrive in time"));
         }
         self.take_leases(link).await?;

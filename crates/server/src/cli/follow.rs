@@ -206,11 +206,16 @@ fn row(endpoint: &str, answer: &Result<FollowStatusResponse>) -> Vec<String> {
     };
     let unless_zero = |number: i64| if number == 0 { String::new() } else { number.to_string() };
     let behind = Duration::from_millis(status.lag_milliseconds);
+    // Changes arrive more often than the source is asked for its revision.
+    let source = match status.state() == FollowState::Following {
+        true => status.source_revision.max(status.revision),
+        false => status.source_revision,
+    };
     vec![
         endpoint.to_owned(),
         name(status),
         status.revision.to_string(),
-        unless_zero(status.source_revision),
+        unless_zero(source),
         if behind.is_zero() { String::new() } else { format!("{behind:.1?}") },
         unless_zero(status.compared_revision),
         status.explanation.clone(),
@@ -231,5 +236,20 @@ fn to_json(endpoint: &str, answer: &Result<FollowStatusResponse>) -> Value {
             "comparedRevision": status.compared_revision,
         }),
         Err(error) => json!({ "endpoint": endpoint, "error": format!("{error:#}") }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn source_is_shown_behind_the_copy_only_if_it_is_not_followed() {
+        for (state, shown) in [(FollowState::Following, "9"), (FollowState::Parted, "7")] {
+            let (state, revision, source_revision) = (state.into(), 9, 7);
+            let status =
+                FollowStatusResponse { state, revision, source_revision, ..Default::default() };
+            assert_eq!(row("m0", &Ok(status))[2..4], ["9", shown]);
+        }
     }
 }
