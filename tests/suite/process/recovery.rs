@@ -89,6 +89,9 @@ async fn found(flags: &[&str]) -> Result<Cluster> {
     (0..3).try_for_each(|at| cluster.launch(at))?;
     for at in 0..3 {
         awaits(&cluster, at, "no peer answers").await?;
+    }
+    // Only now, because the third waits for another reason once two have a leader.
+    for at in 0..3 {
         client(&cluster, at)?.form(order(&cluster, 3, "tests")).await?;
     }
     (0..3).try_for_each(|at| cluster.await_ready(at))?;
