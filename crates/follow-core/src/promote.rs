@@ -31,9 +31,10 @@ const ATTEMPTS: u64 = 1000;
 /// Percentage of the quota from which on this cluster is too full to be promoted.
 const FULL_PERCENT: u64 = 95;
 
-/// How many revisions this cluster may be behind when a promotion begins…
+/// How many revisions this cluster may be behind when a promotion begins.
 const BEHIND_MAX: u64 = 1000;
-/// … unless it makes them up within this time. Nobody can write for about as long.
+/// If it is further behind, it must catch up within this time. The promotion pauses writes for
+/// about as long as catching up takes.
 const CATCH_UP_MAX: Duration = Duration::from_secs(1);
 
 /// How long to wait for the last changes of the source.

@@ -10,7 +10,7 @@ use crate::spacing::Spacing;
 
 /// Time from one batch to the next.
 const INTERVAL: Duration = Duration::from_millis(2);
-/// Number of commands that do not wait for more.
+/// A batch with this many commands is sent at once.
 const FULL: u32 = 64;
 
 /// The commands of the next batch.
@@ -59,7 +59,8 @@ fn commands_in(event: &Event) -> u32 {
     matches!(event, Event::Propose { .. }).into()
 }
 
-/// Returns whether an event is frequent and cannot refer to a held command, as a cancellation can.
+/// Returns whether an event may be handled before the held commands. Any other event releases them
+/// first, because it may refer to one of them, as a cancellation does.
 fn may_overtake(event: &Event) -> bool {
     use PeerMessage::{LeaseRequest, Raft};
     matches!(

@@ -30,7 +30,7 @@ const BACKOFFS: [Duration; 3] =
 #[derive(Debug)]
 pub(crate) struct Spacing {
     phase: Phase,
-    /// The beginning of the phase. That of a measurement may be in the future.
+    /// When the phase begins. During a backoff, this is in the future.
     since: Instant,
     failures: usize,
 }
@@ -43,7 +43,7 @@ enum Phase {
     Spacing {
         /// The rate that must keep arriving, in commands per second.
         rate: f64,
-        /// The time up to which the arrivals so far suffice for that rate.
+        /// Each command advances this by `1 / rate`. It lags behind the clock if too few arrive.
         covered: Instant,
     },
 }

@@ -170,7 +170,7 @@ impl Segment {
         self.read_across(GAP_BYTES_MAX, records, visit)
     }
 
-    /// Like [`Segment::read`], for records that count as neighbors up to another gap.
+    /// Like [`Segment::read`], but reads records together if at most `gap_bytes_max` lie between.
     pub(crate) fn read_across<E>(
         &self,
         gap_bytes_max: u64,

@@ -149,8 +149,8 @@ impl Proposals {
         self.bound.push((sequence, term));
     }
 
-    /// Returns the commands to send that are bound to another term than the one in which this
-    /// member leads, if it does.
+    /// Returns the due commands that are bound to a term other than `led`. That is the term in
+    /// which this member leads; `None` if it does not.
     pub(crate) fn outdated(&mut self, led: Option<Term>) -> Vec<u64> {
         self.bound.retain(|(sequence, _)| self.table.contains_key(sequence));
         let outdated = self.bound.iter().filter(|(_, term)| Some(*term) != led);

@@ -90,7 +90,7 @@ async fn found(flags: &[&str]) -> Result<Cluster> {
     for at in 0..3 {
         awaits(&cluster, at, "no peer answers").await?;
     }
-    // Only now, because the third waits for another reason once two have a leader.
+    // Check all three first: once two have a leader, the third reports a different reason.
     for at in 0..3 {
         client(&cluster, at)?.form(order(&cluster, 3, "tests")).await?;
     }
