@@ -57,7 +57,10 @@ fn position_of(entry: &Entry) -> u64 {
 impl Blob {
     /// Returns the blob of `len` bytes in some segments; `None` if their blocks are out of order.
     pub(crate) fn of_segments(segments: Vec<Arc<Segment>>, len: u64) -> Option<Blob> {
-        let positions = segments.iter().flat_map(|segment| segment.table()).map(position_of);
+        let positions = segments
+            .iter()
+            .flat_map(|segment| segment.table().entries())
+            .map(|entry| position_of(&entry));
         let is_sorted = positions.chain([len]).is_sorted_by(|a, b| a < b);
         is_sorted.then(|| Blob {
             segments: segments.into(),
@@ -147,7 +150,7 @@ impl Blob {
         let (mut piece, mut at) = (Vec::new(), position);
         while at < self.saved_len
             && let (segment, record) = self.find(at)?
-            && segment.table()[record].change().revision.0 == position
+            && segment.table().change(record).revision.0 == position
         {
             piece.extend_from_slice(&self.block_at(at)?.1);
             at = position + piece.len() as u64;
@@ -163,7 +166,7 @@ impl Blob {
     /// Returns the segment and the record with a saved byte.
     fn find(&self, position: u64) -> Result<(&Segment, usize), Unreadable> {
         let has_begun = |entry: &Entry| position_of(entry) <= position;
-        let begun = self.segments.partition_point(|segment| has_begun(&segment.table()[0]));
+        let begun = self.segments.partition_point(|segment| has_begun(&segment.table().entry(0)));
         let segment = self.segments[..begun].last().ok_or(Unreadable::PIECE)?;
         Ok((segment, segment.table().partition_point(has_begun) - 1))
     }
@@ -175,7 +178,7 @@ impl Blob {
             return Ok(self.unsaved[begun - 1].clone());
         }
         let (segment, record) = self.find(position)?;
-        let (start, mut block) = (position_of(&segment.table()[record]), None);
+        let (start, mut block) = (position_of(&segment.table().entry(record)), None);
         segment.read(&[record], |_, bytes| {
             block =
                 KeyValue::decode(bytes.map_err(|_| Unreadable::PIECE)?).map(|it| it.value.into());

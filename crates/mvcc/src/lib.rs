@@ -95,6 +95,7 @@
 
 mod blob;
 mod changes;
+mod columns;
 mod crc;
 mod encoding;
 mod hash;

@@ -8,14 +8,18 @@
 //!
 //! Rows are appended in place. A slot may have a later version than a view, so the view must be
 //! able to go back through the later rows. It reaches them by links, and **keeps them all alive**.
+//!
+//! Once a chunk has no values in memory, the tree gets a packed copy of it. The links keep the
+//! original for as long as an older view lives.
 
 mod chunk;
+mod packed;
 
 use std::ops::Range;
 use std::sync::{Arc, OnceLock, Weak};
 
-use self::chunk::Chunk;
-pub(crate) use self::chunk::{ROW_BYTES, ROWS, Row, Side};
+use self::chunk::{Chunk, ROW_BYTES};
+pub(crate) use self::chunk::{ROWS, Row, Side};
 use crate::meta::{Meta, Stored};
 use crate::revision::Change;
 use crate::slot::Slot;
@@ -38,6 +42,8 @@ pub(crate) struct Log {
     chunks: Tree<Arc<Chunk>>,
     tail: Tail,
     start: u64,
+    /// Memory of the rows in bytes.
+    bytes: usize,
 }
 
 /// A position in the chain, from which all later rows can be read.
@@ -103,7 +109,7 @@ impl Log {
     pub(crate) fn new() -> Log {
         let chunk = Arc::new(Chunk::empty());
         let link = Arc::new(Link { number: 0, chunk, next: Default::default() });
-        Log { chunks: Tree::new(), tail: Tail { link, end: ROWS }, start: ROWS }
+        Log { chunks: Tree::new(), tail: Tail { link, end: ROWS }, start: ROWS, bytes: 0 }
     }
 
     /// Returns the number of the first row.
@@ -118,6 +124,10 @@ impl Log {
 
     pub(crate) fn len(&self) -> usize {
         usize::try_from(self.end() - self.start).expect("the rows are in memory")
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
     }
 
     pub(crate) fn tail(&self) -> &Tail {
@@ -228,6 +238,7 @@ impl Log {
         }
         self.tail.link.chunk.write(at, slot, own, earlier);
         self.tail.end += 1;
+        self.bytes += ROW_BYTES;
         previous
     }
 
@@ -247,9 +258,10 @@ impl Log {
         self.tail.link = link;
     }
 
-    /// Removes the first row.
-    pub(crate) fn remove_first(&mut self) {
+    /// Removes the first row, which has this size in bytes.
+    pub(crate) fn remove_first(&mut self, bytes: usize) {
         self.start += 1;
+        self.bytes -= bytes;
         if self.start.is_multiple_of(ROWS) {
             self.chunks.remove_range(0..1);
         }
@@ -260,5 +272,14 @@ impl Log {
     pub(crate) fn copy_without_earlier(&mut self, row: u64) {
         let copy = self.chunk(row / ROWS).without_earlier();
         self.chunks.insert(Arc::new(copy));
+    }
+
+    /// Replaces the chunk with this row by a packed copy, unless it has bodies. The log must have
+    /// all rows of the chunk, and a later one.
+    pub(crate) fn pack(&mut self, row: u64) {
+        let Some(packed) = self.chunk(row / ROWS).packed() else { return };
+        let rows = usize::try_from(ROWS).expect("a chunk is short");
+        self.bytes = self.bytes - rows * ROW_BYTES + rows * packed.row_bytes();
+        self.chunks.insert(Arc::new(packed));
     }
 }

@@ -52,17 +52,16 @@ pub(crate) struct Stored {
     pub(crate) body: Option<Body>,
 }
 
-/// The numbers of two successive versions of a key, in less memory than two [`Meta`]s.
-#[derive(Clone)]
+/// The numbers of two successive versions of a key without their leases, in less memory than two
+/// [`Meta`]s.
+#[derive(Clone, Copy)]
 pub(crate) struct Step {
-    revisions: [Revision; 2],
-    words: [u32; 2],
-    lens: [u32; 2],
+    pub(crate) revisions: [Revision; 2],
+    pub(crate) words: [u32; 2],
+    pub(crate) lens: [u32; 2],
     /// This and `version` belong to the last put of the two. The other's are derived from them.
-    create_revision: Revision,
-    version: u64,
-    /// `None` if neither has a lease.
-    leases: Option<Box<[i64; 2]>>,
+    pub(crate) create_revision: Revision,
+    pub(crate) version: u64,
 }
 
 /// Returns the number of a change and its kind in one word.
@@ -184,35 +183,32 @@ impl Meta {
 impl Step {
     pub(crate) fn new(before: &Meta, after: &Meta) -> Step {
         let put = if after.is_tombstone() { before } else { after };
-        let leases = [before.lease, after.lease];
         let step = Step {
             revisions: [before.revision, after.revision],
             words: [before.word, after.word],
             lens: [before.len, after.len],
             create_revision: put.create_revision,
             version: put.version,
-            leases: (leases != [0; 2]).then(|| Box::new(leases)),
         };
-        let is_whole = (step.before(), step.after()) == (*before, *after);
+        let is_whole = (step.before(before.lease), step.after(after.lease)) == (*before, *after);
         assert!(is_whole && before.change() < after.change(), "{after:?} follows {before:?}");
         step
     }
 
-    pub(crate) fn before(&self) -> Meta {
+    pub(crate) fn before(&self, lease: i64) -> Meta {
         let is_updated = self.words[1] & TOMBSTONE == 0;
-        self.meta(0, self.version.wrapping_sub(is_updated.into()))
+        self.meta(0, self.version.wrapping_sub(is_updated.into()), lease)
     }
 
-    pub(crate) fn after(&self) -> Meta {
-        self.meta(1, self.version)
+    pub(crate) fn after(&self, lease: i64) -> Meta {
+        self.meta(1, self.version, lease)
     }
 
-    fn meta(&self, at: usize, version: u64) -> Meta {
+    fn meta(&self, at: usize, version: u64, lease: i64) -> Meta {
         let (revision, word, len) = (self.revisions[at], self.words[at], self.lens[at]);
         let is_put = word & TOMBSTONE == 0;
         let (create_revision, version) =
             if is_put { (self.create_revision, version) } else { (Revision(0), 0) };
-        let lease = self.leases.as_ref().map_or(0, |leases| leases[at]);
         Meta { revision, word, len, create_revision, version, lease }
     }
 }

@@ -40,7 +40,7 @@ impl View {
     pub fn lost_versions(&self, len_max: usize) -> Vec<Version> {
         let all = Changes::of(self.clone());
         let lost = self.segments.list().iter().flat_map(|segment| {
-            segment.lost().into_iter().map(|record| segment.table()[record].change())
+            segment.lost().into_iter().map(|record| segment.table().change(record))
         });
         lost.filter_map(|change| all.find(change)).take(len_max).collect()
     }

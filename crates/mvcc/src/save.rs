@@ -63,7 +63,7 @@ pub struct Saved {
 impl Held {
     pub(crate) fn new(segment: Arc<Segment>) -> Held {
         let dead = vec![0; segment.table().len().div_ceil(8)];
-        let bytes = segment.table().iter().map(Entry::bytes).sum();
+        let bytes = segment.table().entries().map(|entry| entry.bytes()).sum();
         Held { segment, dead, bytes, dead_bytes: 0 }
     }
 
@@ -73,7 +73,8 @@ impl Held {
 
     /// Marks a record as dead. Returns its size in bytes, or zero if it was dead already.
     pub(crate) fn kill(&mut self, record: usize) -> u64 {
-        let bytes = if self.is_dead(record) { 0 } else { self.segment.table()[record].bytes() };
+        let bytes =
+            if self.is_dead(record) { 0 } else { self.segment.table().entry(record).bytes() };
         self.dead[record / 8] |= 1 << (record % 8);
         self.dead_bytes += bytes;
         bytes
@@ -164,10 +165,10 @@ impl Save {
             let alive: Vec<usize> = (0..table.len()).filter(|at| !old.is_dead(*at)).collect();
             let mut next = 0;
             old.segment.read_across(DEAD_GAP_BYTES_MAX, &alive, |at, record| {
-                writer.skip(&table[std::mem::replace(&mut next, at + 1)..at]);
-                let entry = &table[at];
+                writer.skip((std::mem::replace(&mut next, at + 1)..at).map(|it| table.entry(it)));
+                let entry = table.entry(at);
                 match (record, &all) {
-                    (Err(lost), Some(all)) => salvage(&mut writer, entry, all.find(lost.0)),
+                    (Err(lost), Some(all)) => salvage(&mut writer, &entry, all.find(lost.0)),
                     (record, _) => writer.add(entry.change().revision, entry.word(), record?),
                 }
             })?;

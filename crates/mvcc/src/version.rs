@@ -253,7 +253,7 @@ impl Version {
     pub(crate) fn crc(&self) -> RecordCrc {
         match &self.0 {
             Form::Resident(_) => RecordCrc::of(self.change(), self.kind(), self.record()),
-            Form::Cold(cold) => cold.segment.table()[cold.record].crc(),
+            Form::Cold(cold) => cold.segment.table().entry(cold.record).crc(),
         }
     }
 

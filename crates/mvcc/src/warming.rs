@@ -48,14 +48,14 @@ impl Warming {
         while bytes < QUEUED_BYTES_MAX
             && let Some((record, slot)) = self.records.pop_front()
         {
-            bytes += Offer::bytes(table[record].record_len());
+            bytes += Offer::bytes(table.entry(record).record_len());
             records.push(record);
             slots.push_back(slot);
         }
         let Ok(()) = self.segment.read(&records, |at, record| {
             if let (Some(slot), Ok(record)) = (slots.pop_front(), record) {
-                let body = Body::from_header_and_slice(table[at].word(), record);
-                self.offers.push(Offer { slot, change: table[at].change(), body, is_used: false });
+                let body = Body::from_header_and_slice(table.entry(at).word(), record);
+                self.offers.push(Offer { slot, change: table.change(at), body, is_used: false });
             }
             Ok::<(), std::convert::Infallible>(())
         });

@@ -44,6 +44,28 @@ fn memory_and_space_stay_bounded_while_keys_are_overwritten() {
 }
 
 #[test]
+fn rows_of_cold_history_take_less_than_half_also_after_a_start() {
+    const CHANGES: usize = 64 * 200;
+    let (mut store, mut files) = (Store::new(), Files::default());
+    for number in 0..CHANGES {
+        put(&mut store, &(number % 100).to_string(), &number.to_string());
+    }
+    let saved = files.save(&mut store, 1 << 20);
+    let (older, before) = (store.view(), store.footprint().index_bytes);
+    evict(&mut store, 0);
+    let mut loaded = load(&saved).unwrap();
+    for store in [&mut store, &mut loaded] {
+        assert!(store.footprint().index_bytes + 50 * CHANGES < before, "{:?}", store.footprint());
+        for revision in (102..=CHANGES as u64).step_by(97).map(Revision) {
+            assert_eq!(store.now().get_at(b"7", revision), older.get_at(b"7", revision));
+        }
+        store.drop_history();
+        files.save(store, 1 << 20);
+        assert!(store.footprint().index_bytes < 30_000, "{:?}", store.footprint());
+    }
+}
+
+#[test]
 fn old_history_is_evicted_below_the_budget_as_fast_as_values_are_written() {
     const MIB: usize = 1 << 20;
     let (mut store, mut files, large) = (Store::new(), Files::default(), "v".repeat(MIB));

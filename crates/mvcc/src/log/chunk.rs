@@ -2,6 +2,7 @@
 
 use std::sync::{Mutex, MutexGuard, OnceLock};
 
+use super::packed::{Numbers, Packed};
 use crate::meta::{Body, Meta, Step, Stored};
 use crate::revision::Change;
 use crate::slot::{Earlier, Slot, lock};
@@ -11,13 +12,23 @@ use crate::touch::touch_all;
 /// memory at each end of the log after a compaction.
 pub(crate) const ROWS: u64 = 64;
 
-/// Memory of a row in bytes, with its share of the chunk.
-pub(crate) const ROW_BYTES: usize = size_of::<OnceLock<Written>>() + 4;
+/// A row's share of the memory of its chunk in bytes, with the allocator's rounding.
+const SHARE_BYTES: usize = 4;
+
+/// Memory of a row that is not packed, in bytes.
+pub(super) const ROW_BYTES: usize = size_of::<OnceLock<Written>>() + SHARE_BYTES;
 
 pub(super) struct Chunk {
     pub(super) first: Change,
-    rows: Box<[OnceLock<Written>]>,
+    rows: Rows,
     bodies: Mutex<Resident>,
+}
+
+#[derive(Clone)]
+enum Rows {
+    /// They can be written one by one.
+    Wide(Box<[OnceLock<Written>]>),
+    Packed(Packed),
 }
 
 /// What a row keeps until it is compacted.
@@ -25,8 +36,9 @@ pub(super) struct Chunk {
 struct Written {
     slot: Slot,
     step: Step,
-    back: u32,
-    skip: u32,
+    /// `None` if neither version has a lease.
+    leases: Option<Box<[i64; 2]>>,
+    distances: [u32; 2],
 }
 
 /// The bodies of a chunk. Most chunks of a long history have none, and then no memory for them.
@@ -50,8 +62,14 @@ pub(crate) enum Side {
 #[derive(Clone, Copy)]
 pub(crate) struct Row<'l> {
     chunk: &'l Chunk,
-    written: &'l Written,
+    form: Form<'l>,
     pub(crate) number: u64,
+}
+
+#[derive(Clone, Copy)]
+enum Form<'l> {
+    Wide(&'l Written),
+    Packed(&'l Packed),
 }
 
 /// The locked bodies of a row. No slot and no other row may be locked while they are held.
@@ -86,33 +104,48 @@ impl Resident {
 impl Chunk {
     /// Creates a chunk whose first row will have this change.
     pub(super) fn new(first: Change) -> Chunk {
-        let rows = (0..ROWS).map(|_| OnceLock::new()).collect();
+        let rows = Rows::Wide((0..ROWS).map(|_| OnceLock::new()).collect());
         Chunk { first, rows, bodies: Mutex::default() }
     }
 
     /// Creates the chunk before the first row.
     pub(super) fn empty() -> Chunk {
-        Chunk { first: Change::MIN, rows: Box::default(), bodies: Mutex::default() }
+        Chunk { first: Change::MIN, rows: Rows::Wide(Box::default()), bodies: Mutex::default() }
     }
 
     pub(super) fn row(&self, number: u64) -> Row<'_> {
-        let written = self.rows[position(number)].get();
-        Row {
-            chunk: self,
-            written: written.expect("rows are written before they are named"),
-            number,
+        let form = match &self.rows {
+            Rows::Wide(rows) => Form::Wide(
+                rows[position(number)].get().expect("rows are written before they are named"),
+            ),
+            Rows::Packed(packed) => Form::Packed(packed),
+        };
+        Row { chunk: self, form, number }
+    }
+
+    /// Returns the memory of each row in bytes.
+    pub(super) fn row_bytes(&self) -> usize {
+        match &self.rows {
+            Rows::Wide(_) => ROW_BYTES,
+            Rows::Packed(packed) => packed.bytes().div_ceil(packed.slots().len()) + SHARE_BYTES,
         }
     }
 
     pub(super) fn write(&self, row: u64, slot: &Slot, own: Stored, earlier: Earlier) {
         let Earlier { before, back, skip } = earlier;
-        let step = Step::new(&before.meta, &own.meta);
+        let Rows::Wide(rows) = &self.rows else { panic!("a packed chunk is full") };
+        let leases = [before.meta, own.meta].map(|meta| meta.lease().unwrap_or(0));
+        let written = Written {
+            slot: slot.clone(),
+            step: Step::new(&before.meta, &own.meta),
+            leases: (leases != [0; 2]).then(|| Box::new(leases)),
+            distances: [back, skip],
+        };
         let mut resident = lock(&self.bodies);
         resident.replace(row, Side::Own, own.body);
         resident.replace(row, Side::Before, before.body);
         drop(resident);
-        let is_new = self.rows[position(row)].set(Written { slot: slot.clone(), step, back, skip });
-        assert!(is_new.is_ok(), "a log has two writers");
+        assert!(rows[position(row)].set(written).is_ok(), "a log has two writers");
     }
 
     /// Returns the versions that some rows of this chunk wrote.
@@ -134,28 +167,69 @@ impl Chunk {
         }
         Chunk { first: self.first, rows: self.rows.clone(), bodies: Mutex::new(resident) }
     }
+
+    /// Returns a packed copy of a full chunk; `None` if it has bodies, or is packed already.
+    pub(super) fn packed(&self) -> Option<Chunk> {
+        if lock(&self.bodies).len > 0 || matches!(self.rows, Rows::Packed(_)) {
+            return None;
+        }
+        self.touch_slots();
+        let rows = || (0..ROWS).map(|row| self.row(row));
+        let slots = rows().map(|row| row.slot().clone()).collect();
+        let rows = Rows::Packed(Packed::new(slots, self.first.revision, rows().map(Row::numbers)));
+        Some(Chunk { first: self.first, rows, bodies: Mutex::default() })
+    }
+
+    fn touch_slots(&self) {
+        match &self.rows {
+            Rows::Wide(rows) => {
+                touch_all(rows.iter().filter_map(OnceLock::get).map(|row| row.slot.holders()));
+            }
+            Rows::Packed(packed) => touch_all(packed.slots().iter().map(Slot::holders)),
+        }
+    }
 }
 
 impl Drop for Chunk {
     fn drop(&mut self) {
-        touch_all(self.rows.iter().filter_map(OnceLock::get).map(|row| row.slot.holders()));
+        self.touch_slots();
         touch_all(lock(&self.bodies).bodies.iter().flatten().map(Body::strong_count));
     }
 }
 
 impl<'l> Row<'l> {
     pub(crate) fn slot(self) -> &'l Slot {
-        &self.written.slot
+        match self.form {
+            Form::Wide(written) => &written.slot,
+            Form::Packed(packed) => &packed.slots()[position(self.number)],
+        }
+    }
+
+    #[inline]
+    fn numbers(self) -> Numbers {
+        match self.form {
+            Form::Wide(&Written { step, ref leases, distances, .. }) => {
+                Numbers { step, leases: leases.as_deref().copied().unwrap_or_default(), distances }
+            }
+            Form::Packed(packed) => packed.numbers(position(self.number)),
+        }
+    }
+
+    /// Returns the memory of the row in bytes.
+    pub(crate) fn bytes(self) -> usize {
+        self.chunk.row_bytes()
     }
 
     /// Returns the numbers of the version that the change wrote.
     pub(crate) fn own(self) -> Meta {
-        self.written.step.after()
+        let Numbers { step, leases, .. } = self.numbers();
+        step.after(leases[1])
     }
 
     /// Returns the numbers of the version that it superseded.
     pub(crate) fn before(self) -> Meta {
-        self.written.step.before()
+        let Numbers { step, leases, .. } = self.numbers();
+        step.before(leases[0])
     }
 
     /// Returns one of its versions, with the body if that is resident.
@@ -173,7 +247,7 @@ impl<'l> Row<'l> {
 
     /// Returns the row of the previous version, and that of the previous landmark of the key.
     pub(crate) fn earlier(self) -> [u64; 2] {
-        [self.written.back, self.written.skip].map(|far| self.number.saturating_sub(far.into()))
+        self.numbers().distances.map(|far| self.number.saturating_sub(far.into()))
     }
 }
 

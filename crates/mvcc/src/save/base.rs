@@ -10,7 +10,7 @@ use std::sync::Arc;
 use crate::changes::Changes;
 use crate::encoding::{put_varint, take_varint};
 use crate::revision::{Change, Revision};
-use crate::segment::{Entry, Segment};
+use crate::segment::Segment;
 use crate::view::View;
 
 /// The segments of one store, which have all its versions up to a revision. A store that is further
@@ -34,7 +34,7 @@ impl Base {
         let mut before = 0;
         for segment in segments {
             put_varint(&mut self.changes, segment.table().len() as u64);
-            for Change { revision, sub } in segment.table().iter().map(Entry::change) {
+            for Change { revision, sub } in segment.table().entries().map(|it| it.change()) {
                 put_varint(&mut self.changes, revision.0 - before);
                 put_varint(&mut self.changes, sub.into());
                 before = revision.0;

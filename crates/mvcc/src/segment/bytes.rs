@@ -22,12 +22,12 @@ impl SegmentBytes {
 
     fn piece(&mut self, first: usize) -> Result<Vec<u8>, Unreadable> {
         let segment = &self.segment;
-        let Some(start) = segment.table.get(first).map(|entry| u64::from(entry.offset)) else {
+        if first == segment.table.len() {
             return segment.read_index().map(Index::into_bytes).ok_or(Unreadable(segment.first()));
-        };
-        let fitting =
-            segment.table[first..].partition_point(|it| it.end() <= start + READ_BYTES_MAX);
-        let records: Vec<usize> = (first..first + fitting.max(1)).collect();
+        }
+        let start = u64::from(segment.table.entry(first).offset);
+        let end = segment.table.partition_point(|it| it.end() <= start + READ_BYTES_MAX);
+        let records: Vec<usize> = (first..end.max(first + 1)).collect();
         let mut piece = if first == 0 { HEAD.to_vec() } else { Vec::new() };
         segment.read(&records, |_, record| record.map(|record| piece.extend_from_slice(record)))?;
         self.next = Some(first + records.len());

@@ -95,7 +95,7 @@ impl Segment {
     /// Takes the bytes of a lost record, if they are the right ones.
     pub(crate) fn repair(&self, record: usize, bytes: &[u8]) -> bool {
         let mut damage = lock(&self.damage);
-        let is_repaired = self.table[record].fits(bytes) && damage.lost.remove(&record);
+        let is_repaired = self.table.entry(record).fits(bytes) && damage.lost.remove(&record);
         if is_repaired {
             damage.repaired.insert(record, bytes.into());
         }
@@ -107,7 +107,7 @@ impl Segment {
         if let Some(bytes) = lock(&self.damage).repaired.get(&record) {
             return Ok(Arc::clone(bytes));
         }
-        let entry = &self.table[record];
+        let entry = self.table.entry(record);
         let (offset, mut bytes) = (entry.offset.into(), vec![0; entry.len as usize]);
         let found = match self.file.read_at(offset, &mut bytes) {
             Ok(()) if entry.fits(&bytes) => return Ok(bytes.into()),

@@ -22,7 +22,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use super::{Entry, Finding, Segment, SegmentFile, Unreadable};
+use super::{Entry, Finding, Segment, SegmentFile, Table, Unreadable};
 use crate::crc::RecordCrc;
 use crate::encoding::KeyValue;
 use crate::hash::hash;
@@ -93,8 +93,8 @@ impl<'s, S: SegmentSink> Writer<'s, S> {
     }
 
     /// Leaves out dead records.
-    pub(crate) fn skip(&mut self, dead: &[Entry]) {
-        self.sink.on_skipped(dead.iter().map(|entry| u64::from(entry.len)).sum());
+    pub(crate) fn skip(&mut self, dead: impl Iterator<Item = Entry>) {
+        self.sink.on_skipped(dead.map(|entry| u64::from(entry.len)).sum());
     }
 
     /// Appends a record whose value is lost. It keeps its CRC, so reading it still fails, and the
@@ -153,7 +153,8 @@ impl<'s, S: SegmentSink> Writer<'s, S> {
         let (offset, bytes) = (self.offset, std::mem::take(&mut self.index));
         let checksum = hash(&bytes, offset);
         self.sink.write(&Index { offset, checksum, bytes }.into_bytes())?;
-        let (file, table) = (self.sink.finish(checksum)?, std::mem::take(&mut self.table).into());
+        let (file, table) =
+            (self.sink.finish(checksum)?, Table::new(&std::mem::take(&mut self.table)));
         self.written.push(Arc::new(Segment { file, checksum, table, damage: Mutex::default() }));
         self.offset = 0;
         Ok(())
@@ -273,6 +274,6 @@ impl Index {
             return Err(invalid);
         }
         let checksum = self.checksum;
-        Ok(Segment { file, checksum, table: table.into(), damage: Mutex::default() })
+        Ok(Segment { file, checksum, table: Table::new(&table), damage: Mutex::default() })
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use super::{Entry, Segment};
+use super::{Entry, Segment, Table};
 use crate::revision::{Change, Revision};
 
 /// The segments at the time of a view, and those that were added since. The values of a view may be
@@ -21,8 +21,8 @@ pub(crate) struct Segments {
 /// Finds records in the list. That needs no search if each is the neighbor of the one before.
 pub(crate) struct Cursor<'s> {
     segments: &'s Segments,
-    /// The records after the last one that was found, in its segment.
-    rest: &'s [Entry],
+    /// The table in which the last record was found, and the number of the record after it.
+    next: Option<(&'s Table, usize)>,
 }
 
 /// The segments that the next save adds, before any cleaning.
@@ -46,15 +46,22 @@ fn search(list: &[Arc<Segment>], change: Change) -> Option<(&Arc<Segment>, usize
     Some((segment, segment.find(change)?))
 }
 
-impl<'s> Cursor<'s> {
+impl Cursor<'_> {
     /// Returns the record at [`Segments::position`].
-    pub(crate) fn find(&mut self, change: Change) -> Option<&'s Entry> {
-        let is_next = self.rest.first().is_some_and(|next| next.change() == change);
-        if !is_next || self.segments.upto < change.revision {
-            let (at, record) = self.segments.position(change)?;
-            self.rest = &self.segments.list[at].table()[record..];
+    pub(crate) fn find(&mut self, change: Change) -> Option<Entry> {
+        if let Some((table, next)) = &mut self.next
+            && *next < table.len()
+            && let entry = table.entry(*next)
+            && entry.change() == change
+            && change.revision <= self.segments.upto
+        {
+            *next += 1;
+            return Some(entry);
         }
-        self.rest.split_off_first()
+        let (at, record) = self.segments.position(change)?;
+        let table = self.segments.list[at].table();
+        self.next = Some((table, record + 1));
+        Some(table.entry(record))
     }
 }
 
@@ -86,7 +93,7 @@ impl Segments {
     }
 
     pub(crate) fn cursor(&self) -> Cursor<'_> {
-        Cursor { segments: self, rest: &[] }
+        Cursor { segments: self, next: None }
     }
 
     /// Returns the segment and the record of a change, if it was saved.

@@ -4,7 +4,7 @@ use std::fmt;
 use std::io;
 use std::sync::{Arc, Mutex};
 
-use super::{Entry, Segment, SegmentFile, Unreadable};
+use super::{Entry, Segment, SegmentFile, Table, Unreadable};
 use crate::crc::RecordCrc;
 use crate::meta::{Kind, word_of};
 use crate::revision::Change;
@@ -95,7 +95,7 @@ pub(crate) fn scattered(
             size += entry.len;
         }
         let file = Arc::new(Scattered { files: Arc::clone(&files), pieces: pieces.into(), size });
-        let (table, damage) = (table.into(), Mutex::default());
+        let (table, damage) = (Table::new(&table), Mutex::default());
         segments.push(Arc::new(Segment { file, checksum: 0, table, damage }));
     }
     Some(segments)

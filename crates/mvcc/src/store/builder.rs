@@ -111,6 +111,13 @@ impl Store {
         self.now.compacted <= Some(version.mod_revision())
     }
 
+    /// Appends a version. Cold ones are packed at once, so that a store needs no more memory after
+    /// a start than before it.
+    fn add_row(&mut self, slot: &Slot, stored: Stored) {
+        self.append(slot, stored);
+        self.pack_before(self.now.log.end() - 1);
+    }
+
     /// Gives an empty slot the put that was in force at the compacted revision.
     fn set_base(&mut self, slot: &Slot, base: Stored) {
         self.now.live_bytes += base.meta.counted_bytes();
@@ -214,7 +221,7 @@ impl ByKey {
             return Err(ByKey::SAME_CHANGE);
         }
         for (slot, stored) in self.log {
-            self.store.append(&slot, stored);
+            self.store.add_row(&slot, stored);
         }
         Ok(self.store.with_slots(self.slots.into_iter()))
     }
@@ -233,8 +240,7 @@ impl ByChange {
         index: Index,
         dead: &[u8],
     ) -> Result<(), &'static str> {
-        let last = self.held.last().and_then(|held| held.segment.table().last());
-        let last = last.map(crate::segment::Entry::change);
+        let last = self.held.last().map(|held| held.segment.last());
         let segment = index.open(file, |record, key, meta| {
             if Some(meta.change()) <= last {
                 return Err("segments are out of order");
@@ -270,7 +276,7 @@ impl ByChange {
         drop(latest);
         let stored = Stored { meta, body: None };
         if self.store.is_logged(&meta) {
-            self.store.append(&slot, stored);
+            self.store.add_row(&slot, stored);
         } else if meta.is_tombstone() {
             self.dead.push(meta.change());
         } else {

@@ -18,11 +18,10 @@ use std::fmt;
 use std::num::NonZeroUsize;
 
 use super::Store;
-use crate::log::{ROW_BYTES, ROWS, Side};
+use crate::log::{ROWS, Row, Side};
 use crate::meta::Meta;
 use crate::revision::Revision;
 use crate::segment::ENTRY_BYTES;
-use crate::slot::Slot;
 use crate::tree::Probe;
 
 /// Whether work that is done in steps has finished.
@@ -60,8 +59,8 @@ impl fmt::Display for CompactError {
 impl std::error::Error for CompactError {}
 
 /// Returns the memory of the index for a deleted key, in bytes.
-fn tombstone_bytes(slot: &Slot) -> usize {
-    slot.index_bytes() + ROW_BYTES + ENTRY_BYTES
+fn tombstone_bytes(row: Row<'_>) -> usize {
+    row.slot().index_bytes() + row.bytes() + ENTRY_BYTES
 }
 
 impl Store {
@@ -127,7 +126,7 @@ impl Store {
         let resident = bodies.bytes(Side::Before, &before);
         self.memory.pass(self.released, bodies.bytes(Side::Own, &own));
         if own.is_tombstone() {
-            self.memory.lingering_bytes += tombstone_bytes(row.slot());
+            self.memory.lingering_bytes += tombstone_bytes(row);
         }
         let dies = !before.is_tombstone() && before.mod_revision() < own.mod_revision();
         if dies && self.is_saved(own.mod_revision()) {
@@ -145,19 +144,20 @@ impl Store {
         let row = self.now.log.row(at);
         let (own, before, mut bodies) = (row.own(), row.before(), row.bodies());
         let resident = bodies.bytes(Side::Before, &before);
-        let deleted = own.is_tombstone().then(|| row.slot().clone());
+        let deleted = own.is_tombstone().then(|| (row.slot().clone(), tombstone_bytes(row)));
         if self.is_saved(own.mod_revision()) {
             // An old view may keep the row for long. It finds these in the segments.
             bodies.take(Side::Own);
             bodies.take(Side::Before);
         }
         drop(bodies);
-        self.now.log.remove_first();
+        let bytes = row.bytes();
+        self.now.log.remove_first(bytes);
         if !before.is_tombstone() && before.mod_revision() == own.mod_revision() {
             self.bury(&before, resident);
         }
-        let Some(slot) = deleted else { return };
-        self.memory.lingering_bytes -= tombstone_bytes(&slot);
+        let Some((slot, lingering)) = deleted else { return };
+        self.memory.lingering_bytes -= lingering;
         self.bury(&own, 0);
         if slot.lock().row == at {
             self.now.deleted.remove(Probe::key(slot.key())).expect("the key is deleted");

@@ -13,9 +13,8 @@
 use std::num::NonZeroUsize;
 
 use super::{Progress, Store};
-use crate::log::{ROW_BYTES, Side};
+use crate::log::{ROWS, Side};
 use crate::meta::Body;
-use crate::segment::ENTRY_BYTES;
 use crate::slot::{PREFETCHED, Slot};
 use crate::touch::touch_all;
 
@@ -129,9 +128,9 @@ impl Store {
         if let Some(lent) = self.lent {
             return lent;
         }
-        let (disk, records) =
+        let (disk, table_bytes) =
             self.saving.as_ref().map(super::Saving::footprint).unwrap_or_default();
-        let rows_and_tables = self.now.log.len() * ROW_BYTES + records * ENTRY_BYTES;
+        let rows_and_tables = self.now.log.bytes() + table_bytes;
         Footprint {
             index_bytes: self.memory.slot_bytes + self.hints.bytes() + rows_and_tables,
             lingering_bytes: self.memory.lingering_bytes,
@@ -194,7 +193,16 @@ impl Store {
         if FREED_TOGETHER <= self.memory.evicted.len() {
             self.memory.free_evicted();
         }
+        self.pack_before(at);
         true
+    }
+
+    /// Packs the chunk that ends before a row, if there is one. Rows that a compaction has reached
+    /// must keep their size, because it has counted some of them as lingering.
+    pub(super) fn pack_before(&mut self, row: u64) {
+        if row.is_multiple_of(ROWS) && self.released + ROWS <= row {
+            self.now.log.pack(row - 1);
+        }
     }
 
     /// Looks at up to `len_max` keys, until the values fit into `values_max` bytes. Returns their

@@ -23,18 +23,19 @@ pub(super) struct Saving {
     /// During a save: the length of `died` and the unsaved bytes when it began.
     begun: Option<(usize, u64)>,
     disk: Footprint,
-    records: usize,
+    /// Memory of the tables of the segments, in bytes.
+    table_bytes: usize,
 }
 
 impl Saving {
     fn new() -> Saving {
-        let (held, unsaved, skipped_upto, died, begun, disk, records) = Default::default();
-        Saving { held, unsaved, skipped_upto, died, begun, disk, records }
+        let (held, unsaved, skipped_upto, died, begun, disk, table_bytes) = Default::default();
+        Saving { held, unsaved, skipped_upto, died, begun, disk, table_bytes }
     }
 
-    /// Returns the sizes on the disk, and the number of records.
+    /// Returns the sizes on the disk, and the memory of the tables in bytes.
     pub(super) fn footprint(&self) -> (Footprint, usize) {
-        (self.disk, self.records)
+        (self.disk, self.table_bytes)
     }
 
     pub(super) fn on_append(&mut self, version: &Meta) {
@@ -74,7 +75,7 @@ impl Saving {
         self.disk.segments = held.len();
         self.disk.segment_bytes = held.iter().map(|held| held.bytes).sum();
         self.disk.dead_bytes = held.iter().map(|held| held.dead_bytes).sum();
-        self.records = held.iter().map(|held| held.segment.table().len()).sum();
+        self.table_bytes = held.iter().map(|held| held.segment.table().bytes()).sum();
         (self.held, self.unsaved) = (held, Some(unsaved));
     }
 }
@@ -169,7 +170,7 @@ impl Store {
         let held = self.saving.iter().flat_map(|saving| &saving.held);
         let of = |held: &Held| {
             let table = held.segment.table();
-            held.lost().into_iter().map(|record| table[record].change()).collect::<Vec<_>>()
+            held.lost().into_iter().map(|record| table.change(record)).collect::<Vec<_>>()
         };
         held.flat_map(of).collect()
     }

@@ -25,7 +25,7 @@ use crate::key_range::KeyRange;
 use crate::log::Side;
 use crate::meta::{Kind, Meta};
 use crate::revision::{Change, Revision};
-use crate::segment::{Cursor, Entry};
+use crate::segment::Cursor;
 use crate::version::Version;
 
 /// Number of compactions whose hashes are remembered, as in etcd.
@@ -211,7 +211,7 @@ fn crc_of(
     change: Change,
     version: impl FnOnce() -> Version,
 ) -> (Change, RecordCrc) {
-    (change, saved.find(change).map_or_else(|| version().crc(), Entry::crc))
+    (change, saved.find(change).map_or_else(|| version().crc(), |entry| entry.crc()))
 }
 
 impl Other<'_> {
