@@ -210,8 +210,8 @@ impl<W: World> Follower<W> {
         if cluster != state.follow.source() {
             return not_now(format!("the source is another cluster than before: {cluster:x}"));
         }
-        let ours = self.revision();
-        if ours + BEHIND_MAX < revision && !self.reaches(revision, CATCH_UP_MAX).await {
+        if self.revision() + BEHIND_MAX < revision && !self.reaches(revision, CATCH_UP_MAX).await {
+            let ours = self.revision();
             return not_now(format!(
                 "this cluster is at revision {ours}, over a second behind the source at \
                  {revision}: wait until it has caught up, or write less to the source"
