@@ -16,6 +16,9 @@ use crate::budget::is_limit_tight;
 const DELAY: (&str, &str) = ("MIMALLOC_PURGE_DELAY", "500");
 /// The factor of that time for large blocks, which is ten by default.
 const LARGE_FACTOR: (&str, &str) = ("MIMALLOC_ARENA_PURGE_MULT", "1");
+/// Number of slow allocations between two visits of all pages that have free space. With a heap of
+/// 2 GB a visit takes 3 ms, and with the default of 10,000 a busy member makes two each second.
+const COLLECTING: (&str, &str) = ("MIMALLOC_GENERIC_COLLECT", "100000");
 /// With little memory, nothing that is freed is kept, and there are no huge pages. Either would
 /// cost some megabytes for each thread, and dozens of threads read cold values.
 const TIGHT: [(&str, &str); 2] = [(DELAY.0, "0"), ("MIMALLOC_ALLOW_THP", "0")];
@@ -46,8 +49,9 @@ pub(crate) fn configure() {
         return;
     }
     let mut again = Command::new(PROGRAM);
-    let allocator = if is_limit_tight() { TIGHT } else { [DELAY, LARGE_FACTOR] };
-    let settings = allocator.into_iter().chain(is_amd().then_some(COPIES));
+    let allocator: &[_] =
+        if is_limit_tight() { &TIGHT } else { &[DELAY, LARGE_FACTOR, COLLECTING] };
+    let settings = allocator.iter().copied().chain(is_amd().then_some(COPIES));
     again.arg0(first).args(arguments);
     again.envs(settings.filter(|(name, _)| env::var_os(name).is_none()));
     _ = again.exec();
