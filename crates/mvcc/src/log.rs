@@ -9,7 +9,7 @@
 //! Rows are appended in place. A slot may have a later version than a view, so the view must be
 //! able to go back through the later rows. It reaches them by links, and **keeps them all alive**.
 //!
-//! Once a chunk has no values in memory, the tree gets a packed copy of it. The links keep the
+//! Once a chunk has no values in memory, the tree may get a packed copy of it. The links keep the
 //! original for as long as an older view lives.
 
 mod chunk;

@@ -7,6 +7,8 @@
 //! Above the budget, more bodies of rows go, down to a reserve for watchers. Then a sweep goes
 //! round the keys, and drops the latest values that were not used since it last came by.
 //!
+//! Rows whose bodies have gone are packed, unless the budget has much room.
+//!
 //! A value has up to three holders: its own row, and its slot or the row that superseded it. Its
 //! own row always lets go first. So each value is counted once, until its last holder drops it.
 
@@ -30,6 +32,10 @@ const WINDOW_BYTES_MIN: usize = 128 << 20;
 const WINDOW_BYTES_MAX: usize = 256 << 20;
 /// It then shrinks by this fraction of what is written.
 const WINDOW_DECAY_DIVISOR: usize = 16;
+
+/// Rows are packed only while the index takes more than this fraction of the budget, because that
+/// costs a few percent of the time of a write.
+const PACKING_DIVISOR: usize = 8;
 
 /// Number of evicted bodies whose reference counts are read together.
 const FREED_TOGETHER: usize = 32;
@@ -145,7 +151,8 @@ impl Store {
         if self.saving.is_none() {
             return Progress::Finished;
         }
-        let values_max = budget.saturating_sub(self.footprint().index_bytes);
+        let (index_bytes, first_row) = (self.footprint().index_bytes, self.memory.next_row);
+        let values_max = budget.saturating_sub(index_bytes);
         let reserve = (budget / RESERVE_DIVISOR).min(RESERVE_BYTES_MAX);
         let mut steps_left = steps_max.get();
         while steps_left > 0 {
@@ -162,6 +169,9 @@ impl Store {
             steps_left -= steps;
         }
         self.memory.free_evicted();
+        if budget / PACKING_DIVISOR < index_bytes {
+            (first_row..self.memory.next_row).for_each(|row| self.pack_before(row));
+        }
         if steps_left == 0 { Progress::Unfinished } else { Progress::Finished }
     }
 
@@ -193,7 +203,6 @@ impl Store {
         if FREED_TOGETHER <= self.memory.evicted.len() {
             self.memory.free_evicted();
         }
-        self.pack_before(at);
         true
     }
 
