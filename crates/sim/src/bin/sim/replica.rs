@@ -16,8 +16,9 @@ use crate::report::{self, Sum};
 /// Number of fixed seeds in the smoke test.
 const SMOKE_KNOWN: u64 = 600;
 /// Seeds of rare cases. In two, a leader with lost records hands over while a disk stalls. In the
-/// last, a leader is deposed with the first piece of a copy in its log.
-const SMOKE_RARE: [u64; 3] = [30_012_519, 40_008_813, 50_006_835];
+/// third, a leader is deposed with the first piece of a copy in its log. In the last, the only copy
+/// of a record in the healed quorum is damaged.
+const SMOKE_RARE: [u64; 4] = [30_012_519, 40_008_813, 50_006_835, 90_003_503];
 /// Number of new seeds in the smoke test.
 const SMOKE_FRESH: u64 = 24;
 

@@ -236,6 +236,10 @@ impl Cluster {
                 (reached, since) = (now, self.now);
             }
             if since + patience < self.now {
+                if self.is_only_copy_lost() {
+                    self.probes.hit(Probe::RescueImpossible);
+                    return Ok(());
+                }
                 let text = format!("the healed members make no progress: {}", self.missing());
                 return violation("liveness", text);
             }
@@ -249,6 +253,20 @@ impl Cluster {
         let votes = |id: MemberId| Some(healed.contains(&id.0));
         let wins = |membership: &Membership| membership.quorum().vote_result(votes);
         !healed.is_empty() && self.healed_memberships().iter().all(|of| wins(of) == VoteResult::Won)
+    }
+
+    /// Returns whether a healed member has lost a record of a revision that no other healed member
+    /// has reached. It cannot feed them then, and they cannot repair it.
+    fn is_only_copy_lost(&self) -> bool {
+        let healed = self.healed();
+        let view_of =
+            |id: &u64| Some(&self.members[index_of(*id)].process.as_ref()?.published.view);
+        healed.iter().any(|id| {
+            let others = healed.iter().filter(|other| *other != id).filter_map(view_of);
+            let reached = others.map(mvcc::View::revision).max();
+            let lost = view_of(id).map(|view| view.lost_versions(usize::MAX)).unwrap_or_default();
+            reached.is_some_and(|reached| lost.iter().any(|it| reached < it.mod_revision()))
+        })
     }
 
     /// Follows membership changes that come into force among the healed members. Removed members
