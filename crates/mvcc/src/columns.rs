@@ -3,7 +3,7 @@
 /// Numbers are read and written as eight bytes, so this many follow the last row.
 const PADDING_BYTES: usize = size_of::<u64>();
 
-/// Immutable rows of `N` numbers. Each is read without the others.
+/// Immutable rows of `N` numbers. Any number can be read directly.
 #[derive(Clone)]
 pub(crate) struct Columns<const N: usize> {
     /// Where each column ends in a row.
@@ -17,7 +17,7 @@ impl<const N: usize> Columns<N> {
         let mut end = 0;
         let ends = rows.clone().fold([0; N], joined).map(|all| {
             end += (u64::BITS - all.leading_zeros()).div_ceil(8);
-            u8::try_from(end).expect("there are few columns")
+            u8::try_from(end).expect("a row is shorter than 256 bytes")
         });
         let mut columns = Columns { ends, bytes: Box::default() };
         let mut bytes = vec![0; rows.len() * columns.start(N) + PADDING_BYTES];

@@ -16,8 +16,8 @@ use crate::budget::is_limit_tight;
 const DELAY: (&str, &str) = ("MIMALLOC_PURGE_DELAY", "500");
 /// The factor of that time for large blocks, which is ten by default.
 const LARGE_FACTOR: (&str, &str) = ("MIMALLOC_ARENA_PURGE_MULT", "1");
-/// Number of slow allocations between two visits of all pages that have free space. With a heap of
-/// 2 GB a visit takes 3 ms, and with the default of 10,000 a busy member makes two each second.
+/// The allocator scans its partly used pages after this many allocations on its slow path. With a
+/// heap of 2 GB a scan takes 3 ms, and the default of 10,000 causes two a second on a busy member.
 const COLLECTING: (&str, &str) = ("MIMALLOC_GENERIC_COLLECT", "100000");
 /// With little memory, nothing that is freed is kept, and there are no huge pages. Either would
 /// cost some megabytes for each thread, and dozens of threads read cold values.

@@ -1,4 +1,4 @@
-//! The rows of a full chunk in less than half of the memory.
+//! Packs the rows of a full chunk, usually into less than half the memory.
 //!
 //! Most numbers of a row are small, or close to its revision. So they fit into narrow columns.
 
@@ -23,7 +23,7 @@ pub(super) struct Packed {
     /// The revision of the first row.
     base: Revision,
     columns: Columns<12>,
-    /// A row has the position of a lease in this list, counted from 1.
+    /// Rows refer to a lease by its position in this list, counted from 1. Zero means no lease.
     leases: Box<[i64]>,
 }
 
@@ -31,12 +31,16 @@ pub(super) struct Packed {
 fn columns_of(row: Numbers, base: Revision, leases: &mut Vec<i64>) -> [u64; 12] {
     let Step { revisions: [before, own], words, lens, create_revision, version } = row.step;
     let positions = row.leases.map(|lease| {
-        if lease != 0 && !leases.contains(&lease) {
-            leases.push(lease);
+        if lease == 0 {
+            return 0;
         }
-        leases.iter().position(|known| *known == lease).map_or(0, |at| at as u64 + 1)
+        let at = leases.iter().position(|known| *known == lease).unwrap_or_else(|| {
+            leases.push(lease);
+            leases.len() - 1
+        });
+        at as u64 + 1
     });
-    // The bit of a tombstone is the highest, and a saturated distance is the largest number.
+    // Keeps the numbers small: the tombstone bit moves to the bottom, and `u32::MAX` becomes zero.
     let words = words.map(|word| word.rotate_left(1));
     let distances = row.distances.map(|distance| distance.wrapping_add(1));
     [

@@ -8,7 +8,7 @@ use crate::crc::RecordCrc;
 use crate::meta::{Kind, split_word};
 use crate::revision::{Change, Revision};
 
-/// Usual memory for each record of a segment, in bytes.
+/// Approximate memory for one record of a segment, in bytes.
 pub(crate) const ENTRY_BYTES: usize = 13;
 
 /// The entries of a segment, in the order of their changes. It has at least one.
@@ -69,7 +69,7 @@ impl Table {
     pub(super) fn new(entries: &[Entry]) -> Table {
         let base = entries[0].revision;
         let columns = Columns::new(entries.iter().map(|entry| {
-            // The bit of a tombstone is the highest.
+            // Moves the tombstone bit from the top to the bottom, so that the number stays small.
             let (revision, word) = (entry.revision.0 - base.0, entry.word.rotate_left(1));
             [revision, word.into(), entry.crc.into(), entry.offset.into(), entry.len.into()]
         }));
@@ -87,14 +87,21 @@ impl Table {
 
     #[inline]
     pub(crate) fn entry(&self, at: usize) -> Entry {
-        assert!(at < self.len, "record {at} of {}", self.len);
+        let (revision, word) = self.revision_and_word(at);
         let short = |column| self.columns.get_u32(at, column);
-        let (revision, word) = (self.base.0 + self.columns.get(at, 0), short(1).rotate_right(1));
-        Entry { revision: Revision(revision), word, crc: short(2), offset: short(3), len: short(4) }
+        Entry { revision, word, crc: short(2), offset: short(3), len: short(4) }
     }
 
     pub(crate) fn change(&self, at: usize) -> Change {
-        self.entry(at).change()
+        let (revision, word) = self.revision_and_word(at);
+        Change { revision, sub: split_word(word).0 }
+    }
+
+    #[inline]
+    fn revision_and_word(&self, at: usize) -> (Revision, u32) {
+        assert!(at < self.len, "record {at} of {}", self.len);
+        let revision = Revision(self.base.0 + self.columns.get(at, 0));
+        (revision, self.columns.get_u32(at, 1).rotate_right(1))
     }
 
     pub(crate) fn entries(&self) -> impl Iterator<Item = Entry> {
@@ -103,25 +110,13 @@ impl Table {
 
     /// Returns the number of entries for which `is_before` holds. They must all come first.
     pub(crate) fn partition_point(&self, is_before: impl Fn(&Entry) -> bool) -> usize {
-        self.bisect(0..self.len, is_before)
-    }
-
-    fn bisect(&self, mut range: Range<usize>, is_before: impl Fn(&Entry) -> bool) -> usize {
-        while !range.is_empty() {
-            let middle = range.start.midpoint(range.end);
-            if is_before(&self.entry(middle)) {
-                range.start = middle + 1;
-            } else {
-                range.end = middle;
-            }
-        }
-        range.start
+        bisect(0..self.len, |at| is_before(&self.entry(at)))
     }
 
     /// Finds a change. Revisions are spread evenly in most tables, so it begins at a guess. Each
     /// step of a binary search would wait for memory.
     pub(crate) fn find(&self, change: Change) -> Option<usize> {
-        let (first, last) = (self.base.0, self.entry(self.len - 1).revision.0);
+        let (first, last) = (self.base.0, self.change(self.len - 1).revision.0);
         let passed = change.revision.0.min(last).checked_sub(first)?;
         let guess = passed.saturating_mul(self.len as u64) / (last - first).saturating_add(1);
         let guess = usize::try_from(guess).ok()?.min(self.len - 1);
@@ -132,9 +127,22 @@ impl Table {
         while high < self.len - 1 && self.change(high) < change {
             (low, high, stride) = (high, (high + stride).min(self.len - 1), 4 * stride);
         }
-        let at = self.bisect(low..high, |entry| entry.change() < change);
+        let at = bisect(low..high, |at| self.change(at) < change);
         (self.change(at) == change).then_some(at)
     }
+}
+
+/// Returns the first position for which `is_before` does not hold, or else the end of the range.
+fn bisect(mut range: Range<usize>, is_before: impl Fn(usize) -> bool) -> usize {
+    while !range.is_empty() {
+        let middle = range.start.midpoint(range.end);
+        if is_before(middle) {
+            range.start = middle + 1;
+        } else {
+            range.end = middle;
+        }
+    }
+    range.start
 }
 
 #[cfg(test)]

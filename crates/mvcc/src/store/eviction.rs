@@ -7,7 +7,7 @@
 //! Above the budget, more bodies of rows go, down to a reserve for watchers. Then a sweep goes
 //! round the keys, and drops the latest values that were not used since it last came by.
 //!
-//! Rows whose bodies have gone are packed, unless the budget has much room.
+//! Rows are packed after their bodies are evicted, unless the index is small for its budget.
 //!
 //! A value has up to three holders: its own row, and its slot or the row that superseded it. Its
 //! own row always lets go first. So each value is counted once, until its last holder drops it.
