@@ -32,7 +32,7 @@ use crate::version::Version;
 const REMEMBERED_MAX: usize = 10;
 
 /// Number of keys or changes between two rests of a hash in the background.
-const STEPS_PER_REST: usize = 2048;
+const STEPS_PER_REST: usize = 1024;
 
 /// Hash of a store's contents, for comparing members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -231,7 +231,7 @@ impl CompactionHash {
         self.compute_resting(&|| {})
     }
 
-    /// Like [`CompactionHash::compute`], but calls `rest` every few thousand keys and changes,
+    /// Like [`CompactionHash::compute`], but calls `rest` every thousand keys and changes,
     /// until somebody waits for the hash.
     pub fn compute_resting(&self, rest: &dyn Fn()) -> HashKv {
         let Remembered { revision, before, hash, is_awaited } = &*self.0;

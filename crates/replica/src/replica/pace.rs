@@ -1,7 +1,8 @@
 //! Decides how much compacted history a turn drops.
 //!
 //! All members compact at the same moment. At full speed, that would delay clients for seconds. So
-//! a busy member compacts only a few times as fast as it writes.
+//! a busy member compacts only a little faster than it writes. That also spreads the cleaning and
+//! the deletion of segments, which follow the compaction.
 
 use std::num::NonZeroUsize;
 
@@ -10,10 +11,8 @@ pub(super) const STEPS_WHEN_BUSY: NonZeroUsize = NonZeroUsize::new(100).expect("
 /// Number of changes for a turn without other work: it takes about a millisecond.
 pub(super) const STEPS_WHEN_IDLE: NonZeroUsize = NonZeroUsize::new(2000).expect("more than none");
 /// The busy turns of one tick together get this many, unless their writes earn more.
-const STEPS_PER_TICK: usize = 4000;
-/// A turn gets this many more for each change that was written since the turn before.
-const STEPS_PER_CHANGE: usize = 2;
-/// Upper limit for those changes, because their count jumps when a snapshot replaces the store.
+const STEPS_PER_TICK: usize = 2000;
+/// Upper limit for the changes of a turn. Their count jumps when a snapshot replaces the store.
 const WRITTEN_MAX: u64 = 10_000;
 /// With this many changes in a tick, a member is busy even in the gaps between its requests.
 const BUSY_CHANGES_PER_TICK: usize = 100;
@@ -46,6 +45,11 @@ impl Load {
     }
 }
 
+/// Returns the number of steps that a turn gets for the changes since the turn before.
+fn earned_by(written: usize) -> usize {
+    written + written.div_ceil(2)
+}
+
 impl Pace {
     pub(super) fn on_tick(&mut self) {
         (self.spent, self.written) = (0, [0, self.written[0]]);
@@ -67,11 +71,12 @@ impl Pace {
         let load = if is_short { load } else { self.load(load) };
         let mut steps = load.steps().get();
         if load == Load::Busy && !is_short {
-            let earned = STEPS_PER_CHANGE * self.written[0];
+            // The last tick predicts this one. Otherwise each would begin with a burst.
+            let earned = earned_by(self.written[0].max(self.written[1]));
             steps = steps.min(STEPS_PER_TICK.saturating_sub(self.spent + earned));
             self.spent += steps;
         }
-        steps + STEPS_PER_CHANGE * written
+        steps + earned_by(written)
     }
 }
 
@@ -102,19 +107,28 @@ mod tests {
     #[test]
     fn gaps_between_many_writes_do_not_count_as_idle() {
         let mut pace = Pace::default();
-        pace.take(Load::Busy, 1400, false);
+        pace.take(Load::Busy, 200, false);
         let of_tick = |_| {
             pace.on_tick();
-            (0..100).map(|_| pace.take(Load::Idle, 1400, false)).sum::<usize>()
+            (0..100).map(|_| pace.take(Load::Idle, 200, false)).sum::<usize>()
         };
-        assert_eq!([1, 2].map(of_tick), [STEPS_PER_TICK, 200_000]);
+        assert_eq!([1, 2].map(of_tick), [STEPS_PER_TICK - earned_by(200), 200_000]);
     }
 
     #[test]
     fn steps_that_writes_have_earned_count_towards_those_of_the_tick() {
         let mut pace = Pace::default();
         let steps = (1..=100).map(|turn| pace.take(Load::Busy, 30 * turn, false));
-        assert!((6000..9000).contains(&steps.sum::<usize>()));
+        assert!((4500..6500).contains(&steps.sum::<usize>()));
+    }
+
+    #[test]
+    fn steady_writes_spread_the_steps_evenly_over_each_tick() {
+        let mut pace = Pace::default();
+        pace.take(Load::Busy, 1400, false);
+        pace.on_tick();
+        let steps = (1..=100).map(|turn| pace.take(Load::Busy, 1400 + 14 * turn, false));
+        assert_eq!(steps.collect::<Vec<_>>(), [earned_by(14); 100]);
     }
 
     #[test]
@@ -122,6 +136,6 @@ mod tests {
         let mut pace = Pace::default();
         of_turns(&mut pace, 1000, Load::Busy, false);
         let steps = [128, 256, 9_000_000, 5].map(|changes| pace.take(Load::Busy, changes, false));
-        assert_eq!(steps, [256, 256, 20_000, 0]);
+        assert_eq!(steps, [192, 192, 15_000, 0]);
     }
 }
