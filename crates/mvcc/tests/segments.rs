@@ -89,6 +89,55 @@ fn old_history_is_evicted_below_the_budget_as_fast_as_values_are_written() {
 }
 
 #[test]
+fn new_values_are_evicted_before_a_slow_compaction_has_reached_them() {
+    let (mut store, mut files) = (Store::new(), Files::default());
+    let write =
+        |store: &mut Store| (0..300).for_each(|number| _ = put(store, "key", &value(number)));
+    write(&mut store);
+    files.save(&mut store, SEGMENT_BYTES);
+    write(&mut store);
+    let older = store.view();
+    // The second time, the compaction has dropped some versions that were never saved.
+    for steps in [10, 1000] {
+        write(&mut store);
+        store.compact(store.now().revision()).unwrap();
+        store.compact_step(NonZeroUsize::new(steps).unwrap());
+        files.save(&mut store, SEGMENT_BYTES);
+        store.compact_step(NonZeroUsize::MIN);
+        evict(&mut store, 0);
+        assert_eq!(store.footprint().value_bytes, 0, "after {steps} steps");
+    }
+    for number in 0..600 {
+        let version = older.get_at(b"key", Revision(2 + number as u64)).unwrap().unwrap();
+        assert_eq!(version.load().unwrap().value(), value(number % 300).as_bytes());
+    }
+}
+
+#[test]
+fn old_views_keep_the_values_that_died_before_a_save_at_any_step_of_a_compaction() {
+    for steps in (1..10).filter_map(NonZeroUsize::new) {
+        let (mut store, mut files) = (Store::new(), Files::default());
+        files.save(&mut store, SEGMENT_BYTES);
+        let mut views = Vec::new();
+        for _ in 0..3 {
+            for _ in 0..4 {
+                put(&mut store, "key", &value(views.len()));
+                views.push(store.view());
+            }
+            store.compact(store.now().revision()).unwrap();
+            put(&mut store, "later", "");
+            store.compact_step(steps);
+            files.save(&mut store, SEGMENT_BYTES);
+            evict(&mut store, 0);
+        }
+        for (number, view) in views.iter().enumerate() {
+            let version = view.get(b"key").unwrap().load().unwrap();
+            assert_eq!(version.value(), value(number).as_bytes(), "{steps} steps");
+        }
+    }
+}
+
+#[test]
 fn put_stays_dead_when_its_tombstone_is_cleaned_away_first() {
     let (mut store, mut files) = (Store::new(), Files::default());
     (0..15).for_each(|number| _ = put(&mut store, &number.to_string(), &value(number)));

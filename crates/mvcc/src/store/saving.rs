@@ -20,11 +20,20 @@ pub(super) struct Saving {
     skipped_upto: Revision,
     /// The versions that have died and are not saved. During a save also all others that die.
     died: Vec<Change>,
-    /// During a save: the length of `died` and the unsaved bytes when it began.
-    begun: Option<(usize, u64)>,
+    /// `None` between two saves.
+    begun: Option<Begun>,
     disk: Footprint,
     /// Memory of the tables of the segments, in bytes.
     table_bytes: usize,
+}
+
+/// The state in which a save began.
+struct Begun {
+    /// The length of [`Saving::died`].
+    died_len: usize,
+    unsaved_bytes: u64,
+    /// The save writes both versions of each row after this revision.
+    whole_after: Revision,
 }
 
 impl Saving {
@@ -89,8 +98,15 @@ impl Store {
     /// segment is complete when it has `segment_bytes` bytes. Only one save may be in progress.
     pub fn begin_save(&mut self, segment_bytes: u64) -> Save {
         self.assert_writable();
+        let mut whole_after = self.now.compacted.unwrap_or_default();
+        // Only the first save leaves out versions that the compaction has not reached. Waiting for
+        // it would keep all later values in memory, because rows are evicted in order.
+        if self.saved_upto().is_some() && self.released < self.now.log.end() {
+            whole_after = whole_after.min(self.now.log.row(self.released).own().mod_revision());
+        }
         let saving = self.saving.get_or_insert_with(Saving::new);
-        let begun = saving.begun.replace((saving.died.len(), saving.disk.unsaved_bytes));
+        let (died_len, unsaved_bytes) = (saving.died.len(), saving.disk.unsaved_bytes);
+        let begun = saving.begun.replace(Begun { died_len, unsaved_bytes, whole_after });
         assert!(begun.is_none(), "a save is in progress");
         let mut save = self.plan_save(segment_bytes);
         save.cleaned = choose(&save.held, segment_bytes);
@@ -123,20 +139,21 @@ impl Store {
     pub fn end_save(&mut self, saved: Option<&Saved>) {
         self.assert_writable();
         let Some(saving) = &mut self.saving else { return };
-        let Some((died_before, bytes)) = saving.begun.take() else { return };
+        let Some(Begun { died_len, unsaved_bytes, whole_after }) = saving.begun.take() else {
+            return;
+        };
         let segments = &mut self.now.segments;
         if let Some(Saved { view, held, added, .. }) =
             saved.filter(|it| it.view.offers.is_same(&self.now.offers))
         {
-            let compacted = view.compacted.unwrap_or_default();
-            if saving.unsaved.is_none() || segments.upto() < compacted {
-                saving.skipped_upto = compacted;
+            if saving.unsaved.is_none() || segments.upto() < whole_after {
+                saving.skipped_upto = whole_after;
             }
             segments.advance(list_of(held, view.revision), added.clone());
             let (held, new) = saving.carry_over(held);
             saving.hold(held, view.log.tail().clone());
-            saving.disk.unsaved_bytes -= bytes;
-            for at in died_before..saving.died.len() {
+            saving.disk.unsaved_bytes -= unsaved_bytes;
+            for at in died_len..saving.died.len() {
                 // Looking up every dead version would stall the writer during a compaction.
                 if new.iter().any(|changes| changes.contains(&saving.died[at])) {
                     saving.kill(saving.died[at], segments);
