@@ -10,7 +10,7 @@ use store::FollowChange;
 use crate::error::Error;
 use crate::follower::Follower;
 use crate::link::Link;
-use crate::world::{Source, Space, World};
+use crate::world::{Source, World};
 
 /// How often leases are compared.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -28,7 +28,7 @@ impl<W: World> Follower<W> {
         let mut compactions = VecDeque::new();
         loop {
             for _ in 0..COMPACTION_INTERVALS {
-                if self.is_space_short() {
+                if self.world.space().is_short() {
                     self.compact(link, &mut compactions, Duration::ZERO).await?;
                 }
                 self.take_leases(link).await?;
@@ -38,12 +38,6 @@ impl<W: World> Follower<W> {
             }
             self.compact(link, &mut compactions, HISTORY_KEPT).await?;
         }
-    }
-
-    /// Returns whether more history than the source has could keep this cluster from a promotion.
-    fn is_space_short(&self) -> bool {
-        let Space { counted, quota, has_alarm } = self.world.space();
-        has_alarm || quota.is_some_and(|quota| quota / 2 <= counted)
     }
 
     /// Takes over leases that have no keys.

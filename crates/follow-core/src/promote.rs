@@ -233,7 +233,7 @@ impl<W: World> Follower<W> {
 
     /// Checks that this cluster could take writes.
     fn check_space(&self) -> Result<(), Error> {
-        let Space { counted, quota, has_alarm } = self.world.space();
+        let Space { counted, quota, has_alarm, .. } = self.world.space();
         match quota.filter(|quota| quota / 100 * FULL_PERCENT <= counted) {
             Some(quota) => not_now(format!(
                 "this cluster could take no writes: it holds {counted} bytes, and its quota is \

@@ -47,6 +47,19 @@ pub struct Space {
     pub quota: Option<u64>,
     /// Whether an alarm is raised that refuses writes.
     pub has_alarm: bool,
+    /// The size of this member's index, in bytes.
+    pub index: usize,
+    /// The size of the index at which the alarm is raised, in bytes.
+    pub index_max: usize,
+}
+
+impl Space {
+    /// Returns whether more history than the source has could keep this cluster from a promotion.
+    pub(crate) fn is_short(&self) -> bool {
+        self.has_alarm
+            || self.index_max / 2 <= self.index
+            || self.quota.is_some_and(|quota| quota / 2 <= self.counted)
+    }
 }
 
 /// The member on which following runs.
@@ -213,5 +226,20 @@ pub(crate) async fn within<T>(
     match select(Box::pin(work), world.sleep(limit)).await {
         Either::Left((result, _)) => Some(result),
         Either::Right(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn space_is_short_from_half_of_either_limit_on() {
+        let ample =
+            Space { counted: 49, quota: Some(100), has_alarm: false, index: 4, index_max: 10 };
+        assert!(!ample.is_short());
+        assert!(Space { counted: 50, ..ample }.is_short());
+        assert!(Space { index: 5, ..ample }.is_short());
+        assert!(Space { has_alarm: true, ..ample }.is_short());
     }
 }

@@ -60,6 +60,8 @@ impl World for Local {
             counted: store::counted_bytes(status.live_bytes, status.sizes.past_bytes as u64),
             quota: Some(self.handle.identity().quota_bytes).filter(|bytes| *bytes != 0),
             has_alarm: !self.handle.published().alarms.is_empty(),
+            index: status.footprint.index_bytes,
+            index_max: status.index_bytes_max,
         }
     }
 

@@ -1,5 +1,7 @@
 //! The interface through which services use this member.
 
+mod compaction;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};

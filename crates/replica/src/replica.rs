@@ -195,6 +195,7 @@ impl Replica {
         match event {
             Event::Tick => self.on_tick(),
             Event::Paused => self.on_paused(),
+            Event::CompactionAwaited => self.pace.hurry_for_tick(),
             Event::TicksLate => self.core.feed(Input::Paused),
             Event::Peer { from, message } => self.on_peer(from, message),
             Event::Connected { peer, sends_reports } => self.on_connected(peer, sends_reports),
@@ -367,6 +368,7 @@ impl Replica {
             sizes: self.state_machine.view_now().sizes(),
             storage_format: self.snapshots.format,
             footprint: self.state_machine.store().footprint(),
+            index_bytes_max: self.options.storage.index_bytes_max,
             segment_damage: self.repair.damage.clone(),
             replaced: self.repair.replaced.clone(),
             lost_len: self.repair.lost_len,

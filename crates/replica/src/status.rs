@@ -34,6 +34,8 @@ pub struct Status {
     pub storage_format: Option<StorageFormat>,
     /// What the keys take of memory, and of the disk in segments.
     pub footprint: mvcc::Footprint,
+    /// The size of the index at which this member raises its alarm, in bytes.
+    pub index_bytes_max: usize,
     /// The damage of a segment that is still in use.
     pub segment_damage: Option<Arc<str>>,
     /// The last damaged segments that this process has replaced or dropped, the oldest first.

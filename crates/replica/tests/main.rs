@@ -2,6 +2,7 @@
 //! test.
 
 mod args;
+mod compaction;
 mod crash;
 mod damage;
 mod draw;

@@ -35,9 +35,6 @@ use crate::counters::{Metrics, RequestKind};
 
 const NAME: &str = "etcdserverpb.KV";
 
-/// Polling interval while a client waits for a compaction.
-const COMPACTION_POLL: Duration = Duration::from_millis(20);
-
 /// Maximum length of a transaction that is decoded on the connection's own thread, in bytes. It can
 /// have an operation in every few bytes.
 const DECODED_HERE_BYTES_MAX: usize = 64 << 10;
@@ -245,20 +242,9 @@ impl KvService {
         let header = self.admission.header_of(&done);
         done.applied.result.map_err(refused)?;
         if physical {
-            self.await_compaction(done.at.index).await;
+            self.admission.handle().await_compaction(done.at.index).await;
         }
         Ok(Encoded::of(api::CompactionResponse { header: Some(header.message()) }))
-    }
-
-    /// Waits until this member has finished the compaction at `index`.
-    async fn await_compaction(&self, index: raft::Index) {
-        loop {
-            let status = self.admission.handle().status();
-            if index <= status.applied && !status.compacting {
-                return;
-            }
-            tokio::time::sleep(COMPACTION_POLL).await;
-        }
     }
 }
 

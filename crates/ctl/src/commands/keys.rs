@@ -272,7 +272,7 @@ impl Del {
 pub(super) struct Compact {
     /// The oldest revision to keep.
     revision: String,
-    /// Wait until the member has freed the space.
+    /// Wait until the member has dropped the history. Its files shrink some seconds later.
     #[arg(long)]
     physical: bool,
 }

@@ -2,7 +2,8 @@
 //!
 //! All members compact at the same moment. At full speed, that would delay clients for seconds. So
 //! a busy member compacts only a little faster than it writes. That also spreads the cleaning and
-//! the deletion of segments, which follow the compaction.
+//! the deletion of segments, which follow the compaction. It hurries if a client waits, or if
+//! space is short.
 
 use std::num::NonZeroUsize;
 
@@ -33,6 +34,8 @@ pub(super) struct Pace {
     changes: u64,
     /// The number of changes that were written in this tick, and in the one before.
     written: [usize; 2],
+    /// Whether the limit of this tick is lifted.
+    is_hurried: bool,
 }
 
 impl Load {
@@ -52,7 +55,11 @@ fn earned_by(written: usize) -> usize {
 
 impl Pace {
     pub(super) fn on_tick(&mut self) {
-        (self.spent, self.written) = (0, [0, self.written[0]]);
+        (self.spent, self.written, self.is_hurried) = (0, [0, self.written[0]], false);
+    }
+
+    pub(super) fn hurry_for_tick(&mut self) {
+        self.is_hurried = true;
     }
 
     /// Treats an idle turn as busy if many changes were written recently. Even a busy member has an
@@ -68,6 +75,7 @@ impl Pace {
         let written = changes.saturating_sub(std::mem::replace(&mut self.changes, changes));
         let written = usize::try_from(written.min(WRITTEN_MAX)).expect("the number is small");
         self.written[0] += written;
+        let is_short = is_short || self.is_hurried;
         let load = if is_short { load } else { self.load(load) };
         let mut steps = load.steps().get();
         if load == Load::Busy && !is_short {

@@ -242,6 +242,7 @@ impl Replica {
             self.keep_uncompacted();
         }
         self.free_uncompacted();
+        let is_short = is_short || (self.is_dropping_history() && self.is_nearly_full());
         let steps = self.pace.take(load, self.state_machine.store().changes(), is_short);
         if self.is_dropping_history()
             && let Some(changes_max) = NonZeroUsize::new(steps)
@@ -252,6 +253,14 @@ impl Replica {
             self.publication.is_stale |=
                 self.pace.load(load) == Load::Idle || progress == Progress::Finished;
         }
+    }
+
+    /// Returns whether the writes during a slow compaction could raise the alarm.
+    fn is_nearly_full(&self) -> bool {
+        let index_bytes = self.state_machine.store().footprint().index_bytes;
+        let is_near = |quota: u64| quota / 4 * 3 <= self.state_machine.counted_bytes();
+        self.options.storage.index_bytes_max / 4 * 3 <= index_bytes
+            || self.options.quota_bytes.is_some_and(is_near)
     }
 
     // === Peers ===

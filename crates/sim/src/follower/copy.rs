@@ -74,7 +74,7 @@ impl CopyCluster {
 
     pub(super) fn space(&self) -> Space {
         let counted = self.machine.view_now().revision().0 * REVISION_BYTES;
-        Space { counted, quota: self.quota, has_alarm: false }
+        Space { counted, quota: self.quota, has_alarm: false, index: 0, index_max: usize::MAX }
     }
 
     fn published(&self, at: usize) -> follow_core::State {

@@ -1,0 +1,55 @@
+//! How fast a busy member drops its history.
+
+use replica::{Event, Status, Storage, Ticket};
+use store::{Command, Operation, Put, Txn};
+
+use crate::test_cluster::{Settings, TestCluster};
+
+fn settings() -> Settings {
+    Settings { storage: Storage::new(None, usize::MAX, 100), ..Settings::default() }
+}
+
+fn write(cluster: &mut TestCluster) {
+    let put = |key: u32| Operation::Put(Put { key: key.to_string().into(), ..Put::default() });
+    let success = (0..100).map(put).collect();
+    cluster.propose(1, Command::Txn(Txn { compare: vec![], success, failure: vec![] }));
+}
+
+/// Compacts 20,000 changes beside writes. Returns the status before, and after a few ticks.
+fn compact(settings: Settings, is_awaited: bool) -> (Status, Status) {
+    let mut cluster = TestCluster::new(settings);
+    cluster.found(1);
+    cluster.elect(1);
+    (0..200).for_each(|_| write(&mut cluster));
+    let before = cluster.status(1);
+    cluster.propose(1, Command::Compact { revision: 200 });
+    for _ in 0..4 {
+        write(&mut cluster);
+        cluster.tick(1);
+        if is_awaited {
+            cluster.feed(1, Event::CompactionAwaited);
+        }
+        (0..100).for_each(|_| cluster.feed(1, Event::Forget(Ticket(0))));
+    }
+    assert!(cluster.published(1).alarms.is_empty());
+    (before, cluster.status(1))
+}
+
+#[test]
+fn busy_member_compacts_slowly_unless_a_client_waits() {
+    let finished = [false, true].map(|is_awaited| !compact(settings(), is_awaited).1.compacting);
+    assert_eq!(finished, [false, true]);
+}
+
+#[test]
+fn busy_member_hurries_close_to_the_limit_of_its_index_and_to_its_quota() {
+    let (full, slow) = compact(settings(), false);
+    let mut by_index = settings();
+    by_index.storage.index_bytes_max = full.footprint.index_bytes * 11 / 10;
+    let counted = store::counted_bytes(full.live_bytes, full.sizes.past_bytes as u64);
+    let by_quota = Settings { quota_bytes: Some(counted * 11 / 10), ..settings() };
+    for near in [by_index, by_quota] {
+        let left = compact(near.clone(), false).1.sizes.past_bytes;
+        assert!(left < slow.sizes.past_bytes, "{near:?}");
+    }
+}
