@@ -9,7 +9,7 @@ use crate::cluster::Cluster;
 use crate::metric;
 use crate::samples::{Spread, Values};
 
-/// Holdfast's budget. With 100,000 nodes, the index takes most of it before each compaction.
+/// Holdfast's budget. With 100,000 nodes, the index takes half of it before each compaction.
 pub(super) const BUDGET: &str = "--memory-budget-bytes=1500000000";
 /// Seconds between two compactions of kube-apiserver. Short runs compact more often.
 const COMPACTION_SECONDS: u64 = 300;
