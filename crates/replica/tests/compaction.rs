@@ -31,7 +31,7 @@ fn compact(settings: Settings, is_awaited: bool) -> (Status, Status) {
         }
         (0..100).for_each(|_| cluster.feed(1, Event::Forget(Ticket(0))));
     }
-    assert!(cluster.published(1).alarms.is_empty());
+    assert!(cluster.published(1).alarms.is_empty(), "an alarm would make it hurry too");
     (before, cluster.status(1))
 }
 

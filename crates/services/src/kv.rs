@@ -10,7 +10,7 @@ mod read;
 mod unary;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use bytes::Bytes;
 use etcd_api::etcdserverpb::kv_server::Kv;
