@@ -54,7 +54,7 @@ pub struct Space {
 }
 
 impl Space {
-    /// Returns whether more history than the source has could keep this cluster from a promotion.
+    /// Returns whether this cluster is too full to keep its history longer than the source does.
     pub(crate) fn is_short(&self) -> bool {
         self.has_alarm
             || self.index_max / 2 <= self.index

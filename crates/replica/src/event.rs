@@ -81,7 +81,7 @@ pub enum Event {
         /// The ID of the lease.
         id: i64,
     },
-    /// A client waits for the end of the compaction, which therefore hurries until the next tick.
+    /// A client is waiting for the compaction to finish. Lifts its rate limit until the next tick.
     CompactionAwaited,
     /// The client has gone and needs no reply. Its command may be executed all the same.
     Forget(Ticket),

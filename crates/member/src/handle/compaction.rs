@@ -11,7 +11,7 @@ use super::Handle;
 const POLL: Duration = Duration::from_millis(20);
 
 impl Handle {
-    /// Waits until this member has finished the compaction at `index`, and makes it hurry.
+    /// Waits until this member has finished the compaction at `index`, and speeds it up.
     pub async fn await_compaction(&self, index: Index) {
         loop {
             let status = self.status();

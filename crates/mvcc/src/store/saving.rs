@@ -32,8 +32,8 @@ struct Begun {
     /// The length of [`Saving::died`].
     died_len: usize,
     unsaved_bytes: u64,
-    /// The save writes both versions of each row after this revision.
-    whole_after: Revision,
+    /// The save may leave out dead versions of the rows up to this revision.
+    skipped_upto: Revision,
 }
 
 impl Saving {
@@ -98,15 +98,15 @@ impl Store {
     /// segment is complete when it has `segment_bytes` bytes. Only one save may be in progress.
     pub fn begin_save(&mut self, segment_bytes: u64) -> Save {
         self.assert_writable();
-        let mut whole_after = self.now.compacted.unwrap_or_default();
-        // Only the first save leaves out versions that the compaction has not reached. Waiting for
-        // it would keep all later values in memory, because rows are evicted in order.
+        let mut skipped_upto = self.now.compacted.unwrap_or_default();
+        // After the first save, rows that the compaction has not reached yet are saved in full.
+        // They must count as saved, or they would block the eviction of all later rows.
         if self.saved_upto().is_some() && self.released < self.now.log.end() {
-            whole_after = whole_after.min(self.now.log.row(self.released).own().mod_revision());
+            skipped_upto = skipped_upto.min(self.now.log.row(self.released).own().mod_revision());
         }
         let saving = self.saving.get_or_insert_with(Saving::new);
         let (died_len, unsaved_bytes) = (saving.died.len(), saving.disk.unsaved_bytes);
-        let begun = saving.begun.replace(Begun { died_len, unsaved_bytes, whole_after });
+        let begun = saving.begun.replace(Begun { died_len, unsaved_bytes, skipped_upto });
         assert!(begun.is_none(), "a save is in progress");
         let mut save = self.plan_save(segment_bytes);
         save.cleaned = choose(&save.held, segment_bytes);
@@ -139,15 +139,15 @@ impl Store {
     pub fn end_save(&mut self, saved: Option<&Saved>) {
         self.assert_writable();
         let Some(saving) = &mut self.saving else { return };
-        let Some(Begun { died_len, unsaved_bytes, whole_after }) = saving.begun.take() else {
+        let Some(Begun { died_len, unsaved_bytes, skipped_upto }) = saving.begun.take() else {
             return;
         };
         let segments = &mut self.now.segments;
         if let Some(Saved { view, held, added, .. }) =
             saved.filter(|it| it.view.offers.is_same(&self.now.offers))
         {
-            if saving.unsaved.is_none() || segments.upto() < whole_after {
-                saving.skipped_upto = whole_after;
+            if saving.unsaved.is_none() || segments.upto() < skipped_upto {
+                saving.skipped_upto = skipped_upto;
             }
             segments.advance(list_of(held, view.revision), added.clone());
             let (held, new) = saving.carry_over(held);

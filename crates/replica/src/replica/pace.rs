@@ -48,7 +48,7 @@ impl Load {
     }
 }
 
-/// Returns the number of steps that a turn gets for the changes since the turn before.
+/// Returns the steps that this many writes earn: 1.5 each, so that compaction catches up.
 fn earned_by(written: usize) -> usize {
     written + written.div_ceil(2)
 }
@@ -79,7 +79,7 @@ impl Pace {
         let load = if is_short { load } else { self.load(load) };
         let mut steps = load.steps().get();
         if load == Load::Busy && !is_short {
-            // The last tick predicts this one. Otherwise each would begin with a burst.
+            // Expect as many writes as in the last tick, so that no tick starts with a burst.
             let earned = earned_by(self.written[0].max(self.written[1]));
             steps = steps.min(STEPS_PER_TICK.saturating_sub(self.spent + earned));
             self.spent += steps;
