@@ -305,7 +305,9 @@ impl Connection {
         let Some(position) = self.position(stream) else { return };
         let Some(Some(flight)) = self.flights.get_mut(position) else { return };
         flight.body_bytes += payload.len();
-        if self.bodies == Bodies::Keep || flight.is_watch {
+        if flight.is_watch && flight.body.is_empty() {
+            flight.body.extend_from_slice(&payload[self.watched.count(payload)..]);
+        } else if self.bodies == Bodies::Keep || flight.is_watch {
             flight.body.extend_from_slice(payload);
         }
         if flight.is_watch {

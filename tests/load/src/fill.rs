@@ -15,7 +15,12 @@ const IN_FLIGHT: usize = 16;
 
 /// Returns a key: the prefix, and a number of 27 digits.
 pub(crate) fn key(prefix: &str, number: usize) -> Vec<u8> {
-    format!("{prefix}{number:027}").into_bytes()
+    let (mut digits, mut rest) = ([b'0'; 27], number);
+    for digit in digits.iter_mut().rev() {
+        *digit += (rest % 10).to_le_bytes()[0];
+        rest /= 10;
+    }
+    [prefix.as_bytes(), &digits].concat()
 }
 
 /// Makes `puts` puts to `keys` keys, in order and repeatedly. Returns the revision of each key.

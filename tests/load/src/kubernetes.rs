@@ -5,7 +5,7 @@
 //! and compacts the history. It also checks the store: every comparison must hold, and every write
 //! must arrive as one event.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
@@ -120,7 +120,7 @@ struct ApiServer<'a> {
     revisions: Vec<Vec<u64>>,
     /// Revision of each created object, by kind and number; `None` while it is being created.
     created: HashMap<(usize, usize), Option<u64>>,
-    pending: HashMap<u64, Request>,
+    pending: BTreeMap<u64, Request>,
     /// Whether a write has failed, and may have had an effect.
     has_doubt: bool,
     /// Number of requests of each activity that were due.
@@ -158,7 +158,7 @@ pub(crate) fn run(options: &Options) -> Result<Report> {
         pool,
         revisions,
         created: HashMap::new(),
-        pending: HashMap::new(),
+        pending: BTreeMap::new(),
         has_doubt: false,
         due: Default::default(),
         tags: 0,

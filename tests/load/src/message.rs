@@ -6,36 +6,57 @@
 /// Size of the prefix of a gRPC message: a compression flag and the length.
 pub(crate) const PREFIX_BYTES: usize = 5;
 
+/// Maximum size of a field's tag and its number or length.
+const FIELD_HEAD_BYTES_MAX: usize = 15;
+/// A message grows by this much more than it needs, so that short fields need no allocation.
+const SPARE_BYTES: usize = 256;
+
 /// A protobuf message that is being built.
 #[derive(Default)]
 pub(crate) struct Message(Vec<u8>);
 
 impl Message {
     /// Adds a field of bytes, unless it is empty.
-    pub(crate) fn bytes(mut self, field: u32, value: &[u8]) -> Message {
-        if !value.is_empty() {
-            self.0.extend(varint(u64::from(field) << 3 | 2));
-            self.0.extend(varint(value.len() as u64));
-            self.0.extend_from_slice(value);
-        }
-        self
+    pub(crate) fn bytes(self, field: u32, value: &[u8]) -> Message {
+        if value.is_empty() { self } else { self.with_length(field, value) }
     }
 
     /// Adds a field that is a message.
-    pub(crate) fn message(mut self, field: u32, value: Message) -> Message {
-        self.0.extend(varint(u64::from(field) << 3 | 2));
-        self.0.extend(varint(value.0.len() as u64));
-        self.0.extend(value.0);
+    pub(crate) fn message(self, field: u32, Message(value): Message) -> Message {
+        self.with_length(field, &value)
+    }
+
+    fn with_length(mut self, field: u32, value: &[u8]) -> Message {
+        self.make_room(value.len());
+        self.put_varint(u64::from(field) << 3 | 2);
+        self.put_varint(value.len() as u64);
+        self.0.extend_from_slice(value);
         self
     }
 
     /// Adds a field that is a number, an enum or a bool, unless it is zero.
     pub(crate) fn number(mut self, field: u32, value: u64) -> Message {
         if value != 0 {
-            self.0.extend(varint(u64::from(field) << 3));
-            self.0.extend(varint(value));
+            self.make_room(0);
+            self.put_varint(u64::from(field) << 3);
+            self.put_varint(value);
         }
         self
+    }
+
+    /// Makes room for a field with this many bytes after its length.
+    fn make_room(&mut self, bytes: usize) {
+        if self.0.capacity() - self.0.len() < FIELD_HEAD_BYTES_MAX + bytes {
+            self.0.reserve(SPARE_BYTES + bytes);
+        }
+    }
+
+    fn put_varint(&mut self, mut number: u64) {
+        while number >= 0x80 {
+            self.0.push(number.to_le_bytes()[0] | 0x80);
+            number >>= 7;
+        }
+        self.0.push(number.to_le_bytes()[0]);
     }
 
     /// Returns the body of a gRPC call with this message.
@@ -47,19 +68,6 @@ impl Message {
         body.extend(self.0);
         body
     }
-}
-
-fn varint(mut number: u64) -> impl Iterator<Item = u8> {
-    let mut left = true;
-    std::iter::from_fn(move || {
-        if !left {
-            return None;
-        }
-        let low = u8::try_from(number & 0x7f).expect("the value has seven bits");
-        number >>= 7;
-        left = number != 0;
-        Some(if left { low | 0x80 } else { low })
-    })
 }
 
 /// Creates a `PutRequest`.
