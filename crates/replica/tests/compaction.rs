@@ -1,6 +1,6 @@
 //! How fast a busy member drops its history.
 
-use replica::{Event, Status, Storage, Ticket};
+use replica::{Event, Status, Storage, StorageFormat, Ticket};
 use store::{Command, Operation, Put, Txn};
 
 use crate::test_cluster::{Settings, TestCluster};
@@ -23,8 +23,13 @@ fn compact(settings: Settings, is_awaited: bool) -> (Status, Status) {
     (0..200).for_each(|_| write(&mut cluster));
     let before = cluster.status(1);
     cluster.propose(1, Command::Compact { revision: 200 });
+    (before, stay_busy(&mut cluster, is_awaited))
+}
+
+/// Returns the status after a few ticks with writes and many turns.
+fn stay_busy(cluster: &mut TestCluster, is_awaited: bool) -> Status {
     for _ in 0..4 {
-        write(&mut cluster);
+        write(cluster);
         cluster.tick(1);
         if is_awaited {
             cluster.feed(1, Event::CompactionAwaited);
@@ -32,7 +37,7 @@ fn compact(settings: Settings, is_awaited: bool) -> (Status, Status) {
         (0..100).for_each(|_| cluster.feed(1, Event::Forget(Ticket(0))));
     }
     assert!(cluster.published(1).alarms.is_empty(), "an alarm would make it hurry too");
-    (before, cluster.status(1))
+    cluster.status(1)
 }
 
 #[test]
@@ -52,4 +57,41 @@ fn busy_member_hurries_close_to_the_limit_of_its_index_and_to_its_quota() {
         let left = compact(near.clone(), false).1.sizes.past_bytes;
         assert!(left < slow.sizes.past_bytes, "{near:?}");
     }
+}
+
+#[test]
+fn busy_member_hurries_if_no_value_can_be_evicted_before_the_compaction_ends() {
+    let is_finished = |first_format| {
+        let storage = Storage::new(Some(first_format), usize::MAX, 100);
+        // The start then executes the compaction before the first save begins.
+        let executed_keys_max = usize::MAX;
+        let mut cluster = TestCluster::new(Settings { storage, executed_keys_max, ..settings() });
+        cluster.found(1);
+        cluster.elect(1);
+        (0..400).for_each(|_| write(&mut cluster));
+        cluster.propose(1, Command::Compact { revision: 400 });
+        write(&mut cluster);
+        cluster.close(1);
+        cluster.settings.storage.format = Some(StorageFormat::Segments);
+        cluster.restart(1);
+        cluster.elect(1);
+        !stay_busy(&mut cluster, false).compacting
+    };
+    assert_eq!([StorageFormat::Segments, StorageFormat::Snapshots].map(is_finished), [false, true]);
+}
+
+#[test]
+fn compaction_is_urgent_for_the_tick_in_which_a_client_waits_for_it() {
+    let mut cluster = TestCluster::new(settings());
+    cluster.found(1);
+    cluster.elect(1);
+    cluster.feed(1, Event::CompactionAwaited);
+    assert!(!cluster.replica(1).is_compaction_urgent(), "nothing is compacted");
+    (0..200).for_each(|_| write(&mut cluster));
+    cluster.propose(1, Command::Compact { revision: 200 });
+    stay_busy(&mut cluster, false);
+    cluster.feed(1, Event::CompactionAwaited);
+    assert!(cluster.replica(1).is_compaction_urgent());
+    cluster.tick(1);
+    assert!(cluster.status(1).compacting && !cluster.replica(1).is_compaction_urgent());
 }

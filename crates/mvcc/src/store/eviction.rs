@@ -175,6 +175,14 @@ impl Store {
         if steps_left == 0 { Progress::Unfinished } else { Progress::Finished }
     }
 
+    /// Returns whether no value of the history can be evicted until the compaction moves on. That
+    /// happens if a save has left out dead versions whose rows are still there.
+    pub fn is_eviction_blocked(&self) -> bool {
+        let (log, at) = (&self.now.log, self.memory.next_row);
+        let next = (at < log.end()).then(|| log.row(at).own().mod_revision());
+        next.is_some_and(|next| Some(next) <= self.saved_upto() && !self.is_saved(next))
+    }
+
     /// Drops the bodies of the next row if it has left the window. Returns whether it did.
     fn move_window(&mut self) -> bool {
         if self.memory.recent_bytes <= self.memory.window_bytes {

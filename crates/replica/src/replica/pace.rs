@@ -2,8 +2,8 @@
 //!
 //! All members compact at the same moment. At full speed, that would delay clients for seconds. So
 //! a busy member compacts only a little faster than it writes. That also spreads the cleaning and
-//! the deletion of segments, which follow the compaction. It hurries if a client waits, or if
-//! space is short.
+//! the deletion of segments, which follow the compaction. It hurries if a client waits, if
+//! space is short, or if eviction is blocked.
 
 use std::num::NonZeroUsize;
 
@@ -62,6 +62,10 @@ impl Pace {
         self.is_hurried = true;
     }
 
+    pub(super) fn is_hurried(&self) -> bool {
+        self.is_hurried
+    }
+
     /// Treats an idle turn as busy if many changes were written recently. Even a busy member has an
     /// idle turn after each write to the log.
     pub(super) fn load(&self, of_turn: Load) -> Load {
@@ -70,15 +74,14 @@ impl Pace {
     }
 
     /// Returns the number of changes that this turn may look at. `changes` is the number that the
-    /// store has written so far. The limit per tick does not apply while space is short.
-    pub(super) fn take(&mut self, load: Load, changes: u64, is_short: bool) -> usize {
+    /// store has written so far.
+    pub(super) fn take(&mut self, load: Load, changes: u64) -> usize {
         let written = changes.saturating_sub(std::mem::replace(&mut self.changes, changes));
         let written = usize::try_from(written.min(WRITTEN_MAX)).expect("the number is small");
         self.written[0] += written;
-        let is_short = is_short || self.is_hurried;
-        let load = if is_short { load } else { self.load(load) };
+        let load = if self.is_hurried { load } else { self.load(load) };
         let mut steps = load.steps().get();
-        if load == Load::Busy && !is_short {
+        if load == Load::Busy && !self.is_hurried {
             // Expect as many writes as in the last tick, so that no tick starts with a burst.
             let earned = earned_by(self.written[0].max(self.written[1]));
             steps = steps.min(STEPS_PER_TICK.saturating_sub(self.spent + earned));
@@ -92,33 +95,34 @@ impl Pace {
 mod tests {
     use super::*;
 
-    fn of_turns(pace: &mut Pace, turns: usize, load: Load, is_short: bool) -> usize {
-        (0..turns).map(|_| pace.take(load, 0, is_short)).sum()
+    fn of_turns(pace: &mut Pace, turns: usize, load: Load) -> usize {
+        (0..turns).map(|_| pace.take(load, 0)).sum()
     }
 
     #[test]
     fn more_busy_turns_in_a_tick_do_not_compact_more() {
         let mut pace = Pace::default();
-        assert_eq!(of_turns(&mut pace, 1000, Load::Busy, false), STEPS_PER_TICK);
+        assert_eq!(of_turns(&mut pace, 1000, Load::Busy), STEPS_PER_TICK);
         pace.on_tick();
-        assert_eq!(of_turns(&mut pace, 100, Load::Busy, false), STEPS_PER_TICK);
+        assert_eq!(of_turns(&mut pace, 100, Load::Busy), STEPS_PER_TICK);
     }
 
     #[test]
-    fn idle_member_and_one_that_is_short_of_space_are_not_held_back() {
+    fn idle_member_and_one_that_hurries_are_not_held_back() {
         let mut pace = Pace::default();
-        of_turns(&mut pace, 1000, Load::Busy, false);
-        assert_eq!(of_turns(&mut pace, 1000, Load::Busy, true), 100_000);
-        assert_eq!(of_turns(&mut pace, 10, Load::Idle, false), 20_000);
+        of_turns(&mut pace, 1000, Load::Busy);
+        assert_eq!(of_turns(&mut pace, 10, Load::Idle), 20_000);
+        pace.hurry_for_tick();
+        assert_eq!(of_turns(&mut pace, 1000, Load::Busy), 100_000);
     }
 
     #[test]
     fn gaps_between_many_writes_do_not_count_as_idle() {
         let mut pace = Pace::default();
-        pace.take(Load::Busy, 200, false);
+        pace.take(Load::Busy, 200);
         let of_tick = |_| {
             pace.on_tick();
-            (0..100).map(|_| pace.take(Load::Idle, 200, false)).sum::<usize>()
+            (0..100).map(|_| pace.take(Load::Idle, 200)).sum::<usize>()
         };
         assert_eq!([1, 2].map(of_tick), [STEPS_PER_TICK - earned_by(200), 200_000]);
     }
@@ -126,24 +130,24 @@ mod tests {
     #[test]
     fn steps_that_writes_have_earned_count_towards_those_of_the_tick() {
         let mut pace = Pace::default();
-        let steps = (1..=100).map(|turn| pace.take(Load::Busy, 30 * turn, false));
+        let steps = (1..=100).map(|turn| pace.take(Load::Busy, 30 * turn));
         assert!((4500..6500).contains(&steps.sum::<usize>()));
     }
 
     #[test]
     fn steady_writes_spread_the_steps_evenly_over_each_tick() {
         let mut pace = Pace::default();
-        pace.take(Load::Busy, 1400, false);
+        pace.take(Load::Busy, 1400);
         pace.on_tick();
-        let steps = (1..=100).map(|turn| pace.take(Load::Busy, 1400 + 14 * turn, false));
+        let steps = (1..=100).map(|turn| pace.take(Load::Busy, 1400 + 14 * turn));
         assert_eq!(steps.collect::<Vec<_>>(), [earned_by(14); 100]);
     }
 
     #[test]
     fn compaction_stays_ahead_of_the_writes_without_a_long_turn() {
         let mut pace = Pace::default();
-        of_turns(&mut pace, 1000, Load::Busy, false);
-        let steps = [128, 256, 9_000_000, 5].map(|changes| pace.take(Load::Busy, changes, false));
+        of_turns(&mut pace, 1000, Load::Busy);
+        let steps = [128, 256, 9_000_000, 5].map(|changes| pace.take(Load::Busy, changes));
         assert_eq!(steps, [192, 192, 15_000, 0]);
     }
 }

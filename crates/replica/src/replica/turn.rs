@@ -242,8 +242,13 @@ impl Replica {
             self.keep_uncompacted();
         }
         self.free_uncompacted();
-        let is_short = is_short || (self.is_dropping_history() && self.is_nearly_full());
-        let steps = self.pace.take(load, self.state_machine.store().changes(), is_short);
+        let store = self.state_machine.store();
+        if self.is_dropping_history()
+            && (is_short || self.is_nearly_full() || store.is_eviction_blocked())
+        {
+            self.pace.hurry_for_tick();
+        }
+        let steps = self.pace.take(load, store.changes());
         if self.is_dropping_history()
             && let Some(changes_max) = NonZeroUsize::new(steps)
         {
@@ -253,6 +258,13 @@ impl Replica {
             self.publication.is_stale |=
                 self.pace.load(load) == Load::Idle || progress == Progress::Finished;
         }
+    }
+
+    /// Returns whether a client or a shortage waits for the compaction. The next flush should then
+    /// follow soon, even if the member is busy.
+    #[must_use]
+    pub fn is_compaction_urgent(&self) -> bool {
+        self.pace.is_hurried() && self.is_dropping_history()
     }
 
     /// Returns whether the writes during a slow compaction could raise the alarm.
