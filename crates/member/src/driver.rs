@@ -52,8 +52,8 @@ const BESIDE_ENTRIES_MIN: u64 = 2;
 /// wait for the next one at all.
 const SLOW_WRITE: Duration = Duration::from_millis(2);
 
-/// Pause between two parts of a compaction on an idle member, or of an urgent one. It leaves time
-/// for other processes on the same processor.
+/// Pause between two parts of a compaction if the member is idle or the compaction is urgent. It
+/// leaves time for other processes on the same processor.
 const COMPACTION_REST: Duration = Duration::from_millis(1);
 
 /// Time without events after which a member counts as idle. A busy one has shorter gaps.
@@ -200,8 +200,8 @@ impl Driver {
             };
             self.shared.inbox.gather().await;
             let inspections = self.shared.inbox.take(&mut self.events);
-            let is_soon = self.events.is_empty() || self.replica.is_compaction_urgent();
-            rest = if is_soon { COMPACTION_REST } else { IDLE_AFTER };
+            let rests_briefly = self.events.is_empty() || self.replica.is_compaction_urgent();
+            rest = if rests_briefly { COMPACTION_REST } else { IDLE_AFTER };
             // After the requests were taken: so a lease that is valid now is valid for them.
             let now = tick_clock::now();
             self.recorder.on_events(&self.events, &self.published, now);

@@ -305,17 +305,20 @@ impl Connection {
         let Some(position) = self.position(stream) else { return };
         let Some(Some(flight)) = self.flights.get_mut(position) else { return };
         flight.body_bytes += payload.len();
-        if flight.is_watch && flight.body.is_empty() {
-            flight.body.extend_from_slice(&payload[self.watched.count(payload)..]);
-        } else if self.bodies == Bodies::Keep || flight.is_watch {
-            flight.body.extend_from_slice(payload);
-        }
         if flight.is_watch {
-            flight.body.drain(..self.watched.count(&flight.body));
+            if flight.body.is_empty() {
+                // Complete messages are counted without copying them.
+                flight.body.extend_from_slice(&payload[self.watched.count(payload)..]);
+            } else {
+                flight.body.extend_from_slice(payload);
+                flight.body.drain(..self.watched.count(&flight.body));
+            }
             if let Some(rest) = flight.body_bytes.checked_sub(WINDOW_BYTES as usize / 2) {
                 frame::write_window_update(stream, WINDOW_BYTES / 2, &mut self.out);
                 flight.body_bytes = rest;
             }
+        } else if self.bodies == Bodies::Keep {
+            flight.body.extend_from_slice(payload);
         }
     }
 

@@ -175,8 +175,8 @@ impl Store {
         if steps_left == 0 { Progress::Unfinished } else { Progress::Finished }
     }
 
-    /// Returns whether no value of the history can be evicted until the compaction moves on. That
-    /// happens if a save has left out dead versions whose rows are still there.
+    /// Returns whether eviction has to wait for the compaction. That happens if a save has left out
+    /// dead versions whose rows the compaction has not dropped yet.
     pub fn is_eviction_blocked(&self) -> bool {
         let (log, at) = (&self.now.log, self.memory.next_row);
         let next = (at < log.end()).then(|| log.row(at).own().mod_revision());

@@ -260,8 +260,8 @@ impl Replica {
         }
     }
 
-    /// Returns whether a client or a shortage waits for the compaction. The next flush should then
-    /// follow soon, even if the member is busy.
+    /// Returns whether the compaction is urgent: a client is waiting for it, space is short, or it
+    /// blocks eviction. The driver should then flush again soon, even if the member is busy.
     #[must_use]
     pub fn is_compaction_urgent(&self) -> bool {
         self.pace.is_hurried() && self.is_dropping_history()
