@@ -156,7 +156,12 @@ impl Disk for RealDisk {
         let path = dir.join(LOCK_NAME);
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
-        let file = failed(options.open(&path), || Action::Lock, dir)?;
+        let opened = options.open(&path).or_else(|error| match error.kind() {
+            // This lock also excludes a process that has the directory through a writable mount.
+            io::ErrorKind::ReadOnlyFilesystem => File::open(&path).or(Err(error)),
+            _ => Err(error),
+        });
+        let file = failed(opened, || Action::Lock, dir)?;
         match file.try_lock() {
             Ok(()) => Ok(DirLock::new(file)),
             Err(TryLockError::WouldBlock) => Err(DiskError::new(Action::Lock, dir, Cause::Locked)),

@@ -1,4 +1,4 @@
-//! Tests with full disks, which are small file systems in memory.
+//! Tests with full and read-only disks, which are small file systems in memory.
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -38,12 +38,19 @@ impl SmallDisk {
     }
 
     pub(super) fn mount(at: &Path, mebibytes: u32) -> Result<SmallDisk> {
+        let size = format!("size={mebibytes}m");
+        SmallDisk::mount_with(&["-t", "tmpfs", "-o", &size], Path::new("holdfast"), at)
+    }
+
+    /// Mounts this disk once more, read-only.
+    fn read_only(&self, at: &Path) -> Result<SmallDisk> {
+        SmallDisk::mount_with(&["-o", "bind,ro"], &self.at, at)
+    }
+
+    fn mount_with(options: &[&str], source: &Path, at: &Path) -> Result<SmallDisk> {
         fs::create_dir_all(at)?;
-        let status = Command::new("mount")
-            .args(["-t", "tmpfs", "-o", &format!("size={mebibytes}m"), "holdfast"])
-            .arg(at)
-            .status()
-            .context("cannot run mount")?;
+        let status = Command::new("mount").args(options).args([source, at]).status();
+        let status = status.context("cannot run mount")?;
         ensure!(status.success(), "mount ended with {status}");
         Ok(SmallDisk { at: at.to_path_buf() })
     }
@@ -189,4 +196,29 @@ async fn fill_and_delete(cluster: &mut Cluster) -> Result<()> {
     })
     .await?;
     Ok(())
+}
+
+#[test]
+fn data_on_a_read_only_mount_is_verified_unless_its_member_runs() {
+    let name = "data_on_a_read_only_mount_is_verified_unless_its_member_runs";
+    let Some(()) = or_skip(name, SmallDisk::check()) else { return };
+    run(async {
+        let mut cluster = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
+        let disk = SmallDisk::mount(&cluster.data(0), DISK_MIB)?;
+        let read_only = disk.read_only(&cluster.directory().join("read-only"))?;
+        let mut verify = Command::new(tests::programs::holdfast()?);
+        verify.arg("verify").arg(&read_only.at);
+        cluster.start_all()?;
+        cluster.client(0)?.put("key", "value").await?;
+
+        let refused = verify.output()?;
+        ensure!(
+            String::from_utf8_lossy(&refused.stderr).contains("another process"),
+            "{refused:?}"
+        );
+        cluster.stop(0)?;
+        let verified = verify.output()?;
+        ensure!(verified.status.success(), "{verified:?}");
+        Ok(())
+    });
 }
