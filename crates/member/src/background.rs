@@ -3,10 +3,11 @@
 mod segments;
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 use raft::RoleKind;
-use replica::Resource;
+use replica::{Published, Resource, Unavailable};
 use settings::{AutoCompaction, Config};
 use store::{Command, Rejection};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
@@ -96,6 +97,18 @@ pub async fn publish(handle: Handle, name: String, client_urls: Vec<String>) {
             }
         } else if changes.changed().await.is_err() {
             return;
+        }
+    }
+}
+
+/// Waits until this member has applied all that was committed before the call, and returns that
+/// state; `None` if the member stops.
+pub async fn catch_up(handle: &Handle) -> Option<Arc<Published>> {
+    loop {
+        match handle.read_index().await {
+            Ok(published) => return Some(published),
+            Err(Unavailable::Stopped) => return None,
+            Err(_) => sleep(RETRY_PAUSE).await,
         }
     }
 }

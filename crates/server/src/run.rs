@@ -3,7 +3,7 @@
 //! ```text
 //!   listen for peers ─► find own ID ─► open replica ─► start driver ─► serve clients
 //!                       (or join)                          │
-//!                                      name and URLs published: "ready to serve client requests"
+//!                             published and caught up: "ready to serve client requests"
 //! ```
 
 mod listening;
@@ -233,6 +233,7 @@ fn routes(
 }
 
 /// Publishes the name and client URLs of this member in the cluster, then lets clients connect.
+/// Reports that the member is ready when it has caught up, which rolling restarts wait for.
 async fn announce(
     config: Config,
     handle: Handle,
@@ -244,10 +245,11 @@ async fn announce(
     let member = format!("{:x}", handle.identity().member_id);
     info!(name = config.name, member, version = ETCD_VERSION, "published the member");
     open.send_replace(true);
+    let Some(auth) = background::catch_up(&handle).await.map(|now| now.auth.clone()) else {
+        return;
+    };
     info!("ready to serve client requests");
     systemd::notify(systemd::State::Ready);
-    // The read waits until the log is applied.
-    let auth = handle.read_index().await.unwrap_or_else(|_| handle.published()).auth.clone();
     authenticator.warn_of_empty_passwords(&auth).await;
 }
 

@@ -1,8 +1,8 @@
-//! What the members show when one of them gets a snapshot.
+//! What the members show when one of them catches up.
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use etcd_api::etcdserverpb as pb;
 use tests::wait::until_async;
 use tests::{Cluster, Options, Server};
@@ -58,6 +58,31 @@ fn metrics_and_log_show_that_a_member_was_fed() {
             until_async(name, limit, async || (total(&cluster, name).ok()? > 0).then_some(()))
                 .await?;
         }
+        Ok(())
+    });
+}
+
+#[test]
+fn restarted_member_is_ready_only_when_it_has_caught_up() {
+    run(async {
+        let options = Options::new(Server::Holdfast, 3).flags(&["--unsafe-no-fsync"]);
+        let mut cluster = Cluster::start(options)?;
+        // Its log then says that its name is committed, so it need not publish that again.
+        cluster.client(2)?.put("key", "").await?;
+        cluster.stop(2)?;
+        let client = cluster.client(cluster.leader_among(&[0, 1]).await?)?;
+        let value = "v".repeat(100_000);
+        let mut last = 0;
+        for _ in 0..100 {
+            last = client.put("key", &value).await?;
+        }
+
+        cluster.start_member(2)?;
+        let local =
+            pb::RangeRequest { key: "key".into(), serializable: true, ..Default::default() };
+        let found = cluster.client(2)?.kv().range(local).await?.into_inner();
+        let revision = found.header.map(|header| header.revision);
+        ensure!(revision == Some(last), "the member is ready at {revision:?} of {last}");
         Ok(())
     });
 }
