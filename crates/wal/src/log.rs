@@ -5,7 +5,7 @@ mod opening;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use disk::{DirLock, Disk, SECTOR_BYTES};
+use disk::{DirLock, Disk, OpenMode, SECTOR_BYTES};
 use raft::Index;
 
 use self::opening::{begin_behind, take_spare, usable_spares};
@@ -78,7 +78,7 @@ impl Wal {
         disk.sync_dir(parent_of(&options.dir))?;
         let lock = disk.lock(&options.dir)?;
         let names = disk.list(&options.dir)?;
-        let replayed = match replay(&*disk, &options.dir, &names)? {
+        let replayed = match replay(&*disk, &options.dir, &names, OpenMode::Write)? {
             Some(replayed) => replayed,
             None => Replay::of_nothing(options.new_id),
         };

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use disk::Disk;
+use disk::{Disk, OpenMode};
 use raft::{Entry, EntryId, HardState, Index, SnapshotMeta};
 
 use crate::error::WalError;
@@ -114,16 +114,18 @@ impl Contents {
     }
 }
 
-/// Reads the segments that are among these names; `None` if there are none.
+/// Reads the segments that are among these names; `None` if there are none. A start opens them for
+/// writing, so that it fails on files that it could not reuse later.
 pub(crate) fn replay(
     disk: &dyn Disk,
     dir: &Path,
     names: &[String],
+    mode: OpenMode,
 ) -> Result<Option<Replay>, WalError> {
     let mut numbers: Vec<u32> = names.iter().filter_map(|name| number_of(name)).collect();
     numbers.sort_unstable();
-    let segments: Vec<Segment> =
-        numbers.iter().map(|number| Segment::open(disk, dir, *number)).collect::<Result<_, _>>()?;
+    let open = |number: &u32| Segment::open(disk, dir, *number, mode);
+    let segments: Vec<Segment> = numbers.iter().map(open).collect::<Result<_, _>>()?;
     let Some(last) = segments.last() else {
         return Ok(None);
     };

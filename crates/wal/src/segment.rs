@@ -155,9 +155,14 @@ pub(crate) fn number_of(name: &str) -> Option<u32> {
 
 impl Segment {
     /// Opens a segment, reads its header, and checks the size of the file.
-    pub(crate) fn open(disk: &dyn Disk, dir: &Path, number: u32) -> Result<Segment, WalError> {
+    pub(crate) fn open(
+        disk: &dyn Disk,
+        dir: &Path,
+        number: u32,
+        mode: OpenMode,
+    ) -> Result<Segment, WalError> {
         let path = dir.join(name(number));
-        let file = disk.open(&path, OpenMode::Write)?;
+        let file = disk.open(&path, mode)?;
         let corruption = |flaw: Flaw| flaw.into_corruption(&path, Index(1));
         let size = file.size()?;
         if size < SECTOR_BYTES as u64 {

@@ -11,6 +11,9 @@ use crate::recovery::{Start, replay};
 use crate::sector::{self, Salt, Sector};
 use crate::segment::{Segment, describe, number_of};
 
+/// Number of damaged sectors that the text of a report lists for each segment.
+const LISTED_MAX: usize = 20;
+
 /// The contents of a log's directory.
 #[derive(Debug)]
 pub struct Report {
@@ -61,14 +64,16 @@ pub fn verify(disk: &dyn Disk, dir: &Path) -> Result<Report, WalError> {
     let names = disk.list(dir)?;
     let numbers: Vec<u32> = names.iter().filter_map(|name| number_of(name)).collect();
     // A segment without a readable header is checked with the ID of the others.
-    let id =
-        numbers.iter().find_map(|number| Some(Segment::open(disk, dir, *number).ok()?.header.id));
-    let salt = Salt::of(id.unwrap_or_default());
+    let open = |number: &u32| Segment::open(disk, dir, *number, OpenMode::Read).ok();
+    let salt = Salt::of(numbers.iter().find_map(open).map(|it| it.header.id).unwrap_or_default());
     let mut segments = Vec::new();
     for number in numbers {
         segments.push(check_segment(disk, &dir.join(crate::segment::name(number)), number, salt)?);
     }
-    let replayed = replay(disk, dir, &names);
+    let replayed = match replay(disk, dir, &names, OpenMode::Read) {
+        Err(error @ WalError::Disk(_)) => return Err(error),
+        replayed => replayed,
+    };
     let mark = replayed.as_ref().ok().and_then(|replayed| replayed.as_ref()?.outline.mark.clone());
     let verdict = replayed.map(|replayed| match replayed {
         Some(replayed) => Verdict {
@@ -127,8 +132,11 @@ impl fmt::Display for Report {
                 file.display(),
                 damaged.len()
             )?;
-            for (offset, found) in damaged {
+            for (offset, found) in damaged.iter().take(LISTED_MAX) {
                 writeln!(f, "  at offset {offset}: {found}")?;
+            }
+            if LISTED_MAX < damaged.len() {
+                writeln!(f, "  and {} more", damaged.len() - LISTED_MAX)?;
             }
         }
         match &self.verdict {
