@@ -447,3 +447,20 @@ fn values_are_evicted_within_the_budget_while_the_process_has_too_much_memory() 
     assert!((all - 11_000..=all - 10_000).contains(&resident_with((2 << 20) + 10_000)));
     assert!(resident_with(3 << 20) < all / 4);
 }
+
+#[test]
+fn writes_wait_for_a_checkpoint_while_unsaved_values_keep_the_process_too_large() {
+    let mut settings = settings(None);
+    settings.storage.process_bytes_max = 2 << 20;
+    let mut cluster = filled(settings);
+    cluster.hold_jobs(1);
+    fill(&mut cluster, 60..70);
+    let revision = cluster.published(1).view.revision();
+    cluster.note_process_bytes(1, 3 << 20);
+    cluster.propose(1, Command::Put(put("late")));
+    cluster.run(2);
+    assert_eq!(cluster.published(1).view.revision(), revision);
+    cluster.release_jobs(1);
+    cluster.run(5);
+    assert_eq!(cluster.published(1).view.revision(), revision.next());
+}

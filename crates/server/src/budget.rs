@@ -31,6 +31,9 @@ const LIMIT_TIGHT_MAX: u64 = 1 << 30;
 /// Long requests in progress may take this fraction of the memory that the process can have.
 const REQUESTS_DIVISOR: u64 = 16;
 
+/// The entries that are kept for members that lag may take this fraction of it.
+const CATCH_UP_DIVISOR: u64 = 16;
+
 /// How often a member that joins looks whether it knows its format.
 const FORMAT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -117,11 +120,15 @@ pub(crate) fn is_limit_tight() -> bool {
 
 /// Lowers the limit for long requests in progress if the process can have only little memory.
 pub(crate) fn limit_requests(options: Options) -> Options {
-    let share = LIMITS.lowest().map(|limit| limit / REQUESTS_DIVISOR);
-    let share = share.and_then(|share| usize::try_from(share).ok()).unwrap_or(usize::MAX);
+    let share = LIMITS.share(REQUESTS_DIVISOR);
     // One connection gets a quarter, in which the longest request should fit.
     let request_bytes_max = options.request_bytes_max.min(share.max(4 * options.message_bytes_max));
     Options { request_bytes_max, ..options }
+}
+
+/// Lowers the memory for entries that are applied already, in bytes, if the process has little.
+pub(crate) fn limit_catch_up(bytes: usize) -> usize {
+    bytes.min(LIMITS.share(CATCH_UP_DIVISOR))
 }
 
 /// Logs the format of the member's data as soon as it is known, and what it means for memory.
@@ -148,6 +155,12 @@ pub(crate) async fn log_format(handle: Handle, is_budget_given: bool) {
 impl Limits {
     fn lowest(self) -> Option<u64> {
         self.cgroup.or(self.machine)
+    }
+
+    /// Returns a fraction of the memory that the process can have, in bytes.
+    fn share(self, divisor: u64) -> usize {
+        let share = self.lowest().and_then(|limit| usize::try_from(limit / divisor).ok());
+        share.unwrap_or(usize::MAX)
     }
 
     fn read(read: Read<'_>) -> Limits {
@@ -253,6 +266,14 @@ mod tests {
         assert_eq!(bytes(None, None, Some(64 * GIB)), 4 * GIB);
         assert_eq!(bytes(None, None, Some(2 * GIB)), GIB);
         assert_eq!(bytes(None, None, None), 4 * GIB);
+    }
+
+    #[test]
+    fn shares_are_those_of_the_container_or_else_of_the_machine() {
+        let share = |cgroup, machine| Limits { cgroup, machine }.share(16);
+        assert_eq!(share(Some(256 << 20), Some(GIB)), 16 << 20);
+        assert_eq!(share(None, Some(GIB)), 64 << 20);
+        assert_eq!(share(None, None), usize::MAX);
     }
 
     #[test]

@@ -26,7 +26,7 @@ use transport::addresses::{self, client_listeners};
 use transport::pages::Pages;
 use transport::{Routes, Shards};
 
-use crate::budget::Budget;
+use crate::budget::{Budget, limit_catch_up};
 use crate::metrics_page::Metrics;
 use crate::recovery::{self, force_new_cluster};
 use crate::{admission, layout};
@@ -170,6 +170,7 @@ fn options(config: &Config, dir: &Path, member_id: u64) -> Options {
     core.election_ticks = config.timing.silent_ticks();
     core.heartbeat_ticks = 1;
     let storage = storage(config, tick_millis);
+    core.catch_up_bytes = limit_catch_up(core.catch_up_bytes);
     core.catch_up_entries = catch_up_entries(&config.storage, &storage, core.catch_up_bytes);
     if config.timing.leader_lease_reads {
         let drift_ticks = config.timing.lease_drift_ticks();

@@ -134,6 +134,12 @@ impl Replica {
             self.options.storage.process_bytes_max.saturating_sub(others);
     }
 
+    /// Returns whether the process has more memory than it should.
+    pub(super) fn is_short_of_memory(&self) -> bool {
+        let footprint = self.state_machine.store().footprint();
+        self.upkeep.affordable_bytes < footprint.index_bytes + footprint.value_bytes
+    }
+
     /// Adds the size of the index, which cannot be evicted, to a verdict about the quota.
     pub(super) fn with_index_verdict(
         &self,
