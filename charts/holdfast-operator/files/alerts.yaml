@@ -283,8 +283,8 @@ groups:
         annotations:
           summary: 'the volume of {{ $labels.namespace }}/{{ $labels.pod }} is full'
           description: >-
-            The member cannot write, and serves only reads. It continues by itself when
-            there is space again.
+            The member has no space for its files. It refuses writes or falls behind, and
+            continues by itself when there is space again.
           runbook_url: RUNBOOKS/HoldfastDiskFull.md
       - alert: HoldfastMemberLags
         expr: |-

@@ -16,6 +16,7 @@ pub use self::receiver::SnapshotReceiver;
 use crate::fault::Fault;
 use crate::segment_files::{SegmentDir, lock};
 use crate::snapshot_file::{Head, SnapshotReader};
+use crate::status::Shortage;
 
 /// The time after which a snapshot is dropped that nobody has begun to send, in ticks.
 const OFFER_TICKS: u32 = 20;
@@ -50,6 +51,8 @@ struct Inbox {
     is_stock_suspect: bool,
     /// Segments that no checkpoint may name, but that the next transfer may need.
     spare: SegmentFiles,
+    /// The resource for lack of which a receiver has failed, until the replica takes it.
+    shortage: Option<Shortage>,
     /// Each receiver holds a clone.
     receiving: Arc<()>,
 }
@@ -187,7 +190,22 @@ impl SnapshotStore {
     ///
     /// As [`SnapshotReceiver::push`].
     pub fn receive(&self, message: &Message) -> Result<SnapshotReceiver, Fault> {
-        SnapshotReceiver::new(self, message, self.next_file.fetch_add(1, Ordering::Relaxed))
+        let number = self.next_file.fetch_add(1, Ordering::Relaxed);
+        SnapshotReceiver::new(self, message, number).inspect_err(|fault| self.on_failed(fault))
+    }
+
+    /// Records why a receiver has failed, if it lacked a resource.
+    fn on_failed(&self, fault: &Fault) {
+        if fault.is_temporary() {
+            let Shortage { of, error } = Shortage::of(fault);
+            let error = format!("cannot store the leader's data beside this member's own: {error}");
+            self.lock().shortage = Some(Shortage { of, error: error.into() });
+        }
+    }
+
+    /// Returns what a receiver has lacked since the last call.
+    pub(crate) fn take_shortage(&self) -> Option<Shortage> {
+        self.lock().shortage.take()
     }
 
     /// Removes a file if it exists. After a temporary error, the next start removes it.

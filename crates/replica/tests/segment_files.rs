@@ -176,6 +176,19 @@ fn new_member_continues_when_its_disk_has_space_again() {
 }
 
 #[test]
+fn member_reports_that_a_snapshot_does_not_fit_for_as_long_as_it_is_sent() {
+    let mut cluster = feeding(20_000);
+    for _ in 0..150 {
+        let shortage = cluster.status(4).shortage.expect("the snapshot does not fit");
+        assert!(shortage.error.contains("the leader's data"), "{shortage:?}");
+        cluster.run(1);
+    }
+    cluster.isolate(4);
+    cluster.run(110);
+    assert_eq!(cluster.status(4).shortage, None);
+}
+
+#[test]
 fn new_member_with_a_full_disk_continues_when_the_store_has_shrunk() {
     let mut cluster = feeding(20_000);
     assert!(cluster.contents(4).is_empty(), "the store fits");

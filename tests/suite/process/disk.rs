@@ -10,6 +10,7 @@ use etcd_api::etcdserverpb as pb;
 use tests::programs::or_skip;
 use tests::{Cluster, Options, Server, wait};
 
+use super::cold::metric;
 use super::history::{self, Did};
 use super::observer::Observer;
 use super::workload::Workload;
@@ -171,6 +172,7 @@ async fn fill_and_delete(cluster: &mut Cluster) -> Result<()> {
         errors.iter().any(|error| error.contains("the disk is full")).then_some(())
     })
     .await?;
+    ensure!(metric(cluster, "holdfast_disk_full")? > 0.0, "the metric misses the full disk");
     wait::until("the log to name the cause", FULL_MAX, || {
         let said = cluster.process_mut(0).ok()?.said();
         said.contains("disk is full").then_some(())

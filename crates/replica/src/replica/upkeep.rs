@@ -12,6 +12,7 @@ use crate::job::{Job, RemovalJob};
 use crate::options::StorageFormat;
 use crate::proposals::spread;
 use crate::snapshot_store::OwnSegments;
+use crate::status::Shortage;
 
 /// Eviction takes this many times as many steps per turn as compaction, because most keys of a
 /// large store are cold already.
@@ -22,6 +23,9 @@ const UNWARMED_DIVISOR: usize = 4;
 
 /// How long segments that no checkpoint names are kept for a transfer that may resume, in ticks.
 const SPARE_TICKS: u64 = 600;
+
+/// How long a snapshot that had no space is reported if no other one is sent, in ticks.
+const UNRECEIVED_TICKS: u64 = 100;
 
 /// How long to wait before a segment with lost records is read again, in ticks.
 const REREAD_TICKS: u64 = 100;
@@ -52,6 +56,8 @@ pub(super) struct Upkeep {
     place_from: u64,
     /// The last tick at which a snapshot was being received.
     received_at: u64,
+    /// What the last snapshot from a peer lacked, and the tick at which that became known.
+    unreceived: Option<(u64, Shortage)>,
 }
 
 impl Upkeep {
@@ -69,6 +75,7 @@ impl Upkeep {
             reread_from: 0,
             place_from: PLACE_TICKS,
             received_at: 0,
+            unreceived: None,
         }
     }
 
@@ -82,7 +89,13 @@ impl Upkeep {
 
     /// Records that another store was loaded, whose values may all be cold.
     pub(super) fn on_loaded(&mut self) {
-        self.unwarmed = usize::MAX;
+        (self.unwarmed, self.unreceived) = (usize::MAX, None);
+    }
+
+    /// Returns what the member lacks to receive a snapshot. It lasts from one attempt to the next,
+    /// although each frees its space when it fails.
+    pub(super) fn receiving_shortage(&self) -> Option<&Shortage> {
+        self.unreceived.as_ref().map(|(_, shortage)| shortage)
     }
 }
 
@@ -167,6 +180,10 @@ impl Replica {
         } else if self.upkeep.received_at + SPARE_TICKS <= self.now || self.shortage().is_some() {
             self.snapshot_store.release_spare();
         }
+        let Upkeep { unreceived, received_at, .. } = &mut self.upkeep;
+        let is_recent = |(at, _): &(u64, _)| self.now < (*received_at).max(*at) + UNRECEIVED_TICKS;
+        let new = self.snapshot_store.take_shortage().map(|shortage| (self.now, shortage));
+        *unreceived = new.or(unreceived.take().filter(is_recent));
         self.plan_cleaning()?;
         self.start_reading();
         let names = self.snapshot_store.segments.take_unused();

@@ -109,6 +109,10 @@ impl SnapshotReceiver {
     /// a fault with [`Fault::is_full`] if there is no space for it. Both end only this transfer.
     /// After any other fault the member must stop.
     pub fn push(&mut self, piece: &[u8]) -> Result<(), Fault> {
+        self.take_piece(piece).inspect_err(|fault| self.snapshot_store.on_failed(fault))
+    }
+
+    fn take_piece(&mut self, piece: &[u8]) -> Result<(), Fault> {
         self.scan.push(piece);
         while let Some(piece) = self.scan.next().map_err(refused)? {
             match piece {
@@ -173,8 +177,7 @@ impl SnapshotReceiver {
         self.scan.finish().map_err(refused)?;
         let loader = std::mem::take(&mut self.loader);
         let state_machine = loader.finish().map_err(|error| self.refuse(&error))?;
-        let bytes = self.file.write_rest()?;
-        self.file.sync_all()?;
+        let bytes = self.sync().inspect_err(|fault| self.snapshot_store.on_failed(fault))?;
         let mut message = self.announced.clone();
         let Body::InstallSnapshot { snapshot } = &mut message.body else {
             unreachable!("only an `InstallSnapshot` is received")
@@ -183,8 +186,16 @@ impl SnapshotReceiver {
         let meta = self.meta.clone();
         let received = Received { file: self.name.clone(), meta, state_machine, bytes };
         self.snapshot_store.lock().received = Some(received);
+        self.snapshot_store.lock().shortage = None;
         self.is_finished = true;
         Ok(message)
+    }
+
+    /// Makes the file durable, and returns its size in bytes.
+    fn sync(&mut self) -> Result<u64, Fault> {
+        let bytes = self.file.write_rest()?;
+        self.file.sync_all()?;
+        Ok(bytes)
     }
 
     /// Checks that the snapshot is the announced one, and from this cluster.

@@ -77,7 +77,8 @@ impl Reading {
             revision: published.view.revision().0,
             compacted_revision: published.view.compacted().map_or(0, |revision| revision.0),
             leases: wide(status.leases_len),
-            disk_full: status.disk_full,
+            disk_full: status.disk_full
+                || status.shortage.as_ref().is_some_and(|it| it.of == replica::Resource::Space),
             dropped: status.dropped,
             violations: status.violations,
             retries: status.retries,
@@ -162,7 +163,7 @@ impl Reading {
             ),
             (
                 "holdfast_disk_full",
-                "Whether writes wait because the disk is full, or no more files can be opened.",
+                "Whether the disk counts as full, or writes wait because no file can be opened.",
                 u64::from(self.disk_full),
             ),
         ];
