@@ -748,8 +748,8 @@ spec:
           annotations:
             summary: 'the volume of {{ $labels.namespace }}/{{ $labels.pod }} is full'
             description: >-
-              The member cannot write, and serves only reads. It continues by itself when
-              there is space again.
+              The member has no space for its files. It refuses writes or falls behind, and
+              continues by itself when there is space again.
             runbook_url: https://runbooks.example/HoldfastDiskFull.md
         - alert: HoldfastMemberLags
           expr: |-
