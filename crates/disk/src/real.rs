@@ -156,11 +156,13 @@ impl Disk for RealDisk {
         let path = dir.join(LOCK_NAME);
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
-        let opened = options.open(&path).or_else(|error| match error.kind() {
+        let opened = match options.open(&path) {
             // This lock also excludes a process that has the directory through a writable mount.
-            io::ErrorKind::ReadOnlyFilesystem => File::open(&path).or(Err(error)),
-            _ => Err(error),
-        });
+            Err(error) if error.kind() == io::ErrorKind::ReadOnlyFilesystem => {
+                File::open(&path).or(Err(error))
+            }
+            opened => opened,
+        };
         let file = failed(opened, || Action::Lock, dir)?;
         match file.try_lock() {
             Ok(()) => Ok(DirLock::new(file)),
