@@ -172,7 +172,8 @@ async fn fill_and_delete(cluster: &mut Cluster) -> Result<()> {
         errors.iter().any(|error| error.contains("the disk is full")).then_some(())
     })
     .await?;
-    ensure!(metric(cluster, "holdfast_disk_full")? > 0.0, "the metric misses the full disk");
+    let is_shown = || (metric(cluster, "holdfast_disk_full").ok()? > 0.0).then_some(());
+    wait::until("the metric to show the full disk", FULL_MAX, is_shown)?;
     wait::until("the log to name the cause", FULL_MAX, || {
         let said = cluster.process_mut(0).ok()?.said();
         said.contains("disk is full").then_some(())
