@@ -51,7 +51,7 @@ struct Inbox {
     is_stock_suspect: bool,
     /// Segments that no checkpoint may name, but that the next transfer may need.
     spare: SegmentFiles,
-    /// The resource for lack of which a receiver has failed, until the replica takes it.
+    /// The shortage that made the last receiver fail, until the replica takes it.
     shortage: Option<Shortage>,
     /// Each receiver holds a clone.
     receiving: Arc<()>,
@@ -203,7 +203,7 @@ impl SnapshotStore {
         }
     }
 
-    /// Returns what a receiver has lacked since the last call.
+    /// Returns the shortage that made a receiver fail, if one has since the last call.
     pub(crate) fn take_shortage(&self) -> Option<Shortage> {
         self.lock().shortage.take()
     }

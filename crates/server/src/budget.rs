@@ -31,7 +31,7 @@ const LIMIT_TIGHT_MAX: u64 = 1 << 30;
 /// Long requests in progress may take this fraction of the memory that the process can have.
 const REQUESTS_DIVISOR: u64 = 16;
 
-/// The entries that are kept for members that lag may take this fraction of it.
+/// The log that is kept for lagging members may take this fraction of the process's memory limit.
 const CATCH_UP_DIVISOR: u64 = 16;
 
 /// How often a member that joins looks whether it knows its format.
@@ -126,7 +126,7 @@ pub(crate) fn limit_requests(options: Options) -> Options {
     Options { request_bytes_max, ..options }
 }
 
-/// Lowers the memory for entries that are applied already, in bytes, if the process has little.
+/// Limits the log that is kept for lagging members, in bytes, if the memory limit is low.
 pub(crate) fn limit_catch_up(bytes: usize) -> usize {
     bytes.min(LIMITS.share(CATCH_UP_DIVISOR))
 }

@@ -67,7 +67,7 @@ fn restarted_member_is_ready_only_when_it_has_caught_up() {
     run(async {
         let options = Options::new(Server::Holdfast, 3).flags(&["--unsafe-no-fsync"]);
         let mut cluster = Cluster::start(options)?;
-        // Its log then says that its name is committed, so it need not publish that again.
+        // Without a later entry, it would publish its name again, and catch up while it waits.
         cluster.client(2)?.put("key", "").await?;
         cluster.stop(2)?;
         let client = cluster.client(cluster.leader_among(&[0, 1]).await?)?;

@@ -35,7 +35,7 @@ const FULL_FILES_MAX: u64 = 128;
 /// at least this number of bytes.
 const UNSAVED_SEGMENTS_MAX: u64 = 4;
 const UNSAVED_BYTES_MIN: u64 = 64 << 20;
-/// The limit while the process has too much memory. One segment is what a usual checkpoint writes.
+/// The limit while memory is short. With one segment, writes would wait for every checkpoint.
 const UNSAVED_SEGMENTS_TIGHT_MAX: u64 = 2;
 
 /// The snapshots of this member.
@@ -307,15 +307,15 @@ impl Replica {
     /// Returns whether so many new versions wait for the running checkpoint that no more should
     /// come. They cannot be evicted.
     pub(super) fn is_checkpoint_late(&self) -> bool {
-        let segment_bytes = self.options.storage.segment_bytes;
-        let bytes_max = UNSAVED_SEGMENTS_MAX.saturating_mul(segment_bytes).max(UNSAVED_BYTES_MIN);
         let (store, file) = (self.state_machine.store(), self.state_machine.follow().file());
-        // A save of pieces may be large, and as many again may come meanwhile.
-        let pieces = file.unsaved_bytes().saturating_sub(file.save_bytes(0));
         if !self.snapshots.is_under_way() || store.saved_upto().is_none() {
             return false;
         }
+        // A save of pieces may be large, and as many again may come meanwhile.
+        let pieces = file.unsaved_bytes().saturating_sub(file.save_bytes(0));
         let unsaved = store.footprint().unsaved_bytes + pieces;
+        let segment_bytes = self.options.storage.segment_bytes;
+        let bytes_max = UNSAVED_SEGMENTS_MAX.saturating_mul(segment_bytes).max(UNSAVED_BYTES_MIN);
         let tight_max = UNSAVED_SEGMENTS_TIGHT_MAX.saturating_mul(segment_bytes);
         bytes_max <= unsaved || (tight_max <= unsaved && self.is_short_of_memory())
     }

@@ -24,7 +24,7 @@ const UNWARMED_DIVISOR: usize = 4;
 /// How long segments that no checkpoint names are kept for a transfer that may resume, in ticks.
 const SPARE_TICKS: u64 = 600;
 
-/// How long a snapshot that had no space is reported if no other one is sent, in ticks.
+/// How long a shortage is still reported after the last attempt to receive a snapshot, in ticks.
 const UNRECEIVED_TICKS: u64 = 100;
 
 /// How long to wait before a segment with lost records is read again, in ticks.
@@ -56,7 +56,7 @@ pub(super) struct Upkeep {
     place_from: u64,
     /// The last tick at which a snapshot was being received.
     received_at: u64,
-    /// What the last snapshot from a peer lacked, and the tick at which that became known.
+    /// The tick at which receiving a snapshot last failed because of a shortage, and that shortage.
     unreceived: Option<(u64, Shortage)>,
 }
 
@@ -147,7 +147,7 @@ impl Replica {
             self.options.storage.process_bytes_max.saturating_sub(others);
     }
 
-    /// Returns whether the process has more memory than it should.
+    /// Returns whether the process uses more memory than it should.
     pub(super) fn is_short_of_memory(&self) -> bool {
         let footprint = self.state_machine.store().footprint();
         self.upkeep.affordable_bytes < footprint.index_bytes + footprint.value_bytes

@@ -185,8 +185,9 @@ impl SnapshotReceiver {
         snapshot.data = Bytes::copy_from_slice(self.name.as_bytes());
         let meta = self.meta.clone();
         let received = Received { file: self.name.clone(), meta, state_machine, bytes };
-        self.snapshot_store.lock().received = Some(received);
-        self.snapshot_store.lock().shortage = None;
+        let mut inbox = self.snapshot_store.lock();
+        (inbox.received, inbox.shortage) = (Some(received), None);
+        drop(inbox);
         self.is_finished = true;
         Ok(message)
     }
