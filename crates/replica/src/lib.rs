@@ -167,7 +167,7 @@ pub use output::{Outgoing, Output, Published, Reply, TransferRefusal, Unavailabl
 pub use replica::{Capture, Identity, Replica, SoleMember};
 pub use rollback::{Mark, Report, SaveMarks};
 pub use snapshot_file::{SnapshotJob, SnapshotOutcome, SnapshotReader, Stock};
-pub use snapshot_store::{SnapshotReceiver, SnapshotStore};
+pub use snapshot_store::{Loading, SnapshotReceiver, SnapshotStore};
 pub use status::{Behind, Full, Replaced, Resource, Shortage, Status, Unsynced};
 pub use verify::{VerifiedSnapshot, VerifyReport, verify};
 pub use wal::{UnitWrite, Written};

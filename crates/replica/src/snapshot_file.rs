@@ -114,12 +114,10 @@ pub(crate) fn named_by(disk: &dyn Disk, dir: &Path, index: Index) -> Result<Vec<
     let mut named = Vec::new();
     while let Some(piece) = pieces.next()? {
         let Piece::Chunk(chunk) = piece else { continue };
-        named.extend(store::segments_of_pieces(&chunk));
-        match ChunkContent::of(&chunk) {
-            ChunkContent::Segment(checksum) => named.push(checksum),
-            ChunkContent::Versions => break,
-            ChunkContent::Other => {}
+        if matches!(ChunkContent::of(&chunk), ChunkContent::Versions) {
+            break;
         }
+        named.extend(feed::named_in(&chunk));
     }
     Ok(named)
 }

@@ -1,5 +1,6 @@
 //! Hands snapshots to the threads that send them to peers, and takes them from those that receive.
 
+mod loading;
 mod receiver;
 
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use mvcc::{Base, Segment, SegmentFiles};
 use raft::{Body, MemberId, Message, SnapshotMeta};
 use store::{Save, StateMachine};
 
+pub use self::loading::Loading;
 pub use self::receiver::SnapshotReceiver;
 use crate::fault::Fault;
 use crate::segment_files::{SegmentDir, lock};

@@ -7,6 +7,7 @@ mod crash;
 mod damage;
 mod draw;
 mod full_disk;
+mod loading;
 mod pieces;
 mod promise;
 mod script;

@@ -6,7 +6,10 @@ use std::sync::Arc;
 
 use disk::{SimDisk, Survivors};
 use raft::Body;
-use replica::{Bootstrap, Fault, PeerMessage, Replica, Storage, StorageFormat};
+use replica::{
+    Bootstrap, Fault, PeerMessage, Replica, SnapshotReader, SnapshotReceiver, Storage,
+    StorageFormat,
+};
 use store::{
     Command, Compare, CompareResult, CompareWith, DeleteRange, History, Operation, Put, Txn,
 };
@@ -254,8 +257,8 @@ fn power_may_fail_at_every_call_of_a_member_that_is_fed() {
     assert!(resumed > 0, "no transfer has kept its files");
 }
 
-#[test]
-fn leader_drops_its_log_during_a_long_transfer_and_then_sends_the_rest() {
+/// Returns a cluster whose first member begins to send 20 keys to the third.
+pub(crate) fn begin_transfer() -> (TestCluster, SnapshotReader, SnapshotReceiver) {
     let mut cluster = filled(Settings { catch_up_bytes: 1000, ..settings(None) });
     cluster.isolate(3);
     fill(&mut cluster, 60..80);
@@ -277,6 +280,12 @@ fn leader_drops_its_log_during_a_long_transfer_and_then_sends_the_rest() {
     let mut reader = cluster.replica(1).read_snapshot(&message).unwrap();
     let mut receiver = cluster.replica(3).receive_snapshot(&message).unwrap();
     reader.send_segments(receiver.stock().unwrap()).unwrap();
+    (cluster, reader, receiver)
+}
+
+#[test]
+fn leader_drops_its_log_during_a_long_transfer_and_then_sends_the_rest() {
+    let (mut cluster, mut reader, mut receiver) = begin_transfer();
     let offered = cluster.status(1).applied;
     for first in (80..160).step_by(10) {
         fill(&mut cluster, first..first + 10);

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use raft::{MemberId, Message};
-use replica::{Event, Fault, PeerMessage, SnapshotReader, SnapshotReceiver, Stock};
+use replica::{Event, Fault, Loading, PeerMessage, SnapshotReader, SnapshotReceiver, Stock};
 use settings::Url;
 use tokio::io::{AsyncWriteExt, split};
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -220,7 +220,10 @@ pub(super) fn fetch(local: &Arc<Local>, urls: Vec<Url>, from: MemberId) {
 pub(crate) async fn receive(local: &Arc<Local>, mut stream: Stream, from: u64) -> Result<()> {
     let (metrics, peer) = (local.metrics.network.peer(from), format!("{from:x}"));
     let transfer = metrics.received_snapshots.begin();
-    let received = receive_from(local, &mut stream, from).await;
+    let mut loading = None;
+    let received = receive_from(local, &mut stream, from, &mut loading).await;
+    // Freeing the index of an interrupted transfer would stop the event loop for long.
+    spawn_blocking(|| drop(loading));
     transfer.end(received.is_ok());
     if received.is_ok() {
         info!(peer, "received a snapshot from a peer");
@@ -231,7 +234,13 @@ pub(crate) async fn receive(local: &Arc<Local>, mut stream: Stream, from: u64) -
     received
 }
 
-async fn receive_from(local: &Arc<Local>, stream: &mut Stream, from: u64) -> Result<()> {
+/// Leaves a reference to what it has loaded in `loading`.
+async fn receive_from(
+    local: &Arc<Local>,
+    stream: &mut Stream,
+    from: u64,
+    loading: &mut Option<Loading>,
+) -> Result<()> {
     let mut frames = Frames::default();
     let mut pieces = next(&mut frames, stream).await?.into_iter();
     let first = pieces.next().context("the peer sent an empty first frame")?;
@@ -240,12 +249,16 @@ async fn receive_from(local: &Arc<Local>, stream: &mut Stream, from: u64) -> Res
     };
     ensure!(announced.from == MemberId(from), "the snapshot is announced in another member's name");
     let snapshot_store = local.snapshot_store.clone();
-    // The next piece arrives while another thread stores the one before it.
+    // The next piece arrives while another thread stores the one before it, and a third loads.
     let mut storing = spawn_blocking(move || snapshot_store.receive(&announced));
     let mut is_asked = false;
     loop {
         for piece in pieces {
             let mut receiver = await_work(storing, is_asked.then_some(stream)).await?;
+            if let Some(work) = receiver.loading() {
+                *loading = Some(work.clone());
+                spawn_blocking(move || work.run());
+            }
             storing = match piece.first() {
                 Some(&PIECE) => {
                     spawn_blocking(move || receiver.push(&piece[1..]).map(|()| receiver))

@@ -28,7 +28,11 @@ impl SegmentBytes {
         let start = u64::from(segment.table.entry(first).offset);
         let end = segment.table.partition_point(|it| it.end() <= start + READ_BYTES_MAX);
         let records: Vec<usize> = (first..end.max(first + 1)).collect();
-        let mut piece = if first == 0 { HEAD.to_vec() } else { Vec::new() };
+        let len = segment.table.entry(first + records.len() - 1).end() - start;
+        let mut piece = Vec::with_capacity(HEAD.len() + usize::try_from(len).unwrap_or_default());
+        if first == 0 {
+            piece.extend_from_slice(HEAD);
+        }
         segment.read(&records, |_, record| record.map(|record| piece.extend_from_slice(record)))?;
         self.next = Some(first + records.len());
         Ok(piece)

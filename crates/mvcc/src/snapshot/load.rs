@@ -112,6 +112,12 @@ impl Loader {
         Loader { files, ..Loader::default() }
     }
 
+    /// Adds the file of a segment that a later chunk may name.
+    pub fn add_file(&mut self, checksum: u64, file: Arc<dyn SegmentFile>) {
+        Index::prefetch(std::iter::once(&file));
+        self.files.insert(checksum, file);
+    }
+
     /// Lets the values of a stream in format 1 go elsewhere, so that all are cold.
     #[must_use]
     pub fn spilling(self, spill: Option<Spill>) -> Loader {

@@ -1,7 +1,8 @@
-//! A snapshot for a peer that takes segments: the files that it lacks, and then the checkpoint.
+//! A snapshot for a peer that takes segments: the checkpoint, and the files that it lacks.
 //!
 //! A list of the segments that the checkpoint names comes first, so that the peer can delete what
-//! is left of earlier attempts. The files follow, as chunks before all others:
+//! is left of earlier attempts. Each file comes just before the chunk of the checkpoint that names
+//! it, so that the peer can build its index while later files arrive:
 //!
 //! ```text
 //! 0        4                        12
@@ -9,11 +10,11 @@
 //! "HFSG"   checksum of the segment  the next bytes of its file; none after the last
 //! ```
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::sync::Arc;
 
-use mvcc::{Base, SegmentBytes, SegmentFile, SegmentSink, Unreadable};
+use mvcc::{Base, ChunkContent, SegmentBytes, SegmentFile, SegmentSink, Unreadable};
 use store::{Save, Snapshot};
 
 const MAGIC: &[u8; 4] = b"HFSG";
@@ -30,10 +31,13 @@ pub struct Stock {
 
 /// The chunks of the snapshot. It holds no view, however long the transfer takes.
 #[derive(Debug)]
-pub(super) struct Feed {
-    list: Option<Vec<u8>>,
-    files: VecDeque<(u64, SegmentBytes)>,
-    checkpoint: std::vec::IntoIter<Vec<u8>>,
+pub(super) struct Feed(VecDeque<Part>);
+
+#[derive(Debug)]
+enum Part {
+    Chunk(Vec<u8>),
+    /// A segment with its checksum.
+    File(u64, SegmentBytes),
 }
 
 /// A segment with versions that were not saved yet. It exists only in memory, so that a peer can be
@@ -76,11 +80,17 @@ impl Feed {
         }
         let saved = save.run(&mut InMemory::default())?;
         let lacking = saved.segments().filter(|segment| !stock.files.contains(&segment.checksum()));
-        let files = lacking.map(|it| (it.checksum(), SegmentBytes::of(Arc::clone(it)))).collect();
-        let checkpoint = snapshot.chunks_with(&saved).collect::<Result<Vec<_>, _>>()?.into_iter();
+        let mut lacking: BTreeMap<_, _> = lacking.map(|it| (it.checksum(), it)).collect();
         let named = saved.checksums().flat_map(u64::to_le_bytes);
-        let list = Some(LIST_MAGIC.iter().copied().chain(named).collect());
-        Ok(Feed { list, files, checkpoint })
+        let list = LIST_MAGIC.iter().copied().chain(named).collect();
+        let mut parts = VecDeque::from([Part::Chunk(list)]);
+        for chunk in snapshot.chunks_with(&saved) {
+            let chunk = chunk?;
+            let files = named_in(&chunk).into_iter().filter_map(|it| lacking.remove(&it));
+            parts.extend(files.map(|it| Part::File(it.checksum(), SegmentBytes::of(it.clone()))));
+            parts.push_back(Part::Chunk(chunk));
+        }
+        Ok(Feed(parts))
     }
 }
 
@@ -88,18 +98,21 @@ impl Iterator for Feed {
     type Item = Result<Vec<u8>, Unreadable>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if let Some(list) = self.list.take() {
-            return Some(Ok(list));
-        }
-        let Some((checksum, bytes)) = self.files.front_mut() else {
-            return self.checkpoint.next().map(Ok);
+        let (checksum, mut bytes) = match self.0.pop_front()? {
+            Part::Chunk(chunk) => return Some(Ok(chunk)),
+            Part::File(checksum, bytes) => (checksum, bytes),
         };
-        let checksum = checksum.to_le_bytes();
-        let piece = bytes.next().unwrap_or_else(|| {
-            self.files.pop_front();
-            Ok(Vec::new())
-        });
-        Some(piece.map(|piece| [MAGIC, &checksum[..], &piece].concat()))
+        let piece = bytes.next().inspect(|_| self.0.push_front(Part::File(checksum, bytes)));
+        let piece = piece.unwrap_or(Ok(Vec::new()));
+        Some(piece.map(|piece| [MAGIC, &checksum.to_le_bytes()[..], &piece].concat()))
+    }
+}
+
+/// Returns the checksums of the segments that a chunk of a checkpoint names.
+pub(super) fn named_in(chunk: &[u8]) -> Vec<u64> {
+    match ChunkContent::of(chunk) {
+        ChunkContent::Segment(checksum) => vec![checksum],
+        ChunkContent::Versions | ChunkContent::Other => store::segments_of_pieces(chunk),
     }
 }
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use mvcc::{SegmentFiles, SegmentSink};
 use raft::{Body, Message, SnapshotMeta};
-use store::SnapshotLoader;
 
+use super::loading::{Loading, Step};
 use super::{OwnSegments, Received, SnapshotStore};
 use crate::block_file::BlockFile;
 use crate::fault::{Fault, chain_of};
@@ -26,7 +26,9 @@ pub struct SnapshotReceiver {
     scan: Scan,
     /// Frames the chunks for the file, from the head to the end.
     framer: Option<Framer>,
-    loader: SnapshotLoader,
+    loading: Loading,
+    /// Whether the values come in segments. The chunks are small then, and may wait to be loaded.
+    has_segments: bool,
     segments: SegmentWriter,
     /// Whether the sender was told what this member has.
     has_offered_stock: bool,
@@ -54,7 +56,8 @@ impl SnapshotReceiver {
             is_finished: false,
             scan: Scan::default(),
             framer: None,
-            loader: SnapshotLoader::new(),
+            loading: Loading::default(),
+            has_segments: false,
             segments: store.segments.writer(),
             has_offered_stock: false,
             offered: SegmentFiles::new(),
@@ -112,6 +115,13 @@ impl SnapshotReceiver {
         self.take_piece(piece).inspect_err(|fault| self.snapshot_store.on_failed(fault))
     }
 
+    /// Returns work that another thread can do while the next bytes are pushed, if there is new
+    /// work. [`SnapshotReceiver::finish`] does what is left.
+    #[must_use]
+    pub fn loading(&self) -> Option<Loading> {
+        self.loading.claim()
+    }
+
     fn take_piece(&mut self, piece: &[u8]) -> Result<(), Fault> {
         self.scan.push(piece);
         while let Some(piece) = self.scan.next().map_err(refused)? {
@@ -125,37 +135,42 @@ impl SnapshotReceiver {
                     self.file.pending.extend_from_slice(&encoded);
                     self.framer = Some(framer);
                 }
-                Piece::Chunk(chunk) => self.take_chunk(&chunk)?,
+                Piece::Chunk(chunk) => self.take_chunk(chunk)?,
                 Piece::End => {
                     let framer = self.framer.take().expect("the head comes first");
                     framer.put_end(&mut self.file.pending);
                 }
             }
+            self.loading.check().map_err(|error| self.refuse(&error))?;
             self.file.write_blocks()?;
         }
         Ok(())
     }
 
-    fn take_chunk(&mut self, chunk: &[u8]) -> Result<(), Fault> {
-        if let Some(named) = segment_list(chunk) {
+    fn take_chunk(&mut self, chunk: Vec<u8>) -> Result<(), Fault> {
+        if let Some(named) = segment_list(&chunk) {
+            self.has_segments = true;
             // What is left of earlier attempts may take the space that this one needs.
             self.snapshot_store.lock().spare.retain(|checksum, _| named.contains(checksum));
             let offered = std::mem::take(&mut self.offered).into_iter();
             let needed = offered.filter(|(checksum, _)| named.contains(checksum));
-            needed.for_each(|(checksum, file)| self.loader.add_segment(checksum, file));
+            needed.for_each(|(checksum, file)| self.loading.push(Step::Segment(checksum, file)));
             return Ok(());
         }
-        match segment_piece(chunk) {
+        match segment_piece(&chunk) {
             Some((checksum, [])) => {
                 let file = self.segments.finish(checksum)?;
                 self.snapshot_store.lock().spare.insert(checksum, Arc::clone(&file));
-                self.loader.add_segment(checksum, file);
+                self.loading.push(Step::Segment(checksum, file));
             }
             Some((_, bytes)) => self.segments.write(bytes)?,
             None => {
-                self.loader.push(chunk).map_err(|error| self.refuse(&error))?;
                 let framer = self.framer.as_mut().expect("the head comes first");
-                framer.put_chunk(&mut self.file.pending, chunk);
+                framer.put_chunk(&mut self.file.pending, &chunk);
+                self.loading.push(Step::Chunk(chunk));
+                if !self.has_segments {
+                    self.loading.run();
+                }
             }
         }
         Ok(())
@@ -175,8 +190,7 @@ impl SnapshotReceiver {
     /// As [`SnapshotReceiver::push`].
     pub fn finish(mut self) -> Result<Message, Fault> {
         self.scan.finish().map_err(refused)?;
-        let loader = std::mem::take(&mut self.loader);
-        let state_machine = loader.finish().map_err(|error| self.refuse(&error))?;
+        let state_machine = self.loading.finish().map_err(|error| self.refuse(&error))?;
         let bytes = self.sync().inspect_err(|fault| self.snapshot_store.on_failed(fault))?;
         let mut message = self.announced.clone();
         let Body::InstallSnapshot { snapshot } = &mut message.body else {
@@ -220,6 +234,7 @@ impl SnapshotReceiver {
 impl Drop for SnapshotReceiver {
     fn drop(&mut self) {
         if !self.is_finished {
+            self.loading.cancel();
             // If it cannot be removed now, the next start removes it.
             let _left_behind =
                 self.snapshot_store.disk.remove(&self.snapshot_store.dir.join(&self.name));

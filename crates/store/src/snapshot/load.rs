@@ -91,9 +91,12 @@ impl SnapshotLoader {
         SnapshotLoader { spill, ..SnapshotLoader::default() }
     }
 
-    /// Makes a segment available that the stream may name. Must be called before the first chunk.
+    /// Makes a segment available that the stream may name, before the chunk that names it.
     pub fn add_segment(&mut self, checksum: u64, file: Arc<dyn SegmentFile>) {
-        self.segments.insert(checksum, file);
+        match &mut self.stage {
+            Stage::Head | Stage::Leases => _ = self.segments.insert(checksum, file),
+            Stage::Keys(loader) => loader.add_file(checksum, file),
+        }
     }
 
     /// Loads the next chunk, as returned by [`super::Chunks`].

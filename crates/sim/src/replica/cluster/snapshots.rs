@@ -103,6 +103,12 @@ impl Cluster {
             self.break_off(transfer)?;
             return self.on_snapshot_fault(to.0, &fault);
         }
+        // The thread that loads keeps up with some pieces, and lags behind others.
+        if length.is_multiple_of(2)
+            && let Some(loading) = transfer.receiver.loading()
+        {
+            loading.run();
+        }
         let next = self.now + 1 + self.wire.delay() / 4;
         self.transfers.insert(number, transfer);
         self.queue.push(next, SimEvent::Piece { transfer: number });
