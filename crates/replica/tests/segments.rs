@@ -277,9 +277,9 @@ pub(crate) fn begin_transfer() -> (TestCluster, SnapshotReader, SnapshotReceiver
         }
     };
     cluster.discard(|one| one.to == 3);
-    let mut reader = cluster.replica(1).read_snapshot(&message).unwrap();
-    let mut receiver = cluster.replica(3).receive_snapshot(&message).unwrap();
-    reader.send_segments(receiver.stock().unwrap()).unwrap();
+    let mut reader = cluster.replica(1).read_snapshot(&message).expect("it is announced");
+    let mut receiver = cluster.replica(3).receive_snapshot(&message).expect("the disk has space");
+    reader.send_segments(receiver.stock().expect("it takes segments")).expect("no value is lost");
     (cluster, reader, receiver)
 }
 
