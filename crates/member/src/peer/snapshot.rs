@@ -222,7 +222,7 @@ pub(crate) async fn receive(local: &Arc<Local>, mut stream: Stream, from: u64) -
     let transfer = metrics.received_snapshots.begin();
     let mut loading = None;
     let received = receive_from(local, &mut stream, from, &mut loading).await;
-    // Freeing the index of an interrupted transfer would stop the event loop for long.
+    // Freeing the index of an interrupted transfer would block the event loop.
     spawn_blocking(|| drop(loading));
     transfer.end(received.is_ok());
     if received.is_ok() {
@@ -234,7 +234,7 @@ pub(crate) async fn receive(local: &Arc<Local>, mut stream: Stream, from: u64) -
     received
 }
 
-/// Leaves a reference to what it has loaded in `loading`.
+/// Keeps the partly built state in `loading`, so that the caller can free it on another thread.
 async fn receive_from(
     local: &Arc<Local>,
     stream: &mut Stream,
@@ -249,7 +249,7 @@ async fn receive_from(
     };
     ensure!(announced.from == MemberId(from), "the snapshot is announced in another member's name");
     let snapshot_store = local.snapshot_store.clone();
-    // The next piece arrives while another thread stores the one before it, and a third loads.
+    // While the next piece arrives, one thread stores the last one and another builds the index.
     let mut storing = spawn_blocking(move || snapshot_store.receive(&announced));
     let mut is_asked = false;
     loop {

@@ -10,8 +10,8 @@ use store::{LoadError, SnapshotLoader, StateMachine};
 
 use crate::segment_files::lock;
 
-/// What has arrived of a snapshot, and what is built of it. Clones share both. Dropping the last
-/// one frees an index, which may take long.
+/// A snapshot's loader and its queue of input. Clones share both. Dropping the last clone frees the
+/// partly built index, which can be slow.
 #[derive(Clone, Debug, Default)]
 pub struct Loading {
     /// Locked before the queue, so that steps run in their order.
@@ -22,7 +22,7 @@ pub struct Loading {
 #[derive(Debug, Default)]
 struct Queue {
     steps: VecDeque<Step>,
-    /// Whether a thread was given these steps, and has not found the queue empty since.
+    /// Whether a thread is working through the queue, or is about to.
     is_claimed: bool,
     failure: Option<LoadError>,
 }
@@ -61,7 +61,7 @@ impl Loading {
         lock(&self.queue).steps.push_back(step);
     }
 
-    /// Returns a clone to run, if steps wait and no other clone will take them.
+    /// Returns a clone to run, if steps are queued and no thread is working on them.
     pub(super) fn claim(&self) -> Option<Loading> {
         let mut queue = lock(&self.queue);
         let is_due = !queue.is_claimed && !queue.steps.is_empty();

@@ -27,7 +27,7 @@ pub struct SnapshotReceiver {
     /// Frames the chunks for the file, from the head to the end.
     framer: Option<Framer>,
     loading: Loading,
-    /// Whether the values come in segments. The chunks are small then, and may wait to be loaded.
+    /// Whether the values come in segments. The other chunks are then small enough to queue.
     has_segments: bool,
     segments: SegmentWriter,
     /// Whether the sender was told what this member has.

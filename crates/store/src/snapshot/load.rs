@@ -91,7 +91,7 @@ impl SnapshotLoader {
         SnapshotLoader { spill, ..SnapshotLoader::default() }
     }
 
-    /// Makes a segment available that the stream may name, before the chunk that names it.
+    /// Makes a segment available. Must be called before the chunk that names it is pushed.
     pub fn add_segment(&mut self, checksum: u64, file: Arc<dyn SegmentFile>) {
         match &mut self.stage {
             Stage::Head | Stage::Leases => _ = self.segments.insert(checksum, file),
