@@ -7,7 +7,7 @@ use metrics::{Page, Type};
 pub fn describe_metrics(status: &Status, page: &mut Page) {
     page.value(
         "holdfast_backup_failing",
-        "Whether this member fails to store changes or snapshots, or has not stored more than \
+        "Whether this member fails to store changes or full backups, or has not stored more than \
          --backup-max-loss. Only leaders try.",
         u64::from(status.is_failing()),
     );
@@ -24,7 +24,7 @@ pub fn describe_metrics(status: &Status, page: &mut Page) {
         ),
         (
             "holdfast_backup_snapshot_timestamp_seconds",
-            "Time of the newest snapshot in the backups, in seconds since 1970.",
+            "Time of the newest full backup, in seconds since 1970.",
             status.snapshot.as_ref().map(|snapshot| snapshot.time),
         ),
     ] {

@@ -67,7 +67,7 @@ enum Command {
     /// List and disarm alarms.
     #[command(subcommand)]
     Alarm(alarm::Alarm),
-    /// Defragment members. Only members of etcd need it.
+    /// Defragment members of etcd. Members of Holdfast report success and do nothing.
     Defrag(endpoint::Members),
     /// Manage users.
     #[command(subcommand)]

@@ -54,9 +54,9 @@ pub(crate) enum Command {
     Pause(Change),
     /// Let the operator change a paused cluster again
     Resume(Change),
-    /// Store a snapshot now, and keep it for some days
+    /// Store a full backup now, and keep it for some days
     Backup(Backup),
-    /// Show the moments that can be restored, and the kept snapshots
+    /// Show the moments that can be restored, and the named backups
     Backups(Backups),
     /// Create another cluster from the backups of this one
     Restore(Restore),
@@ -297,7 +297,7 @@ pub(crate) struct Backup {
     pub(crate) name: String,
     /// Name of the RaftBackup (default: the cluster's name and the time)
     pub(crate) backup: Option<String>,
-    /// How long the snapshot is kept
+    /// How long the backup is kept
     #[arg(long, default_value = "30d", value_name = "DAYS", value_parser = moment::days)]
     pub(crate) keep: u32,
     #[command(flatten)]
@@ -334,7 +334,7 @@ pub(crate) struct Restore {
     /// RaftBackup to restore
     #[arg(long, group = "state")]
     pub(crate) backup: Option<String>,
-    /// History to restore (default: the one that the cluster continues)
+    /// Lineage to restore (default: the one that the cluster continues)
     #[arg(long, value_name = "ID")]
     pub(crate) history: Option<String>,
     /// Restore the last good moment before it if files are missing or damaged

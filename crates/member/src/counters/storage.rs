@@ -81,7 +81,7 @@ impl DiskMetrics {
             ),
             (
                 "etcd_snap_db_save_total_duration_seconds",
-                "Time to write a snapshot file, in seconds.",
+                "Time to write a checkpoint, in seconds.",
                 &self.snapshot,
             ),
             (
@@ -89,7 +89,7 @@ impl DiskMetrics {
                 "Time to complete and sync a received snapshot, in seconds.",
                 &self.snapshot_fsync,
             ),
-            ("holdfast_checkpoint_bytes", "Size of snapshot files in bytes.", &self.snapshot_bytes),
+            ("holdfast_checkpoint_bytes", "Size of checkpoints in bytes.", &self.snapshot_bytes),
             ("holdfast_wal_batch_entries", "Entries per sync of the log.", &self.batch_entries),
             ("holdfast_wal_batch_bytes", "Bytes per sync of the log.", &self.batch_bytes),
         ];
@@ -104,7 +104,7 @@ impl DiskMetrics {
         );
         page.counter(
             "holdfast_checkpoint_failures_total",
-            "Snapshot files that could not be written.",
+            "Checkpoints that could not be written.",
             &self.snapshot_failures,
         );
     }

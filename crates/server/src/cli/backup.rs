@@ -32,15 +32,15 @@ use crate::progress::Progress;
 
 #[derive(Subcommand)]
 pub(super) enum Backup {
-    /// Store a snapshot beside the other backups, and keep it.
+    /// Store a full backup now, and keep it under a name.
     Create(pins::Create),
-    /// Keep a snapshot no longer than the retention says.
+    /// Let a named backup expire with the normal retention.
     Release(pins::Release),
     /// Restore a member of a new cluster as of any moment. Default: the latest.
     Restore(Box<restore::Restore>),
     /// Put the keys of a living cluster back to a moment, by ordinary writes.
     Revert(Box<revert::Revert>),
-    /// Show which moments and kept snapshots the backups in a repository can restore.
+    /// Show which moments and named backups a repository can restore.
     Status(Repository),
     /// Replay the latest moment, and compare every digest on the way.
     Verify(verify::Verify),
@@ -64,10 +64,10 @@ impl Backup {
 #[derive(Args)]
 #[command(next_help_heading = "History")]
 struct HistoryFlags {
-    /// ID of the history, as `holdfast backup status` shows it. Needed if there are several.
+    /// ID of the lineage: column HISTORY of `holdfast backup status`. Needed if there are several.
     #[arg(long, value_name = "ID", hide_short_help = true)]
     history: Option<String>,
-    /// ID of the cluster whose history is meant.
+    /// ID of the cluster whose lineage is meant.
     #[arg(long, value_name = "ID", hide_short_help = true)]
     cluster_id: Option<String>,
 }
@@ -82,7 +82,7 @@ struct MomentFlags {
     /// Revision to restore instead.
     #[arg(long, value_parser = number)]
     revision: Option<u64>,
-    /// Name of a kept snapshot to restore instead.
+    /// Named backup to restore instead.
     #[arg(long, value_name = "NAME")]
     snapshot: Option<String>,
     /// If that moment cannot be restored, take the last good one before it.

@@ -148,17 +148,17 @@ impl Reading {
             ("holdfast_log_entries", "Entries in the log.", self.log_entries),
             (
                 "holdfast_log_bytes",
-                "Size of the log since the last snapshot, in bytes.",
+                "Size of the log since the last checkpoint, in bytes.",
                 self.log_bytes,
             ),
             (
                 "holdfast_checkpoint_index",
-                "Log index of the newest durable snapshot.",
+                "Log index of the newest durable checkpoint.",
                 self.snapshot_index,
             ),
             (
                 "holdfast_checkpoint_size_bytes",
-                "Size of the newest durable snapshot in bytes, without the segments that it names.",
+                "Size of the newest durable checkpoint in bytes, without its segments.",
                 self.snapshot_bytes,
             ),
             (

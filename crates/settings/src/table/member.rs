@@ -19,15 +19,15 @@ pub(super) const MEMBER: &[Flag] = &[
         "snapshot-count",
         Kind::Number(0, u64::MAX),
         "10000",
-        "Number of log entries between two snapshots. Below 10000, each entry counts as 256 bytes; \
-         otherwise a snapshot is taken after 64 MiB of log.",
+        "Number of log entries between two checkpoints. Below 10000, each entry counts as 256 \
+         bytes; otherwise a checkpoint is written after 64 MiB of log.",
     ),
     flag(
         "snapshot-catchup-entries",
         Kind::Number(0, u64::MAX),
         "5000",
-        "Number of log entries to keep before the latest snapshot, for members that lag a little. \
-         At most 32 MiB are kept. With 5000, all that fit are kept if checkpoints \
+        "Number of log entries to keep before the latest checkpoint, for members that lag a \
+         little. At most 32 MiB are kept. With 5000, all that fit are kept if checkpoints \
          are at least 32 MiB apart.",
     ),
     flag(
@@ -75,8 +75,8 @@ pub(super) const MEMBER: &[Flag] = &[
         "",
         "URLs to listen on for HTTP only; --listen-client-urls then serves only gRPC.",
     ),
-    flag("max-snapshots", Kind::Number(0, u64::MAX), "5", "Number of snapshot files to keep.")
-        .without_effect("old snapshots are removed as soon as a newer one is durable"),
+    flag("max-snapshots", Kind::Number(0, u64::MAX), "5", "Number of checkpoints to keep.")
+        .without_effect("the two newest checkpoints are kept, or one while the disk is full"),
     flag("max-wals", Kind::Number(0, u64::MAX), "5", "Number of log files to keep.")
         .without_effect("log files are recycled when no member needs them"),
     switch("memory-mlock", "Lock the process's memory, so that it is not swapped out.")

@@ -117,7 +117,7 @@ pub(super) const BACKUPS: &[Flag] = &[
         "backup-snapshot-interval",
         Kind::Duration,
         "6h",
-        "Interval of snapshots, from which a restore begins.",
+        "Interval of full backups, from which a restore begins.",
     ),
     flag(
         "backup-retention",
@@ -129,19 +129,19 @@ pub(super) const BACKUPS: &[Flag] = &[
         "backup-keep-daily",
         Kind::Number(0, 10_000),
         "0",
-        "Number of days before --backup-retention of which one snapshot is kept.",
+        "Number of days before --backup-retention of which one full backup is kept.",
     ),
     flag(
         "backup-keep-weekly",
         Kind::Number(0, 10_000),
         "0",
-        "Number of weeks before --backup-retention of which one snapshot is kept.",
+        "Number of weeks before --backup-retention of which one full backup is kept.",
     ),
     flag(
         "backup-keep-monthly",
         Kind::Number(0, 10_000),
         "0",
-        "Number of months before --backup-retention of which one snapshot is kept.",
+        "Number of months before --backup-retention of which one full backup is kept.",
     ),
 ];
 

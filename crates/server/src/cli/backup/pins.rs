@@ -14,12 +14,12 @@ use tonic::{Code, Status};
 
 #[derive(Args)]
 pub(crate) struct Create {
-    /// Name of the snapshot.
+    /// Name of the backup.
     name: String,
     /// How long it is kept, such as 12h or 365d.
     #[arg(long, value_name = "DURATION", default_value = "30d")]
     keep: String,
-    /// Store nothing, but change how long the snapshot of this name is kept.
+    /// Store nothing, but change how long the backup of this name is kept.
     #[arg(long)]
     existing: bool,
     #[command(flatten)]
@@ -28,7 +28,7 @@ pub(crate) struct Create {
 
 #[derive(Args)]
 pub(crate) struct Release {
-    /// Name of the snapshot.
+    /// Name of the backup.
     name: String,
     #[command(flatten)]
     calling: Calling,

@@ -15,7 +15,7 @@ use super::{HistoryFlags, Repository, open, selector, settle, warn};
 
 #[derive(Args)]
 pub(crate) struct Verify {
-    /// Read the whole history and its predecessors, not only two snapshots.
+    /// Read the whole lineage and its predecessors, not only two full backups.
     #[arg(long)]
     all: bool,
     #[command(flatten)]
