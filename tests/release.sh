@@ -21,6 +21,9 @@ version=${release##*release-}
 
 sha256sum --check --quiet SHA256SUMS
 
+echo "the compiler profile"
+grep --fixed-strings "  holdfast-$version.profdata" SHA256SUMS
+
 echo "the archive"
 tar --extract --file "holdfast-$version-linux-$arch.tar.gz" --directory "$scratch" --strip-components 1
 "$scratch/holdfast" --version | grep -x "Holdfast Version: $version"

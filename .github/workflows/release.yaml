@@ -33,6 +33,7 @@ jobs:
       - name: Prepare the container
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          rustup component add llvm-tools
           rustup target add aarch64-unknown-linux-gnu
           dpkg --add-architecture arm64
           apt-get update

@@ -1,7 +1,7 @@
 //! `cargo xtask dist`: builds the server that images, packages and benchmarks use.
 //!
 //! ```text
-//!  instrumented ──► cargo xtask bench --profile ──► .cargo/holdfast.profdata ──► server ──► fit
+//!  instrumented server ──► cargo xtask bench --profile ──► target/profile ──► server
 //! ```
 //!
 //! The compiler profile names functions by their symbols. These depend on the compiler's version,
@@ -9,13 +9,13 @@
 //! the compiler's flags or on the directory of the checkout. So all builds here differ only in
 //! flags, and build one package alone, because a second one would change features.
 
-mod bitcode;
-mod fit;
-mod profdata;
+mod profile;
+mod recording;
 
+use std::ffi::OsString;
 use std::fs;
 use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{ExitCode, Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -24,14 +24,12 @@ use serde_json::json;
 
 use crate::arch::Arch;
 use crate::command::{cargo_command, quoted};
-use crate::dist::fit::Fit;
-use crate::files::sha256;
+pub use crate::dist::profile::Profile;
+pub use crate::dist::recording::Recording;
+pub(crate) use crate::dist::recording::recorded;
+use crate::files;
 use crate::workspace::{Workspace, output};
 
-/// Path of the compiler profile, relative to the root of the workspace.
-pub const PROFILE: &str = ".cargo/holdfast.profdata";
-/// Architecture on which the profile was recorded. It fits no other.
-const PROFILED: Arch = Arch::Amd64;
 /// Variable with the commit that the server shows.
 pub(crate) const COMMIT: &str = "HOLDFAST_GIT_SHA";
 /// Variables with which cargo would replace our flags.
@@ -56,53 +54,53 @@ pub(crate) const PLUGIN: Binary =
 /// The programs of a release. Those with an image come first.
 pub(crate) const RELEASED: [Binary; 3] = [SERVER, OPERATOR, PLUGIN];
 
-/// Whether a build uses the compiler profile.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Profile {
-    /// The build fails if the profile does not fit.
-    Required,
-    /// The build only warns then, as it does with another compiler.
-    Preferred,
-    /// It is not used.
-    Unused,
-}
-
 /// How programs are built.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Recipe<'a> {
     pub(crate) arch: Arch,
-    pub(crate) profile: Profile,
+    /// The server's compiler profile. It applies only to this machine's architecture.
+    pub(crate) profile: Option<&'a Profile>,
     /// The commit that `holdfast --version` shows. Another one means a new build.
     pub(crate) commit: Option<&'a str>,
 }
 
-/// Build the server for images, packages and benchmarks
+/// Build the fastest server
 ///
-/// Builds a static, fully optimised binary with the compiler profile .cargo/holdfast.profdata, and
-/// prints its path. Fails if the profile does not fit the build.
+/// Records a compiler profile of a busy server into target/profile, unless the server is unchanged
+/// since the last recording. Then builds a static, fully optimised binary with it, and prints its
+/// path. Recording needs Go and llvm-profdata (`rustup component add llvm-tools`).
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// Build the server without the compiler profile; it then needs more CPU
-    #[arg(long)]
+    /// Record nothing, and use this compiler profile, such as holdfast-VERSION.profdata of a
+    /// release
+    #[arg(long, value_name = "FILE", value_parser = Profile::parse)]
+    profile: Option<Profile>,
+    /// Build without a compiler profile; a put then takes about a quarter more CPU time
+    #[arg(long, conflicts_with = "profile")]
     without_profile: bool,
 }
 
 /// Builds the server and prints its path.
 pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> {
-    let profile = if options.without_profile { Profile::Unused } else { Profile::Required };
-    let recipe = Recipe { arch: Arch::HOST, profile, commit: None };
-    println!("{}", program(workspace, SERVER, recipe)?.display());
+    let path = if options.profile.is_none() && !options.without_profile {
+        server(workspace, &[])?
+    } else {
+        let recipe = Recipe { arch: Arch::HOST, profile: options.profile.as_ref(), commit: None };
+        program(workspace, SERVER, recipe)?
+    };
+    println!("{}", path.display());
     Ok(ExitCode::SUCCESS)
 }
 
-/// Builds the server with the compiler profile, and returns its path.
+/// Builds the server with a compiler profile of the current code, and returns its path. A recording
+/// passes `bench_args` to `cargo xtask bench --profile`.
 ///
 /// # Errors
 ///
-/// If the build fails, or the profile does not fit it.
-pub fn server(workspace: &Workspace) -> Result<PathBuf> {
-    let recipe = Recipe { arch: Arch::HOST, profile: Profile::Required, commit: None };
-    program(workspace, SERVER, recipe)
+/// If the recording or a build fails.
+pub fn server(workspace: &Workspace, bench_args: &[OsString]) -> Result<PathBuf> {
+    let profile = recorded(workspace, bench_args)?;
+    program(workspace, SERVER, Recipe { arch: Arch::HOST, profile: Some(&profile), commit: None })
 }
 
 /// Builds a static, optimised program, and returns its path.
@@ -111,79 +109,49 @@ pub(crate) fn program(
     binary: Binary,
     recipe: Recipe<'_>,
 ) -> Result<PathBuf> {
-    if binary != SERVER || recipe.profile == Profile::Unused || recipe.arch != PROFILED {
-        return Ok(build(workspace, binary, recipe, &[])?.program);
+    let plain = || Ok(build(workspace, binary, recipe, &[])?.program);
+    let Some(profile) = recipe.profile.filter(|_| binary == SERVER) else { return plain() };
+    if recipe.arch != Arch::HOST {
+        let (arch, host) = (recipe.arch, Arch::HOST);
+        eprintln!("building the server for {arch} without the compiler profile of {host}");
+        return plain();
     }
-    let unreadable = || format!("cannot read {PROFILE}; `cargo xtask bench --profile` records it");
-    let profile = fs::read(workspace.root.join(PROFILE)).with_context(unreadable)?;
-    let functions = profdata::functions(&profile).with_context(unreadable)?;
-    let copy = copy_by_content(workspace, &profile)?;
-    // The temporary files list the functions of each crate, before any of them is inlined.
-    let flags = [format!("-Cprofile-use={}", copy.display()), "-Csave-temps".to_owned()];
+    eprintln!("building the server with the compiler profile {}", profile.path.display());
+    let flags = [format!("-Cprofile-use={}", profile.copy_by_content(workspace)?.display())];
     let build = build(workspace, binary, recipe, &flags)?;
-    let fit = Fit::measure(functions, &bitcode::units(&build)?, &build.mismatches);
-    if !fit.is_enough() && recipe.profile == Profile::Preferred {
-        eprintln!("dist: {PROFILE} does not fit this build ({fit}), so the server needs more CPU");
-        return Ok(build.program);
+    profile.ensure_fits(&files::read(&build.program)?)?;
+    if build.changed_functions > 0 {
+        eprintln!(
+            "warning: functions that differ from the profile and were optimised without it: {}; \
+             `cargo xtask bench --profile` records a new one",
+            build.changed_functions
+        );
     }
-    ensure!(
-        fit.is_enough(),
-        "{PROFILE} does not fit this build: {fit}. The code, a version in Cargo.lock or the \
-         compiler has changed since it was recorded. Record it again with `cargo xtask bench \
-         --profile`, or build a slower server with `--without-profile`"
-    );
-    eprintln!("dist: {PROFILE} fits: {fit}");
     Ok(build.program)
 }
 
-/// Builds a server that writes its counts to the directory `counts` when it exits normally, and
-/// returns its path.
-///
-/// # Errors
-///
-/// If the build fails.
-pub fn instrumented(workspace: &Workspace, counts: &Path) -> Result<PathBuf> {
-    let recipe = Recipe { arch: PROFILED, profile: Profile::Unused, commit: None };
-    let flags = [format!("-Cprofile-generate={}", counts.display())];
-    let build = build(workspace, SERVER, recipe, &flags)?;
-    // It must not stay where people pick up the server to ship.
-    let moved = build.program.with_extension("instrumented");
-    remove_if_there(&moved)?;
-    fs::rename(&build.program, &moved)
-        .with_context(|| format!("cannot move {}", build.program.display()))?;
-    Ok(moved)
-}
-
-/// Removes a file. A rename onto a hard link of the same file would leave both names.
-fn remove_if_there(path: &Path) -> Result<()> {
-    if path.exists() {
-        fs::remove_file(path).with_context(|| format!("cannot remove {}", path.display()))?;
+/// Fails if this machine or the environment rules out a build for an architecture.
+fn ensure_possible(arch: Arch) -> Result<()> {
+    if let Some(missing) = arch.lacks() {
+        bail!("{missing}");
+    }
+    for variable in FLAG_VARIABLES {
+        ensure!(
+            std::env::var_os(variable).is_none(),
+            "{variable} is set, and would replace the flags of this build; unset it, or move its \
+             flags to `target.{}.rustflags` in cargo's configuration",
+            arch.target()
+        );
     }
     Ok(())
-}
-
-/// Returns a copy of the profile that is named after its content. Another profile then means other
-/// flags, and cargo compiles all crates again, whatever the times of the files are.
-fn copy_by_content(workspace: &Workspace, profile: &[u8]) -> Result<PathBuf> {
-    let directory = workspace.target.join("profile");
-    let copy = directory.join(format!("{}.profdata", sha256(profile)));
-    // Writing it again would cause a rebuild.
-    if !fs::read(&copy).is_ok_and(|content| content == profile) {
-        fs::create_dir_all(&directory)
-            .and_then(|()| fs::write(&copy, profile))
-            .with_context(|| format!("cannot write {}", copy.display()))?;
-    }
-    Ok(copy)
 }
 
 /// What cargo reports about a build. It reports the same if it had nothing to compile.
 #[derive(Debug, Default)]
 struct Build {
     program: PathBuf,
-    /// Output files of all crates.
-    files: Vec<PathBuf>,
-    /// Symbols of functions whose control flow differs from that in the profile.
-    mismatches: Vec<String>,
+    /// Number of functions whose control flow differs from that in the profile.
+    changed_functions: usize,
 }
 
 /// A line of cargo's `--message-format=json`.
@@ -191,7 +159,6 @@ struct Build {
 #[serde(tag = "reason", rename_all = "kebab-case")]
 enum Event {
     CompilerArtifact {
-        filenames: Vec<PathBuf>,
         executable: Option<PathBuf>,
     },
     CompilerMessage {
@@ -209,17 +176,14 @@ struct Diagnostic {
 
 /// Builds a static program with more flags for the compiler.
 ///
-/// Because of `--target`, the flags do not apply to build scripts and procedural macros, so all
-/// builds share those.
+/// Because of `--target`, the flags do not apply to build scripts and procedural macros.
 fn build(
     workspace: &Workspace,
     binary: Binary,
     recipe: Recipe<'_>,
     flags: &[String],
 ) -> Result<Build> {
-    if let Some(missing) = recipe.arch.lacks() {
-        bail!("{missing}");
-    }
+    ensure_possible(recipe.arch)?;
     // The directory of the dependencies must exist before it can be named.
     output(cargo_command().args(["fetch", "--locked"]).current_dir(&workspace.root))?;
     let (target, paths) = (recipe.arch.target(), neutral_paths(workspace));
@@ -235,6 +199,8 @@ fn build(
         // An array of strings in JSON is one in TOML too.
         .args(["--config", &format!("target.{target}.rustflags={}", json!(flags))])
         .args(linker)
+        .arg("--target-dir")
+        .arg(&workspace.target)
         .env(format!("CFLAGS_{}", target.replace('-', "_")), Vec::from_iter(c_flags).join(" "))
         .env("CC_SHELL_ESCAPED_FLAGS", "1")
         // mimalloc contains the time of its build.
@@ -242,13 +208,6 @@ fn build(
         .envs(recipe.commit.map(|commit| (COMMIT, commit)))
         .current_dir(&workspace.root)
         .stdout(Stdio::piped());
-    for variable in FLAG_VARIABLES {
-        ensure!(
-            std::env::var_os(variable).is_none(),
-            "{variable} is set, and would replace the flags of this build; unset it, or move its \
-             flags to `target.{target}.rustflags` in cargo's configuration"
-        );
-    }
     let mut process = cargo.spawn().context("cannot run cargo")?;
     let messages = process.stdout.take().expect("stdout is piped");
     let build = read_messages(BufReader::new(messages));
@@ -277,14 +236,16 @@ fn read_messages(messages: impl BufRead) -> Result<Build> {
     for line in messages.lines() {
         let line = line.context("cannot read cargo's output")?;
         match serde_json::from_str(&line) {
-            Ok(Event::CompilerArtifact { filenames, executable }) => {
-                build.files.extend(filenames);
+            Ok(Event::CompilerArtifact { executable }) => {
                 build.program = executable.unwrap_or(build.program);
             }
-            Ok(Event::CompilerMessage { message }) => match mismatch(&message.message) {
-                Some(symbol) => build.mismatches.push(symbol.to_owned()),
-                None => eprint!("{}", message.rendered.unwrap_or(message.message)),
-            },
+            Ok(Event::CompilerMessage { message }) => {
+                if message.message.contains("(hash mismatch)") {
+                    build.changed_functions += 1;
+                } else {
+                    eprint!("{}", message.rendered.unwrap_or(message.message));
+                }
+            }
             Ok(Event::Other) => {}
             // Procedural macros can print anything.
             Err(_) => eprintln!("{line}"),
@@ -294,18 +255,12 @@ fn read_messages(messages: impl BufRead) -> Result<Build> {
     Ok(build)
 }
 
-/// Returns the symbol in LLVM's warning that it discards the counts of a changed function.
-fn mismatch(warning: &str) -> Option<&str> {
-    let (_, rest) = warning.split_once("(hash mismatch) ")?;
-    rest.split(' ').next()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn messages_of_cargo_give_program_files_and_changed_functions() {
+    fn messages_of_cargo_give_program_and_changed_functions() {
         let warning = "server.33edbce3fcd4cb7f-cgu.0: function control flow change detected (hash \
                        mismatch) _ZN6server1f17hf04a0430321c498bE Hash = 37730075492583847 up to \
                        100247 count discarded";
@@ -321,8 +276,7 @@ mod tests {
         ];
         let text = lines.map(|line| line.to_string()).join("\n");
         let build = read_messages(text.as_bytes()).unwrap();
-        assert_eq!(build.program, Path::new("/dist/holdfast"));
-        assert_eq!(build.files.len(), 2);
-        assert_eq!(build.mismatches, ["_ZN6server1f17hf04a0430321c498bE"]);
+        assert_eq!(build.program, std::path::Path::new("/dist/holdfast"));
+        assert_eq!(build.changed_functions, 1);
     }
 }

@@ -44,14 +44,19 @@ pub(crate) struct Options {
 }
 
 /// How much the programs are optimised.
-#[derive(Clone, Copy, Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 pub struct Quality {
     /// Build in a third of the time, for a try; the binaries are slower, and come with the
     /// libraries of this machine
     #[arg(long)]
     pub fast: bool,
-    /// Build the server without the compiler profile; it then needs more CPU
-    #[arg(long, conflicts_with = "fast")]
+    /// Build the server with this compiler profile: holdfast-VERSION.profdata of a release, or the
+    /// file that `cargo xtask dist` has recorded
+    #[arg(long, value_name = "FILE", value_parser = Profile::parse, conflicts_with = "fast")]
+    pub profile: Option<Profile>,
+    /// Build the server without a compiler profile, as `image` and `install` do by default; a put
+    /// then takes about a quarter more CPU time
+    #[arg(long, conflicts_with_all = ["fast", "profile"])]
     pub without_profile: bool,
 }
 
@@ -75,10 +80,15 @@ pub struct Written {
 
 impl Quality {
     /// As in tests, whose dependencies are then the same.
-    pub const FAST: Quality = Quality { fast: true, without_profile: false };
+    pub const FAST: Quality = Quality { fast: true, profile: None, without_profile: false };
+
+    /// Returns whether no flag says how to build the server.
+    pub(crate) fn is_default(&self) -> bool {
+        !self.fast && self.profile.is_none() && !self.without_profile
+    }
 
     /// Returns why the programs cannot be built for an architecture here.
-    pub(crate) fn obstacle(self, arch: Arch) -> Option<String> {
+    pub(crate) fn obstacle(&self, arch: Arch) -> Option<String> {
         let is_foreign = self.fast && !arch.is_native();
         let foreign = is_foreign.then(|| format!("--fast cannot build for Linux on {arch} here"));
         foreign.or_else(|| arch.lacks())
@@ -86,10 +96,10 @@ impl Quality {
 
     /// Builds programs for the architecture of `recipe`, and returns their paths.
     pub(crate) fn build(
-        self,
+        &self,
         workspace: &Workspace,
         binaries: &[Binary],
-        mut recipe: Recipe<'_>,
+        recipe: Recipe<'_>,
     ) -> Result<Vec<PathBuf>> {
         let names: Vec<&str> = binaries.iter().map(|binary| binary.name).collect();
         step(&format!("building {} for {}", names.join(" and "), recipe.arch), || {
@@ -99,9 +109,6 @@ impl Quality {
             if self.fast {
                 build_fast(workspace, binaries)?;
                 return binaries.iter().map(|binary| built_fast(workspace, *binary)).collect();
-            }
-            if self.without_profile {
-                recipe.profile = Profile::Unused;
             }
             let build = |&binary| ensure_static(dist::program(workspace, binary, recipe)?);
             binaries.iter().map(build).collect()
@@ -115,7 +122,7 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
     arch.extend(arch.is_empty().then_some(Arch::HOST));
     arch.sort();
     arch.dedup();
-    let written = build_for(workspace, &selected(&names)?, (quality, &arch), None)?;
+    let written = build_for(workspace, &selected(&names)?, (&quality, &arch), None)?;
     let archives: Vec<PathBuf> = written.into_iter().map(|image| image.archive).collect();
     archives.iter().for_each(|archive| println!("{}", archive.display()));
     if load {
@@ -126,7 +133,7 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
 
 /// Builds the named images, or all, for tests. Returns the paths of their archives.
 pub fn build(workspace: &Workspace, names: &[String]) -> Result<Vec<PathBuf>> {
-    let written = build_for(workspace, &selected(names)?, (Quality::FAST, &[Arch::HOST]), None)?;
+    let written = build_for(workspace, &selected(names)?, (&Quality::FAST, &[Arch::HOST]), None)?;
     Ok(written.into_iter().map(|image| image.archive).collect())
 }
 
@@ -134,12 +141,24 @@ pub fn build(workspace: &Workspace, names: &[String]) -> Result<Vec<PathBuf>> {
 pub(crate) fn build_for(
     workspace: &Workspace,
     binaries: &[Binary],
-    (quality, architectures): (Quality, &[Arch]),
+    (quality, architectures): (&Quality, &[Arch]),
     registry: Option<&str>,
 ) -> Result<Vec<Written>> {
+    let has_server = binaries.contains(&SERVER);
+    ensure!(
+        quality.profile.is_none() || (has_server && architectures.contains(&Arch::HOST)),
+        "--profile applies only to the server for {}, which this command does not build; omit it",
+        Arch::HOST
+    );
+    if has_server && quality.is_default() {
+        eprintln!(
+            "building without a compiler profile, so a put takes about a quarter more CPU time; \
+             `--profile FILE` uses one"
+        );
+    }
     let mut programs = Vec::new();
     for &arch in architectures {
-        let recipe = Recipe { arch, profile: Profile::Preferred, commit: None };
+        let recipe = Recipe { arch, profile: quality.profile.as_ref(), commit: None };
         programs.push((arch, quality.build(workspace, binaries, recipe)?));
     }
     let write = |(at, binary): (usize, &Binary)| {

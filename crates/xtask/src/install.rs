@@ -103,9 +103,9 @@ pub fn install(workspace: &Workspace, options: &Options) -> Result<()> {
     let kubernetes = Kubernetes::open(kubeconfig.clone(), context.clone(), namespace)?;
     kubernetes.ensure_no_other_release(&options.helm)?;
     let nodes = Nodes::of(&kubernetes)?;
-    let architectures = nodes.architectures(&options.arch, *quality)?;
+    let architectures = nodes.architectures(&options.arch, quality)?;
     let build =
-        |registry| image::build_for(workspace, &BINARIES, (*quality, &architectures), registry);
+        |registry| image::build_for(workspace, &BINARIES, (quality, &architectures), registry);
     let values = match (&source.registry, &nodes.loader) {
         (Some(name), _) => {
             let registry = Registry::open(workspace, name, source.connection.clone())?;

@@ -1,7 +1,8 @@
 //! `cargo xtask release`: everything that is published for one version.
 //!
-//! The same commit gives the same bytes with the same compilers and Debian packages: no file
-//! contains the time or a path of the build.
+//! The same commit and compiler profile give the same bytes with the same compilers and Debian
+//! packages: no file contains the time or a path of the build. Each recording gives another
+//! profile, so a release includes its own.
 
 mod chart;
 mod etcd_image;
@@ -30,8 +31,9 @@ use crate::workspace::{Workspace, output};
 /// Build everything that is published for this version
 ///
 /// Writes archives of the programs, Debian and RPM packages, images, the chart, install.yaml, a
-/// manifest for krew, an SBOM and checksums to target/release-VERSION. Needs Linux and Go. Says
-/// what it cannot build here, and builds the rest.
+/// manifest for krew, an SBOM, the compiler profile and checksums to target/release-VERSION.
+/// Records the profile as `dist` does; `--profile` with that of a release repeats its build. Needs
+/// Linux and Go. Says what it cannot build here, and builds the rest.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
     /// Registry that chart and install.yaml name, like registry.example.com/holdfast (default:
@@ -78,8 +80,12 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> 
     ensure!(!(options.complete && commit.ends_with("-dirty")), "files differ from the commit");
     let open = |name| Registry::open(workspace, name, options.connection.clone());
     let registry = options.registry.as_deref().filter(|_| options.push).map(open).transpose()?;
-    let programs = release.build(&commit)?;
+    let (programs, profile) = release.build(&commit)?;
     files::empty_directory(&release.directory)?;
+    if let Some(profile) = profile {
+        let path = release.directory.join(format!("holdfast-{VERSION}.profdata"));
+        files::write(&path, profile.bytes)?;
+    }
     release.package(&programs)?;
     let (images, contents) = step("writing the images", || release.images(&programs))?;
     let links =
@@ -108,9 +114,10 @@ impl Release<'_> {
     }
 
     /// Builds the programs for all architectures for which that is possible, this machine's first.
-    fn build(&mut self, commit: &str) -> Result<Vec<Programs>> {
+    /// Also returns the server's compiler profile.
+    fn build(&mut self, commit: &str) -> Result<(Vec<Programs>, Option<Profile>)> {
         ensure!(Arch::HOST.is_native(), "a release is built on Linux");
-        let quality = self.options.quality;
+        let quality = &self.options.quality;
         let mut possible = vec![Arch::HOST];
         for arch in Arch::ALL.into_iter().filter(|arch| *arch != Arch::HOST) {
             match quality.obstacle(arch) {
@@ -118,11 +125,16 @@ impl Release<'_> {
                 None => possible.push(arch),
             }
         }
+        let profile = if quality.is_default() {
+            Some(dist::recorded(self.workspace, &[])?)
+        } else {
+            quality.profile.clone()
+        };
         let build = |arch| {
-            let recipe = Recipe { arch, profile: Profile::Required, commit: Some(commit) };
+            let recipe = Recipe { arch, profile: profile.as_ref(), commit: Some(commit) };
             Ok(Programs { arch, paths: quality.build(self.workspace, &RELEASED, recipe)? })
         };
-        possible.into_iter().map(build).collect()
+        Ok((possible.into_iter().map(build).collect::<Result<_>>()?, profile))
     }
 
     /// Writes archives and packages.

@@ -38,6 +38,7 @@ use anyhow::{Context, Result, ensure};
 use clap::Parser;
 use jiff::Timestamp;
 use xtask::command::conclude;
+use xtask::dist::Recording;
 use xtask::tools;
 use xtask::workspace::Workspace;
 
@@ -71,7 +72,8 @@ fn run(options: &Options) -> Result<ExitCode> {
         runs.iter().try_for_each(|run| write_report(workspace, run))?;
         write_page(workspace, &runs)?;
     } else if options.profile {
-        println!("{}", profile::run(workspace, &bench(workspace, options, None)?)?.display());
+        let recording = Recording::prepare(workspace)?;
+        println!("{}", profile::run(recording, &bench(workspace, options, None)?)?.display());
     } else {
         return compare(workspace, options);
     }
@@ -82,7 +84,7 @@ fn run(options: &Options) -> Result<ExitCode> {
 fn compare(workspace: &Workspace, options: &Options) -> Result<ExitCode> {
     let (sides, cases) = (sides(workspace, options)?, options.cases());
     let follows = cases.iter().any(|case| matches!(case.work, Work::Follow { .. }));
-    let holdfast = if follows { Side::find(workspace, "holdfast")? } else { None };
+    let holdfast = if follows { Side::find(workspace, options, "holdfast")? } else { None };
     let bench = bench(workspace, options, holdfast)?;
     let setting = setting(workspace, &bench, options, &sides)?;
     let mut run = Run::open(&results_directory(workspace, options)?, setting)?;
@@ -135,7 +137,7 @@ fn compare(workspace: &Workspace, options: &Options) -> Result<ExitCode> {
 fn sides(workspace: &Workspace, options: &Options) -> Result<Vec<Side>> {
     let mut sides = Vec::new();
     for wanted in options.sides() {
-        match Side::find(workspace, wanted)? {
+        match Side::find(workspace, options, wanted)? {
             Some(side) => sides.push(side),
             None => eprintln!(
                 "bench: no comparison with {wanted}, which is not built; run `cargo xtask tools`, \

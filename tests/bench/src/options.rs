@@ -1,5 +1,6 @@
 //! Command line of `cargo xtask bench`.
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::{Parser, value_parser};
@@ -64,7 +65,7 @@ pub(super) struct Options {
     /// it
     #[arg(long, value_name = "NAME", num_args = 1.., exclusive = true)]
     pub(super) report: Vec<String>,
-    /// Record the compiler profile for `cargo xtask dist`; needs llvm-profdata
+    /// Only record a new compiler profile for `cargo xtask dist`, and print its path
     #[arg(long, conflicts_with_all = COMPARISON)]
     pub(super) profile: bool,
     /// First port to use
@@ -105,6 +106,13 @@ impl Options {
     /// Returns the number of runs of each case on each side.
     pub(super) fn rounds(&self) -> u64 {
         self.rounds.unwrap_or(if self.quick { 1 } else { ROUNDS })
+    }
+
+    /// Returns the options that also apply while the compiler profile is recorded.
+    pub(super) fn recording_args(&self) -> Vec<OsString> {
+        let mut args = vec![format!("--port={}", self.port).into()];
+        args.extend(self.data.iter().flat_map(|data| ["--data".into(), data.into()]));
+        args
     }
 
     pub(super) fn scale(&self) -> Scale {

@@ -7,6 +7,8 @@ use anyhow::{Context, Result};
 use xtask::workspace::Workspace;
 use xtask::{dist, tools};
 
+use crate::options::Options;
+
 /// Environment variable that names a binary to use instead of building one.
 const HOLDFAST_VARIABLE: &str = "HOLDFAST_BIN";
 
@@ -25,11 +27,15 @@ pub(super) struct Side {
 impl Side {
     /// Finds the program `wanted`: `etcd`, `etcd-default`, `holdfast` or a path. Returns `None` for
     /// etcd if it is not built.
-    pub(super) fn find(workspace: &Workspace, wanted: &str) -> Result<Option<Side>> {
+    pub(super) fn find(
+        workspace: &Workspace,
+        options: &Options,
+        wanted: &str,
+    ) -> Result<Option<Side>> {
         let (label, program) = match wanted {
             "etcd" => ("etcd tuned".to_owned(), tools::path_if_there("etcd")?),
             "etcd-default" => ("etcd default".to_owned(), tools::path_if_there("etcd")?),
-            "holdfast" => ("Holdfast".to_owned(), Some(holdfast(workspace)?)),
+            "holdfast" => ("Holdfast".to_owned(), Some(holdfast(workspace, options)?)),
             path => {
                 let name = Path::new(path).file_name().unwrap_or_default();
                 (name.to_string_lossy().into_owned(), Some(PathBuf::from(path)))
@@ -74,10 +80,10 @@ pub(super) fn tell_apart(sides: &mut [Side]) {
 }
 
 /// Returns the server that is shipped.
-fn holdfast(workspace: &Workspace) -> Result<PathBuf> {
+fn holdfast(workspace: &Workspace, options: &Options) -> Result<PathBuf> {
     match std::env::var_os(HOLDFAST_VARIABLE) {
         Some(given) => Ok(PathBuf::from(given)),
-        None => dist::server(workspace),
+        None => dist::server(workspace, &options.recording_args()),
     }
 }
 

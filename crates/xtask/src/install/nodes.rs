@@ -62,7 +62,7 @@ impl Nodes {
     /// # Errors
     ///
     /// If one of them cannot be built here. Pods would fail on its nodes.
-    pub(super) fn architectures(&self, asked: &[Arch], quality: Quality) -> Result<Vec<Arch>> {
+    pub(super) fn architectures(&self, asked: &[Arch], quality: &Quality) -> Result<Vec<Arch>> {
         const REMEDY: &str = "name the architectures with --arch, and keep the pods off other \
                               nodes with nodeSelector in the chart and in spec.podTemplate";
         let wanted: BTreeSet<Arch> = match (asked, &self.found) {
@@ -174,7 +174,7 @@ mod tests {
             };
             let items: Vec<Value> = others.iter().chain(&[("linux", &*host)]).map(node).collect();
             let found =
-                Nodes::listed(&json!({ "items": items })).architectures(asked, Quality::FAST);
+                Nodes::listed(&json!({ "items": items })).architectures(asked, &Quality::FAST);
             found.map_err(|error| error.to_string())
         };
         assert_eq!(of(&[("windows", "386")], &[]), Ok(vec![Arch::HOST]));
