@@ -15,7 +15,7 @@ mod recording;
 use std::ffi::OsString;
 use std::fs;
 use std::io::{BufRead, BufReader};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{ExitCode, Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -128,6 +128,15 @@ pub(crate) fn program(
         );
     }
     Ok(build.program)
+}
+
+/// Returns the first digits of a program's SHA-256 hash, which identify its build.
+///
+/// # Errors
+///
+/// If the program cannot be read.
+pub fn fingerprint(program: &Path) -> Result<String> {
+    Ok(format!("{:.16}", files::sha256(&files::read(program)?)))
 }
 
 /// Fails if this machine or the environment rules out a build for an architecture.
@@ -276,7 +285,7 @@ mod tests {
         ];
         let text = lines.map(|line| line.to_string()).join("\n");
         let build = read_messages(text.as_bytes()).unwrap();
-        assert_eq!(build.program, std::path::Path::new("/dist/holdfast"));
+        assert_eq!(build.program, Path::new("/dist/holdfast"));
         assert_eq!(build.changed_functions, 1);
     }
 }

@@ -39,20 +39,23 @@ use clap::Parser;
 use jiff::Timestamp;
 use xtask::command::conclude;
 use xtask::dist::Recording;
+use xtask::files::{empty_directory, write};
 use xtask::tools;
 use xtask::workspace::Workspace;
 
 use crate::cases::{CASES, Case, Work};
 use crate::load::Load;
-use crate::options::Options;
-use crate::results::{Run, Setting, write};
+use crate::options::{CURRENT, Options};
+use crate::results::{Results, Run, Setting};
 use crate::samples::{Sample, Values};
 use crate::side::Side;
 use crate::work::{Bench, Scale};
 
-/// Directory of published results, and the page that summarises the latest.
+/// Directory of kept results, and the page that summarises the current ones.
 const RESULTS: &str = "tests/bench/results";
 const PAGE: &str = "docs/benchmarks.md";
+/// The picture that the manual shows. It is kept beside the samples.
+const PICTURE: &str = "nodes-hour.svg";
 /// Highest load average at the start that does not distort the figures.
 const LOAD_MAX: f64 = 0.7;
 
@@ -67,9 +70,12 @@ fn run(options: &Options) -> Result<ExitCode> {
             println!("{:<20}{}", case.name, case.title);
         }
     } else if !options.report.is_empty() {
-        let read = |name| Run::read(&workspace.root.join(RESULTS).join(name));
-        let runs = options.report.iter().map(read).collect::<Result<Vec<Run>>>()?;
-        runs.iter().try_for_each(|run| write_report(workspace, run))?;
+        let mut runs = Vec::new();
+        for name in &options.report {
+            let results = Results::read(&workspace.root.join(RESULTS).join(name))?;
+            write_reports(workspace, &results)?;
+            runs.extend(results.runs);
+        }
         write_page(workspace, &runs)?;
     } else if options.profile {
         let recording = Recording::prepare(workspace)?;
@@ -82,12 +88,14 @@ fn run(options: &Options) -> Result<ExitCode> {
 
 /// Runs all cases on all sides.
 fn compare(workspace: &Workspace, options: &Options) -> Result<ExitCode> {
+    let name = options.kept_as()?;
     let (sides, cases) = (sides(workspace, options)?, options.cases());
     let follows = cases.iter().any(|case| matches!(case.work, Work::Follow { .. }));
-    let holdfast = if follows { Side::find(workspace, options, "holdfast")? } else { None };
+    let holdfast =
+        if follows { Side::find(workspace, &options.recording_args(), "holdfast")? } else { None };
     let bench = bench(workspace, options, holdfast)?;
     let setting = setting(workspace, &bench, options, &sides)?;
-    let mut run = Run::open(&results_directory(workspace, options)?, setting)?;
+    let mut results = Results::begin(&results_directory(workspace, name)?, setting)?;
     let busy = measure::load_average()?;
     if busy > LOAD_MAX {
         eprintln!("bench: the machine is busy (load {busy:.2}); the figures will be too low");
@@ -116,15 +124,14 @@ fn compare(workspace: &Workspace, options: &Options) -> Result<ExitCode> {
                 let seconds = began.elapsed().as_secs();
                 let (case, side) = (&sample.case, &sample.side);
                 eprintln!("bench: [{seconds:>4} s] {case}, round {round}, {side}: {shown}");
-                run.record(sample)?;
+                results.record(sample)?;
             }
         }
     }
-    let runs = [run];
-    println!("\n{}", report::tables(&runs));
-    write_report(workspace, &runs[0])?;
-    if options.is_whole() {
-        write_page(workspace, &runs)?;
+    println!("\n{}", report::summary(&results.runs));
+    write_reports(workspace, &results)?;
+    if name == Some(CURRENT) {
+        write_page(workspace, &results.runs)?;
     }
     if failed > 0 {
         println!("bench: {failed} runs failed");
@@ -137,7 +144,7 @@ fn compare(workspace: &Workspace, options: &Options) -> Result<ExitCode> {
 fn sides(workspace: &Workspace, options: &Options) -> Result<Vec<Side>> {
     let mut sides = Vec::new();
     for wanted in options.sides() {
-        match Side::find(workspace, options, wanted)? {
+        match Side::find(workspace, &options.recording_args(), wanted)? {
             Some(side) => sides.push(side),
             None => eprintln!(
                 "bench: no comparison with {wanted}, which is not built; run `cargo xtask tools`, \
@@ -181,22 +188,14 @@ fn bench(workspace: &Workspace, options: &Options, holdfast: Option<Side>) -> Re
     if options.has_tls { bench.with_tls() } else { Ok(bench) }
 }
 
-/// Returns the directory for results. Named runs and complete runs are published, and cases that
-/// run later are added to them. Other results are replaced by the next run.
-fn results_directory(workspace: &Workspace, options: &Options) -> Result<PathBuf> {
-    let kept = workspace.root.join(RESULTS);
-    Ok(match (&options.name, options.is_whole()) {
-        (Some(name), _) => kept.join(name),
-        (None, true) => kept.join(today()),
-        (None, false) => {
-            let results = workspace.target.join("bench").join("results");
-            if results.exists() {
-                fs::remove_dir_all(&results)
-                    .with_context(|| format!("cannot remove {}", results.display()))?;
-            }
-            results
-        }
-    })
+/// Returns the directory for results. Those without a name last until the next run.
+fn results_directory(workspace: &Workspace, name: Option<&str>) -> Result<PathBuf> {
+    if let Some(name) = name {
+        return Ok(workspace.root.join(RESULTS).join(name));
+    }
+    let directory = workspace.target.join("bench").join("results");
+    empty_directory(&directory)?;
+    Ok(directory)
 }
 
 /// Returns the date in UTC, for example `2026-11-25`.
@@ -210,7 +209,7 @@ fn setting(
     options: &Options,
     sides: &[Side],
 ) -> Result<Setting> {
-    let mut remarks = vec![format!("the repository is at {}", workspace.commit()?)];
+    let mut remarks = Vec::new();
     if options.scale() == Scale::Quick {
         remarks.push("a quick run: short, for a first impression only".to_owned());
     }
@@ -226,7 +225,10 @@ fn setting(
     if let Ok(version) = tools::version("benchmark") {
         remarks.push(format!("etcd's benchmark is that of {version}"));
     }
+    let ours = sides.iter().filter(|side| side.is_holdfast());
     Ok(Setting {
+        cases: Vec::new(),
+        builds: ours.map(|side| side.build(workspace)).collect::<Result<_>>()?,
         date: today(),
         sides: sides.iter().map(|side| (side.label.clone(), side.version.clone())).collect(),
         machine: measure::machine(&bench.data)
@@ -239,17 +241,23 @@ fn setting(
     })
 }
 
-/// Writes the complete report of a run and its pictures, and prints its path.
-fn write_report(workspace: &Workspace, run: &Run) -> Result<()> {
-    let directory = workspace.target.join("bench").join("reports").join(run.name());
-    let pictures = report::plots(run);
-    for (name, picture) in &pictures {
-        write(&directory.join(name), picture)?;
+/// Writes the complete report and the pictures of each run, and prints their paths.
+fn write_reports(workspace: &Workspace, results: &Results) -> Result<()> {
+    let reports = workspace.target.join("bench").join("reports").join(results.name());
+    empty_directory(&reports)?;
+    for (number, run) in (1_u32..).zip(&results.runs) {
+        let (directory, pictures) = (reports.join(number.to_string()), report::plots(run));
+        for (name, picture) in &pictures {
+            write(&directory.join(name), picture)?;
+            if name == PICTURE && results.name() == CURRENT {
+                write(&workspace.root.join(RESULTS).join(CURRENT).join(name), picture)?;
+            }
+        }
+        let names: Vec<String> = pictures.into_iter().map(|(name, _)| name).collect();
+        let path = directory.join("README.md");
+        write(&path, report::report(run, &names))?;
+        println!("bench: wrote {}", path.display());
     }
-    let names: Vec<String> = pictures.into_iter().map(|(name, _)| name).collect();
-    let path = directory.join("README.md");
-    write(&path, &report::report(run, &names))?;
-    println!("bench: all figures are in {}", path.display());
     Ok(())
 }
 
@@ -260,7 +268,7 @@ fn write_page(workspace: &Workspace, runs: &[Run]) -> Result<()> {
         fs::read_to_string(&page).with_context(|| format!("cannot read {}", page.display()))?;
     let text = report::between_marks(&text, &report::summary(runs))
         .with_context(|| format!("{PAGE} has no marks for the summary"))?;
-    write(&page, &text)
+    write(&page, text)
 }
 
 /// Formats the most important figures in one line.

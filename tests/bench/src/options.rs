@@ -3,12 +3,15 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use anyhow::{Result, ensure};
 use clap::{Parser, value_parser};
 
 use crate::cases::{self, CASES, Case, Part};
 use crate::cluster::Pin;
 use crate::work::Scale;
 
+/// Name of the results that the manual shows.
+pub(super) const CURRENT: &str = "current";
 const ROUNDS: u64 = 5;
 /// Options that choose sides or cases, or keep results.
 const COMPARISON: [&str; 8] = ["names", "only", "curves", "rounds", "server", "a", "b", "name"];
@@ -56,14 +59,16 @@ pub(super) struct Options {
     /// Run servers on the first core and the load on the second
     #[arg(long)]
     pin: bool,
-    /// Add the results to tests/bench/results/NAME [default: the date for a complete run; others
-    /// go to target/bench/results]
+    /// Keep the results in tests/bench/results/NAME, where they replace those of the same cases;
+    /// docs/benchmarks.md shows `current` [default: current for a complete comparison; others go to
+    /// target/bench/results]
     #[arg(long)]
-    pub(super) name: Option<String>,
+    name: Option<String>,
     /// Write the reports of kept results to target/bench/reports, and their summary to
     /// docs/benchmarks.md, without running anything; each figure comes from the first NAME that has
-    /// it
-    #[arg(long, value_name = "NAME", num_args = 1.., exclusive = true)]
+    /// it [default: current]
+    #[arg(long, value_name = "NAME", num_args = 0.., exclusive = true)]
+    #[arg(default_missing_value = CURRENT)]
     pub(super) report: Vec<String>,
     /// Only record a new compiler profile for `cargo xtask dist`, and print its path
     #[arg(long, conflicts_with_all = COMPARISON)]
@@ -123,9 +128,19 @@ impl Options {
         if self.pin { Pin::Apart } else { Pin::None }
     }
 
-    /// Returns whether every case runs, as it is defined.
-    pub(super) fn is_whole(&self) -> bool {
-        self.names.is_empty() && !self.quick && !self.curves && !self.has_tls
+    /// Returns the name under which the results are kept, if they are.
+    pub(super) fn kept_as(&self) -> Result<Option<&str>> {
+        let sides = self.sides();
+        let is_as_published = !(self.quick || self.has_tls || self.pin)
+            && sides.last() == Some(&"holdfast")
+            && sides.iter().rev().skip(1).all(|side| ["etcd", "etcd-default"].contains(side));
+        ensure!(
+            is_as_published || self.name.as_deref() != Some(CURRENT),
+            "`{CURRENT}` takes only results of `holdfast`, alone or after etcd, without --quick, \
+             --tls or --pin; choose another --name"
+        );
+        let is_whole = self.names.is_empty() && !self.curves && sides.len() == 3;
+        Ok(self.name.as_deref().or((is_as_published && is_whole).then_some(CURRENT)))
     }
 }
 
@@ -153,7 +168,7 @@ mod tests {
             options.cases().iter().all(|case| case.part != Part::Curve),
             "curves need --curves"
         );
-        assert!(options.is_whole(), "the run is complete");
+        assert_eq!(options.kept_as().unwrap(), Some(CURRENT));
     }
 
     #[test]
@@ -163,13 +178,23 @@ mod tests {
             options.cases().iter().all(|case| case.part == Part::Quick),
             "only quick cases run"
         );
-        assert!(!options.is_whole(), "the run is not complete");
+        assert_eq!(options.kept_as().unwrap(), None);
         let options = parse("--curves").unwrap();
         assert!(options.cases().iter().all(|case| case.part == Part::Curve), "only curves run");
         let options = parse("--quick --only idle --rounds 2 --a etcd --b etcd").unwrap();
         let names: Vec<&str> = options.cases().iter().map(|case| case.name).collect();
         assert_eq!((names.as_slice(), options.rounds()), (&["idle"][..], 2));
         assert_eq!(options.sides(), ["etcd", "etcd"]);
+    }
+
+    #[test]
+    fn current_results_are_only_those_of_the_published_method() {
+        let is_kept = |text| parse(&format!("--name current {text}")).unwrap().kept_as().is_ok();
+        assert!(["idle", "--server holdfast", "--a etcd"].into_iter().all(is_kept));
+        assert!(
+            !["--quick", "--tls", "--pin", "--server etcd", "--a old"].into_iter().any(is_kept)
+        );
+        assert_eq!(parse("--report").unwrap().report, [CURRENT]);
     }
 
     #[test]

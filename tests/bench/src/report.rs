@@ -10,11 +10,11 @@ use crate::report::table::{NOTHING, cells, table, titles};
 use crate::results::{Run, Setting};
 
 pub(super) use plots::plots;
-pub(super) use summary::{between_marks, summary, tables};
+pub(super) use summary::{between_marks, summary};
 
 /// Renders the complete report in Markdown. `pictures` are the names of files beside it.
 pub(super) fn report(run: &Run, pictures: &[String]) -> String {
-    let mut text = format!("# Comparison\n\n{}", heading(&run.setting));
+    let mut text = format!("# Comparison\n\n{}", builds(std::slice::from_ref(run)));
     for picture in pictures {
         text.push_str(&format!("\n![{picture}]({picture})\n"));
     }
@@ -32,20 +32,39 @@ pub(super) fn report(run: &Run, pictures: &[String]) -> String {
     text
 }
 
-/// Renders a setting as a list.
-fn heading(setting: &Setting) -> String {
-    let mut text = format!("- date: {}\n", setting.date);
-    for (label, version) in &setting.sides {
-        text.push_str(&format!("- {label}: {version}\n"));
-    }
-    let machine: Vec<&str> = setting.machine.iter().map(|(_, value)| value.as_str()).collect();
-    text.push_str(&format!("- machine: {}\n", machine.join(", ")));
-    text.push_str(&format!("- flags of all sides: `{}`\n", setting.flags.join(" ")));
-    text.push_str(&format!("- rounds: up to {}\n", setting.rounds));
-    for remark in &setting.remarks {
-        text.push_str(&format!("- {remark}\n"));
+/// Renders which build each case measured, and how. What all runs share is listed once.
+fn builds(runs: &[Run]) -> String {
+    let settings = || runs.iter().map(|run| &run.setting).filter(|it| !it.cases.is_empty());
+    let mut shared = settings().next().map(facts).unwrap_or_default();
+    shared.retain(|fact| settings().all(|setting| facts(setting).contains(fact)));
+    let mut text = String::new();
+    let mut list = |title: &str, facts: &[String]| {
+        if !facts.is_empty() {
+            text.push_str(&format!("- {title}:\n  - {}\n", facts.join("\n  - ")));
+        }
+    };
+    list("All cases", &shared);
+    for setting in settings() {
+        let mut own = facts(setting);
+        own.retain(|fact| !shared.contains(fact));
+        list(&format!("`{}`", setting.cases.join("`, `")), &own);
     }
     text
+}
+
+/// Describes a setting in a few lines.
+fn facts(setting: &Setting) -> Vec<String> {
+    let mut facts = Vec::from_iter(setting.builds.iter().map(|build| format!("build: {build}")));
+    facts.push(format!("date: {}; rounds: up to {}", setting.date, setting.rounds));
+    for (label, version) in &setting.sides {
+        let number = version.split_once("Version: ").map_or(version.as_str(), |parts| parts.1);
+        facts.push(format!("{label}: {number}"));
+    }
+    let machine: Vec<&str> = setting.machine.iter().map(|(_, value)| value.as_str()).collect();
+    facts.push(format!("machine: {}", machine.join(", ")));
+    facts.push(format!("flags of all sides: `{}`", setting.flags.join(" ")));
+    facts.extend(setting.remarks.iter().cloned());
+    facts
 }
 
 /// Renders the table of a case; empty if it did not run.

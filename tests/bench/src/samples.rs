@@ -1,8 +1,6 @@
-//! Measured samples: one for each run of a case on a side. Each is appended to a file immediately.
+//! Measured samples: one for each run of a case on a side.
 
-use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::Write;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Context, Result};
@@ -77,16 +75,21 @@ impl Samples {
         }
     }
 
-    /// Appends a sample to the file at `path`.
-    pub(super) fn record(sample: &Sample, path: &Path) -> Result<()> {
-        let mut line = serde_json::to_string(sample).context("cannot write a sample")?;
-        line.push('\n');
-        File::options()
-            .create(true)
-            .append(true)
-            .open(path)
-            .and_then(|mut file| file.write_all(line.as_bytes()))
-            .with_context(|| format!("cannot write {}", path.display()))
+    /// Returns the samples as lines of JSON.
+    pub(super) fn lines(&self) -> Result<String> {
+        let line =
+            |sample| Ok(serde_json::to_string(sample).context("cannot write a sample")? + "\n");
+        self.samples.iter().map(line).collect()
+    }
+
+    /// Returns the sorted names of the cases that have samples.
+    pub(super) fn cases(&self) -> Vec<String> {
+        Vec::from_iter(BTreeSet::from_iter(self.samples.iter().map(|sample| sample.case.clone())))
+    }
+
+    /// Removes and returns the samples of some cases.
+    pub(super) fn take(&mut self, cases: &[String]) -> Samples {
+        Samples { samples: self.samples.extract_if(.., |it| cases.contains(&it.case)).collect() }
     }
 
     /// Returns the samples of a case on a side.

@@ -1,13 +1,13 @@
 //! The sides of a comparison: programs and versions.
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result};
+use xtask::command::on_path;
 use xtask::workspace::Workspace;
 use xtask::{dist, tools};
-
-use crate::options::Options;
 
 /// Environment variable that names a binary to use instead of building one.
 const HOLDFAST_VARIABLE: &str = "HOLDFAST_BIN";
@@ -20,6 +20,8 @@ pub(super) struct Side {
     pub(super) program: PathBuf,
     /// Version that `--version` prints.
     pub(super) version: String,
+    /// Whether `cargo xtask dist` has just built it.
+    is_built_here: bool,
     /// Whether it is an etcd with the settings of `tuning`.
     pub(super) is_tuned: bool,
 }
@@ -29,20 +31,32 @@ impl Side {
     /// etcd if it is not built.
     pub(super) fn find(
         workspace: &Workspace,
-        options: &Options,
+        recording_args: &[OsString],
         wanted: &str,
     ) -> Result<Option<Side>> {
         let (label, program) = match wanted {
             "etcd" => ("etcd tuned".to_owned(), tools::path_if_there("etcd")?),
             "etcd-default" => ("etcd default".to_owned(), tools::path_if_there("etcd")?),
-            "holdfast" => ("Holdfast".to_owned(), Some(holdfast(workspace, options)?)),
+            "holdfast" => ("Holdfast".to_owned(), Some(holdfast(workspace, recording_args)?)),
             path => {
                 let name = Path::new(path).file_name().unwrap_or_default();
                 (name.to_string_lossy().into_owned(), Some(PathBuf::from(path)))
             }
         };
         let Some(program) = program else { return Ok(None) };
-        Ok(Some(Side { is_tuned: wanted == "etcd", ..Side::of(label, program)? }))
+        let is_built_here = wanted == "holdfast" && std::env::var_os(HOLDFAST_VARIABLE).is_none();
+        Ok(Some(Side { is_built_here, is_tuned: wanted == "etcd", ..Side::of(label, program)? }))
+    }
+
+    /// Says which build it is. The commit of the checkout says nothing about a given program.
+    pub(super) fn build(&self, workspace: &Workspace) -> Result<String> {
+        let origin = if self.is_built_here {
+            format!("`cargo xtask dist` at `{}`, with a compiler profile", workspace.commit()?)
+        } else {
+            "a given program".to_owned()
+        };
+        let hash = dist::fingerprint(&self.program)?;
+        Ok(format!("{origin}, SHA-256 `{hash}`"))
     }
 
     /// Returns whether the program is a Holdfast.
@@ -52,13 +66,16 @@ impl Side {
 
     /// Creates a side from a program, with its label in tables.
     pub(super) fn of(label: String, program: PathBuf) -> Result<Side> {
+        // A bare name means a program on PATH.
+        let name = program.to_str().filter(|name| !name.contains('/'));
+        let program = name.and_then(on_path).unwrap_or(program);
         let output = Command::new(&program)
             .arg("--version")
             .output()
             .with_context(|| format!("cannot run {}", program.display()))?;
         let text = String::from_utf8_lossy(&output.stdout);
         let version = version(&text).to_owned();
-        Ok(Side { label, program, version, is_tuned: false })
+        Ok(Side { label, program, version, is_built_here: false, is_tuned: false })
     }
 }
 
@@ -80,10 +97,10 @@ pub(super) fn tell_apart(sides: &mut [Side]) {
 }
 
 /// Returns the server that is shipped.
-fn holdfast(workspace: &Workspace, options: &Options) -> Result<PathBuf> {
+fn holdfast(workspace: &Workspace, recording_args: &[OsString]) -> Result<PathBuf> {
     match std::env::var_os(HOLDFAST_VARIABLE) {
         Some(given) => Ok(PathBuf::from(given)),
-        None => dist::server(workspace, &options.recording_args()),
+        None => dist::server(workspace, recording_args),
     }
 }
 

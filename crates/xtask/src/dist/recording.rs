@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 
-use super::{Profile, Recipe, SERVER, build, ensure_possible};
+use super::{Profile, Recipe, SERVER, build, ensure_possible, fingerprint};
 use crate::arch::Arch;
 use crate::command::step;
 use crate::workspace::{Workspace, output};
@@ -51,8 +51,8 @@ impl Recording {
         let apart = Workspace { target: directory.join("instrumented"), ..workspace.clone() };
         let built =
             step("building an instrumented server", || build(&apart, SERVER, recipe, &flags))?;
-        let hash = files::sha256(&files::read(&built.program)?);
-        let profile = directory.join(format!("holdfast-{hash:.16}.profdata"));
+        let hash = fingerprint(&built.program)?;
+        let profile = directory.join(format!("holdfast-{hash}.profdata"));
         Ok(Recording { server: built.program, counts, merger, profile })
     }
 

@@ -1,6 +1,6 @@
-//! The summary for `docs/benchmarks.md` and for the terminal: selected figures of several runs.
+//! The summary for `docs/benchmarks.md` and for the terminal: selected figures, and their builds.
 
-use super::heading;
+use super::builds;
 use super::table::{cells, table, titles};
 use crate::metric::{self, DEVICE_BYTES, FAILED, P99, P999, RATE, RSS, SERVER_CPU};
 use crate::results::Run;
@@ -134,23 +134,14 @@ const KUBERNETES: &[Row] = &[
     ("100,000 nodes for an hour, 1 member: p99", "nodes-alone-hour", P99),
 ];
 
-/// Renders the tables, and the settings of the runs.
+/// Renders the tables, and the builds that their cases measured.
 pub(crate) fn summary(runs: &[Run]) -> String {
-    let mut text = tables(runs);
-    for (number, run) in (1..).zip(runs) {
-        let name = run.name();
-        text.push_str(&format!(
-            "### Run {number}\n\n{}- samples: [{name}](../{}/{name})\n\n",
-            heading(&run.setting),
-            crate::RESULTS
-        ));
-    }
-    text
+    format!("{}### Builds\n\n{}", tables(runs), builds(runs))
 }
 
 /// Renders the tables that have figures. Each row comes from the first run that has its figure, so
 /// that a ratio never mixes runs.
-pub(crate) fn tables(runs: &[Run]) -> String {
+fn tables(runs: &[Run]) -> String {
     let subject = runs.first().map_or("", |run| run.sides().0);
     let mut others = Vec::new();
     for other in runs.iter().flat_map(|run| run.sides().1) {
@@ -158,7 +149,7 @@ pub(crate) fn tables(runs: &[Run]) -> String {
             others.push(other);
         }
     }
-    let head = [vec![String::new()], titles(subject, &others), vec!["run".to_owned()]].concat();
+    let head = [vec![String::new()], titles(subject, &others), vec!["case".to_owned()]].concat();
     let mut text = String::new();
     for (title, rows) in TABLES {
         let rows: Vec<_> = rows.iter().filter_map(|it| row(runs, subject, &others, it)).collect();
@@ -176,13 +167,13 @@ fn row(runs: &[Run], subject: &str, others: &[&str], row: &Row) -> Option<Vec<St
     let &(title, case, key) = row;
     let has_figure =
         |run: &Run| run.sides().0 == subject && run.samples.spread(case, subject, key).is_some();
-    let (number, run) = (1_u32..).zip(runs).find(|(_, run)| has_figure(run))?;
+    let run = runs.iter().find(|run| has_figure(run))?;
     let mark = |side: &str| {
         let occurred = |key| run.samples.spread(case, side, key).is_some_and(|it| it.max > 0.0);
         if occurred(FAILED) || occurred("out_of_memory") { INCOMPLETE } else { "" }
     };
     let cells = cells(run, others, (case, metric::find(key)?), mark);
-    Some([vec![title.to_owned()], cells, vec![number.to_string()]].concat())
+    Some([vec![title.to_owned()], cells, vec![format!("`{case}`")]].concat())
 }
 
 /// Replaces the text between the marks of a page; `None` if it has no marks.

@@ -1,13 +1,21 @@
 //! Tests of reports with invented samples.
 
+use std::path::Path;
+
 use super::summary::{BEGIN, END, TABLES};
 use super::*;
+use crate::options::CURRENT;
+use crate::results::Results;
 use crate::samples::tests::sample;
 use crate::samples::{Sample, Samples};
-use crate::{cases, metric};
+use crate::{PAGE, RESULTS, cases, metric};
 
 fn run(name: &str, sides: &[&str], all: impl IntoIterator<Item = Sample>) -> Run {
+    let mut samples = Samples::default();
+    all.into_iter().for_each(|sample| samples.add(sample));
     let setting = Setting {
+        cases: samples.cases(),
+        builds: vec![name.to_owned()],
         date: "2026-11-25".to_owned(),
         sides: sides.iter().map(|side| ((*side).to_owned(), format!("{name} of {side}"))).collect(),
         machine: vec![("kernel".to_owned(), "Linux 6.18".to_owned())],
@@ -15,9 +23,7 @@ fn run(name: &str, sides: &[&str], all: impl IntoIterator<Item = Sample>) -> Run
         rounds: 2,
         remarks: Vec::new(),
     };
-    let mut samples = Samples::default();
-    all.into_iter().for_each(|sample| samples.add(sample));
-    Run { directory: name.into(), setting, samples }
+    Run { setting, samples }
 }
 
 fn samples() -> Vec<Sample> {
@@ -84,12 +90,13 @@ fn summary_takes_each_row_from_the_first_run_that_has_it() {
     let runs =
         [run("new", &["tuned", "Holdfast"], new), run("old", &["etcd", "Holdfast"], samples())];
     let parts = [
-        "| | Holdfast | tuned | ratio | run |",
-        "| puts, 3 members, 100 clients | 20 /s | 10 /s † | 2.00x | 1 |",
-        "| | Holdfast | etcd | ratio | run |",
-        "| server CPU per put, 3 members | 80.0 µs | 160 µs | 0.500x | 2 |",
+        "| | Holdfast | tuned | ratio | case |",
+        "| puts, 3 members, 100 clients | 20 /s | 10 /s † | 2.00x | `put-3-100` |",
+        "| | Holdfast | etcd | ratio | case |",
+        "| server CPU per put, 3 members | 80.0 µs | 160 µs | 0.500x | `put-3-100` |",
         "† Requests failed",
-        "### Run 2 - date: 2026-11-25 - etcd: old of etcd",
+        "### Builds - All cases: - date: 2026-11-25; rounds: up to 2 - machine: Linux 6.18",
+        "- `load-put`, `put-3-100`: - build: old - etcd: old of etcd",
     ];
     assert_has(&summary(&runs), &parts);
 }
@@ -108,4 +115,12 @@ fn summary_goes_between_the_marks_and_nothing_else_changes() {
     let expected = format!("# Title\n\n{BEGIN}\n\nnew\n\n{END}\nafter\n");
     assert_eq!(between_marks(&page, "new\n"), Some(expected));
     assert_eq!(between_marks("# Title\n", "new\n"), None);
+}
+
+#[test]
+fn manual_shows_the_current_results() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let results = Results::read(&root.join(RESULTS).join(CURRENT)).unwrap();
+    let page = std::fs::read_to_string(root.join(PAGE)).unwrap();
+    assert!(page.contains(&summary(&results.runs)), "run `cargo xtask bench --report`");
 }
