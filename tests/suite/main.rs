@@ -15,4 +15,5 @@ mod kubernetes;
 mod manual;
 mod page;
 mod process;
+mod using;
 mod watchers;
