@@ -52,6 +52,12 @@ macro_rules! probes {
                 self.counts[probe as usize]
             }
 
+            /// Returns the description of each situation, and how often it has occurred.
+            #[must_use]
+            pub fn hits(&self) -> Vec<(&'static str, u64)> {
+                Probe::ALL.iter().map(|probe| (probe.text(), self.count(*probe))).collect()
+            }
+
             /// Returns the situations that never occurred.
             pub fn missing(&self) -> impl Iterator<Item = Probe> {
                 Probe::ALL.iter().copied().filter(|probe| self.count(*probe) == 0)

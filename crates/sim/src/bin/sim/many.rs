@@ -6,16 +6,14 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
-use sim::options::{Fault, Options};
-use sim::probe::{Probe, Probes};
-use sim::run::{Record, run};
+use crate::counts::{Counts, Run};
+use crate::report;
+use crate::simulations::Simulation;
 
-use crate::report::{self, Sum};
-
-/// Number of fixed seeds in the smoke test.
-const SMOKE_KNOWN: u64 = 2000;
-/// Number of new seeds in the smoke test.
-const SMOKE_FRESH: u64 = 24;
+/// Number of seeds that the sample adds to the smoke test.
+const SAMPLED_SEEDS: u64 = 24;
+/// First seed of sample 0, far from the fixed seeds.
+const SAMPLED_FROM: u64 = 1_000_000_000;
 /// Maximum number of failures that are reported in detail.
 const TOLD_MAX: u64 = 3;
 /// Number of failures after which the run stops.
@@ -24,73 +22,45 @@ const VIOLATIONS_MAX: u64 = 20;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Which seeds to run, and for how long.
-pub(crate) struct Plan {
-    pub(crate) seeds: Vec<std::ops::Range<u64>>,
-    pub(crate) time_max: Option<Duration>,
-    pub(crate) threads: usize,
+struct Plan {
+    seeds: Vec<std::ops::Range<u64>>,
+    time_max: Option<Duration>,
+    threads: usize,
 }
 
-/// Counts of one run.
-pub(crate) struct Done {
-    pub(crate) is_violated: bool,
-    pub(crate) simulated: u64,
-    pub(crate) events: u64,
-}
-
-/// Counts of many runs.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Total {
-    pub(crate) seeds: u64,
-    pub(crate) simulated: u64,
-    pub(crate) events: u64,
-    pub(crate) violations: u64,
-}
-
-/// Runs fixed seeds and new ones.
-pub(crate) fn smoke() -> ExitCode {
-    let fresh = fresh_seed();
-    println!("smoke: seeds 0..{SMOKE_KNOWN}, and new ones from {fresh} on");
-    let seeds = vec![0..SMOKE_KNOWN, fresh..fresh + SMOKE_FRESH];
-    let (total, _) = cores(&Plan { seeds, time_max: None, threads: processors() });
-    println!(
-        "smoke: {} seeds, {:.1} simulated hours, {} violations",
-        total.seeds,
-        report::seconds(total.simulated) / 3600.0,
-        total.violations
-    );
-    if total.violations == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+/// Runs the fixed seeds and those of a sample. Returns whether all pass.
+pub(crate) fn smoke(simulation: &Simulation, sample: u32) -> bool {
+    let from = SAMPLED_FROM + u64::from(sample) * SAMPLED_SEEDS;
+    let mut seeds = vec![0..simulation.smoke_seeds, from..from + SAMPLED_SEEDS];
+    seeds.extend(simulation.rare_seeds.iter().map(|seed| *seed..seed + 1));
+    println!("{}: seeds {seeds:?}", simulation.name);
+    all(simulation, &Plan { seeds, time_max: None, threads: processors() }).violations == 0
 }
 
 /// Runs seeds for this number of minutes.
-pub(crate) fn long(minutes: u64, from: Option<u64>, threads: Option<u64>) -> ExitCode {
+pub(crate) fn long(
+    simulation: &Simulation,
+    minutes: u64,
+    from: Option<u64>,
+    threads: Option<u64>,
+) -> ExitCode {
     let from = from.unwrap_or_else(fresh_seed);
-    println!("running seeds from {from} on for {minutes} min");
+    println!("{}: seeds from {from} on, for {minutes} min", simulation.name);
     let threads = threads.and_then(|threads| usize::try_from(threads).ok());
-    let (total, sum) = cores(&Plan {
+    let plan = Plan {
         seeds: std::iter::once(from..u64::MAX).collect(),
         time_max: Some(Duration::from_secs(60 * minutes)),
         threads: threads.unwrap_or_else(processors),
-    });
-    let hits = Probe::ALL.iter().map(|probe| (sum.probes.count(*probe), probe.text()));
-    sum.print(Fault::ALL, hits);
-    println!(
-        "{} seeds from {from} on, {:.1} simulated hours, {} events, {} violations",
-        total.seeds,
-        report::seconds(total.simulated) / 3600.0,
-        total.events,
-        total.violations
-    );
-    let missing: Vec<&str> = sum.probes.missing().map(Probe::text).collect();
-    for text in &missing {
-        println!("never happened: {text}");
-    }
-    if total.violations == 0 && missing.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    };
+    let total = all(simulation, &plan);
+    let lacks_probe = simulation.needs_all_probes && total.missing().next().is_some();
+    report::exit_code(total.violations == 0 && !lacks_probe)
 }
 
-/// Runs seeds from `from` on until one fails. `run` returns the violation of a seed.
-pub(crate) fn hunt(from: u64, seeds_max: u64, run: impl Fn(u64) -> Option<String>) -> ExitCode {
+/// Runs seeds from `from` on until one fails.
+pub(crate) fn hunt((from, seeds_max): (u64, u64), run: fn(u64) -> Run) -> ExitCode {
     for seed in from..from + seeds_max {
-        if let Some(violation) = run(seed) {
+        if let Some(violation) = run(seed).violation {
             println!("found after {} seeds by {violation}", seed - from + 1);
             return ExitCode::FAILURE;
         }
@@ -99,65 +69,48 @@ pub(crate) fn hunt(from: u64, seeds_max: u64, run: impl Fn(u64) -> Option<String
     ExitCode::SUCCESS
 }
 
-/// Runs a seed with cores alone, and returns the violation.
-pub(crate) fn core(seed: u64) -> Option<String> {
-    run(&Options::draw(seed), Record::Counts).violation.map(|violation| violation.to_string())
-}
-
-/// Runs a plan with cores alone.
-fn cores(plan: &Plan) -> (Total, Sum<Fault, Probes>) {
-    let sum: Mutex<Sum<Fault, Probes>> = Mutex::default();
-    let total = all(plan, &|seed, tell| {
-        let options = Options::draw(seed);
-        let outcome = run(&options, Record::Counts);
-        {
-            let mut sum = sum.lock().expect("no worker panics with the lock");
-            sum.add(options.faults(), &outcome.struck);
-            sum.probes.add(&outcome.probes);
-        }
-        let is_violated = outcome.violation.is_some();
-        if is_violated && tell {
-            report::failure(&options, &outcome);
-        }
-        Done { is_violated, simulated: outcome.simulated, events: outcome.events }
-    });
-    (total, sum.into_inner().expect("no worker panics with the lock"))
-}
-
-/// Runs a plan on several threads. Each takes the next seed when it has finished one. The second
-/// argument of `run` is whether to report a failure.
-pub(crate) fn all(plan: &Plan, run: &(dyn Fn(u64, bool) -> Done + Sync)) -> Total {
+/// Runs a plan on several threads, and prints the counts. Each thread takes the next seed when it
+/// has finished one.
+fn all(simulation: &Simulation, plan: &Plan) -> Counts {
+    let (name, began) = (simulation.name, now());
     let next = AtomicU64::new(0);
-    let sum = Mutex::new(Total::default());
-    let began = now();
+    let sum = Mutex::new(Counts::default());
+    let lock = || sum.lock().expect("no worker panics with the lock");
+    let work = || {
+        while lock().violations < VIOLATIONS_MAX {
+            let is_over = plan.time_max.is_some_and(|max| began.elapsed() >= max);
+            let nth = next.fetch_add(1, Ordering::Relaxed);
+            let Some(seed) = nth_seed(&plan.seeds, nth).filter(|_| !is_over) else { break };
+            let Run { violation, counts } = (simulation.run)(seed);
+            lock().add(counts);
+            let Some(violation) = violation else { continue };
+            println!("\nseed {seed} fails at {}: {violation}", report::commit());
+            println!("    cargo xtask sim {name} --seed {seed}");
+            if let Some(shrink) = simulation.shrink.filter(|_| lock().violations <= TOLD_MAX) {
+                shrink(seed, violation.oracle);
+            }
+        }
+    };
     std::thread::scope(|scope| {
         for _ in 0..plan.threads {
-            scope.spawn(|| {
-                loop {
-                    let is_over = plan.time_max.is_some_and(|max| began.elapsed() >= max);
-                    let nth = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(seed) = nth_seed(&plan.seeds, nth).filter(|_| !is_over) else { break };
-                    let lock = || sum.lock().expect("no worker panics with the lock");
-                    let tell = lock().violations < TOLD_MAX;
-                    let done = run(seed, tell);
-                    let mut sum = lock();
-                    sum.seeds += 1;
-                    sum.simulated += done.simulated;
-                    sum.events += done.events;
-                    sum.violations += u64::from(done.is_violated);
-                    if sum.violations >= VIOLATIONS_MAX {
-                        break;
-                    }
-                }
-            });
+            scope.spawn(work);
         }
         scope.spawn(|| progress(plan, began, &sum, &next));
     });
-    sum.into_inner().expect("no worker panics with the lock")
+    let total = std::mem::take(&mut *lock());
+    total.print();
+    println!(
+        "{name}: {} seeds, {:.1} simulated hours, {} events, {} violations",
+        total.seeds,
+        report::seconds(total.simulated) / 3600.0,
+        total.events,
+        total.violations
+    );
+    total
 }
 
 /// Prints the progress until the run is over.
-fn progress(plan: &Plan, began: Instant, sum: &Mutex<Total>, next: &AtomicU64) {
+fn progress(plan: &Plan, began: Instant, sum: &Mutex<Counts>, next: &AtomicU64) {
     let mut printed = Duration::ZERO;
     loop {
         std::thread::sleep(Duration::from_millis(200));
@@ -217,7 +170,7 @@ fn nth_seed(seeds: &[std::ops::Range<u64>], nth: u64) -> Option<u64> {
     None
 }
 
-pub(crate) fn processors() -> usize {
+fn processors() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
@@ -231,7 +184,7 @@ fn now() -> Instant {
     clippy::disallowed_methods,
     reason = "the seed is printed, and determines everything else"
 )]
-pub(crate) fn fresh_seed() -> u64 {
+fn fresh_seed() -> u64 {
     let since_1970 = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     since_1970.as_secs() * 1_000_000 + u64::from(std::process::id() % 1000) * 1000
 }

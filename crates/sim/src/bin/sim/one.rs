@@ -2,52 +2,86 @@
 
 use std::process::ExitCode;
 
-use anyhow::{Context, Result, bail};
-use sim::options::{Fault, Options};
-use sim::run::{Record, run};
+use anyhow::{Context, Result};
+use sim::Violation;
+use sim::replica::{self, backups};
+use sim::run::{Outcome, Record};
 
+use crate::args::Args;
+use crate::counts::Run;
 use crate::report;
 
-/// Arguments for running a seed.
-pub(crate) struct Wish {
-    pub(crate) seed: u64,
-    /// Names of the faults to switch off, separated by commas.
-    pub(crate) without: Option<String>,
-    /// Duration of the first phase.
-    pub(crate) milliseconds: Option<u64>,
-    /// Path for the timeline page.
-    pub(crate) html: Option<String>,
-    /// Path for the trace.
-    pub(crate) trace: Option<String>,
-}
-
-/// Runs one seed.
-pub(crate) fn seed(wish: &Wish) -> Result<ExitCode> {
-    let mut options = Options::draw(wish.seed);
-    for word in wish.without.iter().flat_map(|words| words.split(',')) {
-        let Some(fault) = Fault::ALL.iter().find(|fault| fault.word() == word) else {
-            let known: Vec<&str> = Fault::ALL.iter().map(|fault| fault.word()).collect();
-            bail!("unknown fault `{word}`; the faults are {}", known.join(", "));
-        };
-        options.switch_off(*fault);
-    }
-    if let Some(milliseconds) = wish.milliseconds {
-        options.duration = milliseconds * 1000;
-    }
+/// Runs a seed with cores alone.
+pub(crate) fn cores(seed: u64, mut args: Args) -> Result<ExitCode> {
+    use sim::options::{Fault, Options};
+    let mut options = Options::draw(seed);
+    let (without, duration) = (without(&mut args, Fault::ALL, Fault::word)?, duration(&mut args)?);
+    without.iter().for_each(|fault| options.switch_off(*fault));
+    options.duration = duration.unwrap_or(options.duration);
     println!("{options:#?}");
-    let outcome = run(&options, Record::Trace);
-    let trace = outcome.trace.as_ref().context("the run has recorded a trace")?;
-    report::keep(trace, wish.html.as_deref(), wish.trace.as_deref())?;
-    report::length(outcome.events, outcome.simulated);
-    let Some(violation) = outcome.violation else {
-        println!("seed {}: no violation", wish.seed);
-        return Ok(ExitCode::SUCCESS);
-    };
-    println!("seed {}: {violation}", wish.seed);
-    if wish.without.is_none() && wish.milliseconds.is_none() {
+    let violation = traced(args, || sim::run::run(&options, Record::Trace))?;
+    let code = conclude(seed, violation.as_ref());
+    if let Some(violation) = violation.filter(|_| without.is_empty() && duration.is_none()) {
         report::smaller(&options, violation.oracle);
     }
-    Ok(ExitCode::FAILURE)
+    Ok(code)
+}
+
+/// Runs a seed with whole members.
+pub(crate) fn whole(seed: u64, mut args: Args) -> Result<ExitCode> {
+    use replica::options::{Fault, Options};
+    let mut options = Options::draw(seed);
+    for fault in without(&mut args, Fault::ALL, Fault::word)? {
+        options.switch_off(fault);
+    }
+    options.duration = duration(&mut args)?.unwrap_or(options.duration);
+    println!("{options:#?}");
+    Ok(conclude(seed, traced(args, || replica::run::run(&options, Record::Trace))?.as_ref()))
+}
+
+/// Runs a seed with backups.
+pub(crate) fn with_backups(seed: u64, args: Args) -> Result<ExitCode> {
+    let options = backups::Options::draw(seed);
+    println!("{options:?}");
+    Ok(conclude(seed, traced(args, || backups::run(&options))?.as_ref()))
+}
+
+/// Runs a seed of a simulation that has no options and no trace.
+pub(crate) fn counted(seed: u64, args: Args, run: fn(u64) -> Run) -> Result<ExitCode> {
+    args.finish()?;
+    let Run { violation, counts } = run(seed);
+    counts.print();
+    Ok(conclude(seed, violation.as_ref()))
+}
+
+/// Takes the faults of `--without`.
+fn without<F: Copy>(args: &mut Args, all: &[F], word_of: fn(F) -> &'static str) -> Result<Vec<F>> {
+    let known: Vec<&str> = all.iter().copied().map(word_of).collect();
+    let find = |word| {
+        let at = known.iter().position(|known| *known == word).map(|at| all[at]);
+        at.with_context(|| format!("unknown fault `{word}`; the faults are {}", known.join(", ")))
+    };
+    args.take_word("--without")?.iter().flat_map(|words| words.split(',')).map(find).collect()
+}
+
+/// Takes the duration of the first phase, in microseconds.
+fn duration(args: &mut Args) -> Result<Option<u64>> {
+    Ok(args.take_number("--milliseconds")?.map(|milliseconds| milliseconds * 1000))
+}
+
+/// Calls `run`, and writes its trace to the files that the arguments name.
+fn traced<F, P>(mut args: Args, run: impl FnOnce() -> Outcome<F, P>) -> Result<Option<Violation>> {
+    let (html, lines) = (args.take_word("--html")?, args.take_word("--trace")?);
+    args.finish()?;
+    let outcome = run();
+    report::keep(&outcome.trace.unwrap_or_default(), html.as_deref(), lines.as_deref())?;
+    report::length(outcome.events, outcome.simulated);
+    Ok(outcome.violation)
+}
+
+fn conclude(seed: u64, violation: Option<&Violation>) -> ExitCode {
+    println!("seed {seed}: {}", violation.map_or("no violation".to_owned(), ToString::to_string));
+    report::exit_code(violation.is_none())
 }
 
 /// Runs a script and writes its timeline.

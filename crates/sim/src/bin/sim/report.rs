@@ -1,56 +1,11 @@
 //! Prints the results of runs.
 
-use std::collections::BTreeMap;
-use std::fmt::Display;
-use std::process::Command;
+use std::process::{Command, ExitCode};
 
 use anyhow::{Context, Result};
 use sim::options::Options;
-use sim::run::Outcome;
 use sim::shrink::shrink;
 use sim::trace::Trace;
-
-/// Counts of faults and probes over many runs.
-#[derive(Debug)]
-pub(crate) struct Sum<F, P> {
-    pub(crate) probes: P,
-    struck: BTreeMap<F, u64>,
-    /// Number of runs in which each class of faults was on.
-    on: BTreeMap<F, u64>,
-}
-
-impl<F, P: Default> Default for Sum<F, P> {
-    fn default() -> Sum<F, P> {
-        Sum { probes: P::default(), struck: BTreeMap::new(), on: BTreeMap::new() }
-    }
-}
-
-impl<F: Copy + Ord + Display, P> Sum<F, P> {
-    /// Adds the faults of a run: which were on, and how often they struck.
-    pub(crate) fn add(&mut self, on: Vec<F>, struck: &BTreeMap<F, u64>) {
-        for (fault, count) in struck {
-            *self.struck.entry(*fault).or_default() += count;
-        }
-        for fault in on {
-            *self.on.entry(fault).or_default() += 1;
-        }
-    }
-
-    /// Prints how often each fault struck and each probe was hit.
-    pub(crate) fn print<'t>(&self, all: &[F], hits: impl Iterator<Item = (u64, &'t str)>) {
-        println!("\n{:>10} {:>12}  fault", "runs", "strikes");
-        for fault in all {
-            let (on, struck) = (self.on.get(fault), self.struck.get(fault));
-            let struck = struck.map_or("always".to_owned(), ToString::to_string);
-            println!("{:>10} {struck:>12}  {fault}", on.copied().unwrap_or(0));
-        }
-        println!("\n{:>10}  probe", "hits");
-        for (count, text) in hits {
-            println!("{count:>10}  {text}");
-        }
-        println!();
-    }
-}
 
 /// Writes the trace of a run as a timeline page, and as text.
 pub(crate) fn keep(trace: &Trace, html: Option<&str>, lines: Option<&str>) -> Result<()> {
@@ -67,6 +22,10 @@ pub(crate) fn keep(trace: &Trace, html: Option<&str>, lines: Option<&str>) -> Re
     Ok(())
 }
 
+pub(crate) fn exit_code(has_passed: bool) -> ExitCode {
+    if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
 /// Prints the length of a run.
 pub(crate) fn length(events: u64, simulated: u64) {
     println!("{events} events in {:.1} simulated seconds", seconds(simulated));
@@ -76,14 +35,6 @@ pub(crate) fn length(events: u64, simulated: u64) {
 #[expect(clippy::cast_precision_loss, reason = "the figure is only shown")]
 pub(crate) fn seconds(simulated: u64) -> f64 {
     simulated as f64 / 1e6
-}
-
-/// Prints how to run a failing seed again, and a smaller run that fails in the same way.
-pub(crate) fn failure(options: &Options, outcome: &Outcome) {
-    let Some(violation) = &outcome.violation else { return };
-    println!("\nseed {} fails at {}: {violation}", options.seed, commit());
-    println!("    cargo xtask sim --seed {} --html failure.html", options.seed);
-    smaller(options, violation.oracle);
 }
 
 /// Searches for a smaller run that fails in the same way, and prints its command.

@@ -1,0 +1,85 @@
+//! What runs of any simulation have in common: a verdict, and counts that can be added up.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
+use sim::Violation;
+use sim::run::Outcome;
+
+/// The result of one seed.
+#[derive(Default)]
+pub(crate) struct Run {
+    pub(crate) violation: Option<Violation>,
+    pub(crate) counts: Counts,
+}
+
+/// Counts of one run, or of many.
+#[derive(Default)]
+pub(crate) struct Counts {
+    pub(crate) seeds: u64,
+    /// Simulated time, in microseconds.
+    pub(crate) simulated: u64,
+    pub(crate) events: u64,
+    pub(crate) violations: u64,
+    /// Number of runs in which each fault was on.
+    on: BTreeMap<String, u64>,
+    struck: BTreeMap<String, u64>,
+    probes: BTreeMap<&'static str, u64>,
+}
+
+impl Run {
+    /// `on` are the faults that could strike.
+    pub(crate) fn new<F: Display, P>(
+        on: Vec<F>,
+        probes: Vec<(&'static str, u64)>,
+        outcome: Outcome<F, P>,
+    ) -> Run {
+        let Outcome { violation, struck, simulated, events, .. } = outcome;
+        let counts = Counts {
+            seeds: 1,
+            simulated,
+            events,
+            violations: violation.is_some().into(),
+            on: on.iter().map(|fault| (fault.to_string(), 1)).collect(),
+            struck: struck.iter().map(|(fault, count)| (fault.to_string(), *count)).collect(),
+            probes: probes.into_iter().collect(),
+        };
+        Run { violation, counts }
+    }
+}
+
+impl Counts {
+    pub(crate) fn add(&mut self, more: Counts) {
+        self.seeds += more.seeds;
+        self.simulated += more.simulated;
+        self.events += more.events;
+        self.violations += more.violations;
+        add_all(&mut self.on, more.on);
+        add_all(&mut self.struck, more.struck);
+        add_all(&mut self.probes, more.probes);
+    }
+
+    /// Returns the probes that were never hit.
+    pub(crate) fn missing(&self) -> impl Iterator<Item = &str> {
+        self.probes.iter().filter(|(_, hits)| **hits == 0).map(|(text, _)| *text)
+    }
+
+    /// Prints how often each fault struck and each probe was hit.
+    pub(crate) fn print(&self) {
+        println!("\n{:>10} {:>12}  fault", "runs", "strikes");
+        for (fault, runs) in &self.on {
+            let struck = self.struck.get(fault).map_or("always".to_owned(), ToString::to_string);
+            println!("{runs:>10} {struck:>12}  {fault}");
+        }
+        if !self.probes.is_empty() {
+            println!("\n{:>10}  probe", "hits");
+        }
+        self.probes.iter().for_each(|(text, hits)| println!("{hits:>10}  {text}"));
+        println!();
+        self.missing().for_each(|text| println!("never happened: {text}"));
+    }
+}
+
+fn add_all<K: Ord>(sum: &mut BTreeMap<K, u64>, more: BTreeMap<K, u64>) {
+    more.into_iter().for_each(|(key, count)| *sum.entry(key).or_default() += count);
+}
