@@ -43,10 +43,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that is not ready must not block the draining of its node.
@@ -65,10 +65,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: holdfast-operator/templates/rbac.yaml
@@ -80,10 +80,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 rules:
   # The operator never changes a specification.
   - apiGroups: [raft.holdfast.dev]
@@ -134,10 +134,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 rules:
   - apiGroups: [""]
     resources: [nodes, persistentvolumes]
@@ -156,10 +156,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -176,10 +176,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -198,10 +198,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -219,10 +219,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -242,10 +242,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -264,10 +264,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -286,10 +286,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 spec:
   replicas: 2
   selector:
@@ -301,10 +301,10 @@ spec:
       labels:
         app.kubernetes.io/name: holdfast-operator
         app.kubernetes.io/instance: "holdfast-operator"
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         app.kubernetes.io/part-of: holdfast
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: holdfast-operator-0.2.0
+        helm.sh/chart: holdfast-operator-0.3.0
       annotations:
         kubectl.kubernetes.io/default-container: operator
     spec:
@@ -321,7 +321,7 @@ spec:
       terminationGracePeriodSeconds: 10
       containers:
         - name: operator
-          image: localhost/holdfast-operator:0.2.0
+          image: localhost/holdfast-operator:0.3.0
           imagePullPolicy: Never
           args:
             - --lease-name=holdfast-operator
@@ -389,4 +389,4 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: holdfast-operator
                     app.kubernetes.io/instance: "holdfast-operator"
-# Sources: 6e5b4bc6
+# Sources: 28172abd

@@ -3,8 +3,8 @@ name: holdfast-operator
 description: Runs Holdfast, an etcd-compatible replicated key-value store, on Kubernetes.
 type: application
 # The version of the workspace. A test compares them.
-version: 0.2.0
-appVersion: 0.2.0
+version: 0.3.0
+appVersion: 0.3.0
 kubeVersion: ">=1.30.0-0"
 keywords:
   - etcd
@@ -39,9 +39,5 @@ annotations:
       spec:
         replicas: 3
   artifacthub.io/changes: |
-    - kind: added
-      description: The value registry, labels for all objects, NetworkPolicies, and certificates for each client
-    - kind: security
-      description: Without a registry, no image is pulled. Version 0.1.0 named one that Holdfast does not own
     - kind: changed
-      description: New clusters run version 0.2.0. Existing ones keep their spec.version, and no pod restarts
+      description: New clusters run version 0.3.0. Existing ones keep their spec.version, and no pod restarts

@@ -1685,7 +1685,7 @@ spec:
                       type: "string"
                   type: "object"
                 version:
-                  default: "0.2.0"
+                  default: "0.3.0"
                   description: "Version of Holdfast. It is also the tag of the image, unless `image.digest` is set."
                   maxLength: 32
                   type: "string"

@@ -226,7 +226,7 @@ pub fn stamp(time: Millis) -> String {
 
 /// Reads such a time.
 #[must_use]
-pub fn parse_stamp(text: &str) -> Option<Millis> {
+pub(crate) fn parse_stamp(text: &str) -> Option<Millis> {
     if !text.is_ascii() || text.len() != 20 || &text[8..9] != "T" {
         return None;
     }

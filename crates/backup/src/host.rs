@@ -10,7 +10,7 @@ use backup_core::clock::{Millis, Now, millis, since_1970};
 use backup_core::pins::Pin;
 use backup_core::store::{Cause, StoreError};
 use backup_core::writer::{Member, Request, Status};
-use member::{Feature, Handle};
+use member::{Capability, Handle};
 use parking_lot::Mutex;
 use raft::RoleKind;
 use replica::Capture;
@@ -106,7 +106,7 @@ impl Member for Host {
     }
 
     fn can_name(&self) -> bool {
-        self.handle.all_support(Feature::Histories)
+        self.handle.all_support(Capability::Histories)
     }
 
     async fn name_history(&self, before: Option<HistoryId>, after: HistoryId) {

@@ -16,7 +16,6 @@ mod credentials;
 mod host;
 mod http;
 pub mod lost;
-pub mod moment;
 pub mod reader;
 mod refusal;
 pub mod repository;

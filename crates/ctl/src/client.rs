@@ -9,13 +9,13 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
+use client::{Channel, Credentials};
 use etcd_api::Refusal;
 use etcd_api::health::HealthCheckRequest;
 use etcd_api::health::health_client::HealthClient;
 use http::{HeaderName, HeaderValue, Uri};
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
-use transport::channel::{Channel, Credentials};
 
 use crate::failure::{LeaderlessLogin, UnknownOutcome, note};
 use crate::flags::Calling;

@@ -27,6 +27,7 @@ mod client;
 mod commands;
 pub mod failure;
 mod flags;
+pub mod moment;
 mod output;
 mod password;
 mod quoting;
@@ -38,12 +39,12 @@ use std::io;
 
 use settings::Environment;
 
+pub use ::client::Channel;
 pub use client::{Client, Forwarded, Preset, block_on};
 pub use commands::{command, execute, is_ours};
 pub use flags::Calling;
 pub use output::{Format, Printer};
 pub use tls::Pem;
-pub use transport::channel::Channel;
 
 /// Runs a command line against the members of `preset`, and returns the exit code. `program` names
 /// the caller in the help and in errors.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use client::Channel;
 use etcd_api::Refusal;
 use etcd_api::etcdserverpb::kv_client::KvClient;
 use etcd_api::etcdserverpb::lease_client::LeaseClient;
@@ -10,7 +11,6 @@ use follow_core::{CallError, Error, Repeat, Rights};
 use member::refused;
 use replica::Published;
 use tonic::{Code, Response, Status};
-use transport::channel::Channel;
 
 use crate::Mirror;
 use crate::feed::failure;

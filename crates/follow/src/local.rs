@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use follow_core::{CallError, Condition, Space, State, Support, World};
-use member::{Feature, Handle, describe_shortage};
+use member::{Capability, Handle, describe_shortage};
 use mvcc::Spill;
 use raft::RoleKind;
 use replica::{Published, Unavailable};
@@ -47,7 +47,8 @@ impl World for Local {
     }
 
     fn support(&self) -> Support {
-        match [Feature::Users, Feature::Reports].map(|feature| self.handle.all_support(feature)) {
+        let needed = [Capability::Following, Capability::FollowingUsers];
+        match needed.map(|capability| self.handle.all_support(capability)) {
             [_, true] => Support::Users,
             [true, false] => Support::Following,
             [false, false] => Support::Nothing,

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use client::{Channel, Credentials, Endpoint};
 use etcd_api::etcdserverpb::alarm_request::AlarmAction;
 use etcd_api::etcdserverpb::auth_client::AuthClient;
 use etcd_api::etcdserverpb::kv_client::KvClient;
@@ -23,7 +24,6 @@ use settings::{FollowConfig, Url};
 use store::Listing;
 use tls::{CallerTls, Tool};
 use tonic::{Code, Status, Streaming};
-use transport::channel::{Channel, Credentials, Endpoint};
 
 use crate::feed::{Watch, failure};
 

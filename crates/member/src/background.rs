@@ -52,7 +52,7 @@ async fn report_shortages(handle: Handle) {
     let mut reported: Option<((Resource, bool), Instant)> = None;
     loop {
         clock.tick().await;
-        let status = handle.status();
+        let status = handle.shared.status.take_for_log();
         let Some(shortage) = &status.shortage else {
             if reported.take().is_some() {
                 info!("files can be written again");

@@ -4,7 +4,7 @@ mod compaction;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -16,19 +16,21 @@ use replica::{
 };
 use store::{Applied, Attached, Command, LeaseKeys, LeaseTable, MembershipContext};
 use tokio::sync::{oneshot, watch};
+use versions::Capability;
 
 use crate::absence::describe_rollback;
 use crate::address::Address;
 use crate::bulk::Bulk;
-use crate::clocks::Clocks;
+use crate::clocks::{Clocks, unix_millis};
 use crate::counters::RequestMetrics;
-use crate::features::{Feature, Features, await_support};
 use crate::inbox::Inbox;
 use crate::peer_faults::PeerFaults;
 use crate::reached::Reached;
 use crate::readers::Readers;
 use crate::record::Record;
 use crate::remembered::Remembered;
+use crate::status_cell::StatusCell;
+use crate::support::{PeerLevels, await_support};
 use crate::tick_clock;
 use crate::token_uses::TokenUses;
 use crate::weight::weight;
@@ -39,7 +41,7 @@ const LEASES_LISTED_AT_ONCE: usize = 5_000;
 /// A handle to the running member. Cheap to clone, and usable from every thread.
 #[derive(Clone, Debug)]
 pub struct Handle {
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
 }
 
 /// The member's IDs, and the settings that services need.
@@ -70,14 +72,14 @@ pub struct Shared {
     pub(crate) record: Arc<Mutex<Record>>,
     bulk: Bulk,
     readers: Readers,
-    pub(crate) features: Features,
+    pub(crate) peer_levels: PeerLevels,
     pub(crate) address: Address,
     pub(crate) clocks: Arc<Clocks>,
     pub(crate) token_uses: Arc<TokenUses>,
     request_metrics: RequestMetrics,
     published: ArcSwap<Published>,
     pub(crate) remembered: Remembered,
-    status: ArcSwap<Status>,
+    pub(crate) status: StatusCell,
     /// When this member last heard from a leader, if it has none now, in milliseconds since 1970.
     leader_lost_at: AtomicI64,
     /// Number of publications so far.
@@ -109,14 +111,14 @@ impl Shared {
             reached: Reached::default(),
             record: Arc::new(Mutex::new(Record::new(tick_clock::now()))),
             readers: Readers::default(),
-            features: Features::default(),
+            peer_levels: PeerLevels::default(),
             address,
             clocks: Arc::default(),
             token_uses: Arc::default(),
             request_metrics: RequestMetrics::default(),
             remembered: Remembered::default(),
             published: ArcSwap::new(replica.published()),
-            status: ArcSwap::from_pointee(replica.status()),
+            status: StatusCell::new(replica.status()),
             leader_lost_at: AtomicI64::new(0),
             changes: watch::Sender::new(0),
             closing: watch::Sender::new(false),
@@ -148,7 +150,7 @@ impl Shared {
 
     /// Publishes a newer status.
     pub(crate) fn publish_status(&self, status: Status) {
-        self.status.store(Arc::new(status));
+        self.status.store(status);
     }
 }
 
@@ -178,7 +180,7 @@ impl Handle {
     /// Returns the member's status, at most one tick old.
     #[must_use]
     pub fn status(&self) -> Arc<Status> {
-        self.shared.status.load_full()
+        self.shared.status.load()
     }
 
     /// Returns when this member last heard from a leader, in milliseconds since 1970. 0 if it has
@@ -226,20 +228,23 @@ impl Handle {
         &self.shared.readers
     }
 
-    /// Returns whether every member supports a feature.
+    /// Returns whether every member supports a capability.
     #[must_use]
-    pub fn all_support(&self, feature: Feature) -> bool {
-        self.shared.features.all_support(self.identity().member_id, &self.published(), feature)
+    pub fn all_support(&self, capability: Capability) -> bool {
+        self.shared
+            .peer_levels
+            .lowest(self.identity().member_id, &self.published())
+            .supports(capability)
     }
 
     /// Like [`Handle::all_support`], but waits a few seconds for peers to connect.
-    pub async fn await_support(&self, feature: Feature) -> bool {
-        await_support(|| self.all_support(feature)).await
+    pub async fn await_support(&self, capability: Capability) -> bool {
+        await_support(|| self.all_support(capability)).await
     }
 
     /// Returns the version that the cluster should have.
     pub(crate) fn cluster_version(&self) -> String {
-        self.shared.features.cluster_version(self.identity().member_id, &self.published())
+        self.shared.peer_levels.cluster_version(self.identity().member_id, &self.published())
     }
 
     /// Returns the clocks of all members.
@@ -485,11 +490,6 @@ impl Handle {
     ) -> Result<Reply, Unavailable> {
         self.shared.inbox.ask(bytes, event)?.answer().await
     }
-}
-
-pub(crate) fn unix_millis(time: SystemTime) -> i64 {
-    let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
 /// Panics: the driver must answer each request with a reply of its kind.

@@ -33,6 +33,7 @@
 //!   so followers need not wait for the election timeout: see the module `accept`.
 
 mod accept;
+mod announcement;
 mod bytes;
 mod dial;
 mod discover;
@@ -62,6 +63,7 @@ use settings::Url;
 use store::MemberAttributes;
 use tokio::sync::{Notify, oneshot, watch};
 use tracing::{error, warn};
+use versions::{Capability, Level};
 
 use crate::counters::Metrics;
 use crate::{Identity, PeerFaults, Shared};
@@ -196,7 +198,8 @@ impl Local {
     }
 
     /// Tells the replica that a connection with a peer has begun.
-    fn on_connection(&self, peer: u64, sends_reports: bool) {
+    fn on_connection(&self, peer: u64, level: Level) {
+        let sends_reports = level.supports(Capability::Reports);
         self.shared.inbox.push(Event::Connected { peer: MemberId(peer), sends_reports });
     }
 

@@ -112,7 +112,8 @@ fn put_bytes(out: &mut Vec<u8>, tag: u8, bytes: &[u8]) {
     }
 }
 
-pub(crate) fn put_varint(out: &mut Vec<u8>, mut number: u64) {
+/// Appends a number as a varint of protobuf.
+pub fn put_varint(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         out.push(number.to_le_bytes()[0] | 0x80);
         number >>= 7;
@@ -140,8 +141,8 @@ fn take_bytes<'a>(rest: &mut &'a [u8], tag: u8) -> Option<&'a [u8]> {
     (len != 0).then_some(bytes)
 }
 
-/// Reads a number. Returns `None` unless it is encoded in as few bytes as possible.
-pub(crate) fn take_varint(rest: &mut &[u8]) -> Option<u64> {
+/// Reads a varint. Returns `None` unless it is encoded in as few bytes as possible.
+pub fn take_varint(rest: &mut &[u8]) -> Option<u64> {
     let mut number = 0;
     for (at, byte) in rest.iter().take(10).enumerate() {
         let bits = u64::from(byte & 0x7f);

@@ -127,6 +127,7 @@ mod watch;
 
 pub use blob::{Blob, BlobReader};
 pub use changes::Changes;
+pub use encoding::{put_varint, take_varint};
 pub use hash::hash;
 pub use key_range::{KeyRange, prefix_end};
 pub use key_set::KeySet;

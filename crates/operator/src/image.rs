@@ -1,5 +1,6 @@
 //! The image of clusters that name no repository.
 
+use planner::Capability;
 use planner::crd::{ImageSpec, ImageStatus, PullPolicy, RaftCluster};
 use planner::observed::{ObservedPod, PodState};
 
@@ -30,7 +31,7 @@ fn is_default(cluster: &RaftCluster) -> bool {
     image.repository.as_ref().is_none_or(|repository| {
         repository == ImageStatus::UNPUBLISHED
             && image.digest.is_none()
-            && !cluster.spec.version.starts_with("0.1.")
+            && !Capability::DefaultImage.is_missing_in(&cluster.spec.version)
     })
 }
 

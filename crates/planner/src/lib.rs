@@ -86,3 +86,4 @@ pub use decide::on_demand::{BackupAnswer, BackupRequest, backup_request, backup_
 pub use ownership::{CLAIM_PATIENCE, Contest, ContestStep};
 pub use plan::{Pause, Plan, is_calm, plan};
 pub use status::unknown;
+pub use versions::{Capability, Version};

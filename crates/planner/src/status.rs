@@ -153,13 +153,13 @@ fn quorum_without_leader(before: Option<&QuorumStatus>) -> Option<QuorumStatus> 
 fn version_status(view: &View<'_>) -> VersionStatus {
     let before = &view.observed.cluster.status.versions;
     let target = Some(view.spec.version.clone());
-    let floor = decide::versions::floor(view).as_ref().map(decide::versions::text);
+    let floor = decide::versions::floor(view).as_ref().map(ToString::to_string);
     let running = decide::versions::running(view);
     let (Some(lowest), Some(highest)) = (running.first(), running.last()) else {
         return VersionStatus { target, floor, ..before.clone() };
     };
     let is_same = lowest == highest;
-    let lowest = Some(decide::versions::text(lowest));
+    let lowest = Some(lowest.to_string());
     let current = if is_same { lowest.clone() } else { before.current.clone() };
     VersionStatus { current: current.or_else(|| lowest.clone()), target, lowest, floor }
 }

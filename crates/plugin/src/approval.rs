@@ -4,6 +4,7 @@
 //! the version of the object that the function saw.
 
 use anyhow::{Result, bail, ensure};
+use planner::Capability;
 use planner::crd::{ConditionType, Reason};
 use serde_json::{Value, json};
 
@@ -121,9 +122,10 @@ pub(crate) fn request_revert(cluster: &Cluster, request: &RevertRequest) -> Resu
     cluster.ensure_awake()?;
     cluster.ensure_not_paused()?;
     ensure!(
-        !request.accept_loss || !cluster.is_before_0_2(),
-        "the members of version {} do not support --accept-loss: set spec.version to 0.2.0 first",
-        cluster.spec.version
+        !request.accept_loss || cluster.supports(Capability::AcceptLoss),
+        "the members of version {} do not support --accept-loss: set spec.version to {} first",
+        cluster.spec.version,
+        Capability::AcceptLoss.since()
     );
     if let Some(present) = &cluster.spec.revert {
         let command = cluster.command("revert");

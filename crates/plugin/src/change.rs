@@ -4,6 +4,7 @@
 
 use anyhow::{Context as _, Result, bail, ensure};
 use jiff::Timestamp;
+use planner::Capability;
 use serde_json::{Value, json};
 
 use crate::cluster::{Backup, Cluster, Condition};
@@ -168,11 +169,12 @@ fn chosen_backup<'a>(
 /// Fails if the copy's members would ignore a flag, and so restore another state.
 fn ensure_version_can(source: &Cluster, flags: &Restore, backups: Option<&[Backup]>) -> Result<()> {
     let given = [
-        (flags.backup.is_some(), "--backup"),
-        (flags.history.is_some(), "--history"),
-        (flags.accept_loss, "--accept-loss"),
+        (flags.backup.is_some(), "--backup", Capability::RestoreByName),
+        (flags.history.is_some(), "--history", Capability::Histories),
+        (flags.accept_loss, "--accept-loss", Capability::AcceptLoss),
     ];
-    let Some((_, flag)) = given.iter().find(|(is_set, _)| *is_set && source.is_before_0_2()) else {
+    let ignored = given.iter().find(|(is_set, _, needed)| *is_set && !source.supports(*needed));
+    let Some((_, flag, needed)) = ignored else {
         return Ok(());
     };
     let revision = chosen_backup(source, flags, backups).and_then(|it| it.status.revision.as_ref());
@@ -181,7 +183,7 @@ fn ensure_version_can(source: &Cluster, flags: &Restore, backups: Option<&[Backu
         "the members of version {} ignore {flag}, so nothing is created: {}first upgrade with {}",
         source.spec.version,
         other.unwrap_or_default(),
-        source.patch_command(&json!({"version": "0.2.0"}))
+        source.patch_command(&json!({"version": needed.since().to_string()}))
     )
 }
 
@@ -195,7 +197,12 @@ fn own_history<'a>(
     // A snapshot may be that of an earlier cluster with the same name.
     let stored = chosen_backup(source, flags, backups).and_then(|it| it.status.time);
     let is_own = flags.backup.is_none() || source.metadata.creation_timestamp <= stored;
-    source.status.backup.history.as_ref().filter(|_| is_own && !source.is_before_0_2())
+    source
+        .status
+        .backup
+        .history
+        .as_ref()
+        .filter(|_| is_own && source.supports(Capability::Histories))
 }
 
 /// Returns the path of a field in `wanted` that `stored` lacks. The API server silently drops

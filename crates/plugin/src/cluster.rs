@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
 use jiff::Timestamp;
+use planner::Capability;
 use planner::crd::{ConditionType, ObstacleReason, Reason};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -373,9 +374,9 @@ impl Cluster {
             .then(|| self.command("recover") + " --lost POD")
     }
 
-    /// Returns whether the members have a version before 0.2.0.
-    pub(crate) fn is_before_0_2(&self) -> bool {
-        self.spec.version.starts_with("0.1.")
+    /// Returns whether the members have a version with a capability.
+    pub(crate) fn supports(&self, capability: Capability) -> bool {
+        !capability.is_missing_in(&self.spec.version)
     }
 
     /// Fails if the operator would not act on a change.

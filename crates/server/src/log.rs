@@ -31,6 +31,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 const OUR_CRATES: &[&str] = &[
     "backup",
     "backup_core",
+    "client",
     "ctl",
     "disk",
     "etcd_api",
@@ -50,6 +51,7 @@ const OUR_CRATES: &[&str] = &[
     "tls",
     "transport",
     "ui",
+    "versions",
     "wal",
 ];
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use etcd_api::etcdserverpb::auth_server::Auth;
 use etcd_api::{Refusal, authpb, etcdserverpb as api, unknown};
-use member::{Feature, refused};
+use member::{Capability, refused};
 use prost::Message;
 use replica::Published;
 use store::{AlarmKind, AuthChange, Caller, Command, Permission, PermissionKind, ROOT, SecretKind};
@@ -57,7 +57,7 @@ impl AuthService {
     }
 
     async fn propose(&self, sender: &Sender, change: AuthChange) -> Result<Header, Status> {
-        if !self.admission.handle().await_support(Feature::Users).await {
+        if !self.admission.handle().await_support(Capability::Users).await {
             return Err(Status::failed_precondition(
                 "etcdserver: users and roles can be changed only while all members are connected \
                  and support them, as Holdfast 0.2.0 does",

@@ -15,7 +15,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use etcd_api::etcdserverpb::kv_server::Kv;
 use etcd_api::{Encoded, Undecoded, etcdserverpb as api};
-use member::{Feature, Reuse, refused};
+use member::{Capability, Reuse, refused};
 use prost::Message;
 use read::PageStream;
 use replica::Published;
@@ -206,7 +206,7 @@ impl KvService {
     ) -> Result<Reply, Status> {
         self.admission.check_size(request_len)?;
         if txn.depth() > TXN_DEPTH_FIRST_RELEASE
-            && !self.admission.handle().await_support(Feature::DeepTransactions).await
+            && !self.admission.handle().await_support(Capability::DeepTransactions).await
         {
             return Err(Status::invalid_argument(format!(
                 "etcdserver: the transaction is nested more than {TXN_DEPTH_FIRST_RELEASE} deep, \

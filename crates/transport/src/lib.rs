@@ -27,8 +27,7 @@
 //! - The calls of a connection run in its task, and begin in the turn that read them (`calls`).
 //!   The most frequent ones are answered without tonic (`unary`).
 //!
-//! The crate knows nothing about keys. It also has the client side of a connection to a member
-//! ([`channel`]), for commands and for following another cluster.
+//! The crate knows nothing about keys.
 //!
 //! # Contract
 //!
@@ -57,7 +56,6 @@
 pub mod addresses;
 mod arrival;
 mod calls;
-pub mod channel;
 mod connection;
 mod counters;
 pub mod descriptors;

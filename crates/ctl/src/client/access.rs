@@ -4,10 +4,10 @@ use std::cell::OnceCell;
 use std::net::SocketAddr;
 
 use anyhow::{Context, Result, bail, ensure};
+use client::{Channel, Credentials, Endpoint};
 use http::Uri;
 use settings::{CertificateFiles, Url};
 use tls::{CallerTls, Pem, Tool};
-use transport::channel::{Channel, Credentials, Endpoint};
 
 use crate::flags::Calling;
 use crate::password;

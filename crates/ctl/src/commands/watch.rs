@@ -7,6 +7,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, Parser};
+use client::Channel;
 use etcd_api::Refusal;
 use etcd_api::etcdserverpb::watch_client::WatchClient;
 use etcd_api::etcdserverpb::watch_request::RequestUnion;
@@ -21,7 +22,6 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
-use transport::channel::Channel;
 
 use crate::arguments::parse_line;
 use crate::client::retry::{Effect, is_about_token};

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use client::Channel;
 use etcd_api::authpb::{self, permission};
 use etcd_api::etcdserverpb::auth_client::AuthClient;
 use etcd_api::{Refusal, etcdserverpb as api};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use store::{Listing, Permission, PermissionKind, ROOT};
 use tonic::{Response, Status};
-use transport::channel::Channel;
 
 /// Number of calls in flight. Each is an entry in etcd's log, and they share its syncs.
 const CALLS_MAX: usize = 64;

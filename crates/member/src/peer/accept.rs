@@ -16,19 +16,16 @@ use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tracing::{debug, info, warn};
 use transport::pages::Pages;
 
-use super::frame::{
-    PeerFrame, SUPPORTS_HISTORIES, SUPPORTS_REPORTS, SUPPORTS_REPORTS_TOO, SUPPORTS_USERS,
-    put_answer, put_introduction, put_pong, put_timed_pong, read_frame,
-};
+use super::frame::{PeerFrame, put_answer, put_introduction, put_pong, put_timed_pong, read_frame};
 use super::hello::{self, Hello, ListedMember, MemberList, Purpose, Verdict};
 use super::net::{Frames, HELLO_TIMEOUT, HelloError, Silence, Stream, read_hello};
 use super::outbox::Outbox;
 use super::wire::put_frame;
-use super::{Dismissal, Local, questions, snapshot};
+use super::{Dismissal, Local, announcement, questions, snapshot};
+use crate::clocks::unix_millis;
 use crate::counters::PeerMetrics;
-use crate::handle::unix_millis;
 use crate::random::jitter;
-use crate::{Feature, Handle};
+use crate::{Capability, Handle};
 
 /// Average time that a leader has to reconnect after its connections broke, before it is considered
 /// dead. The actual time is random, so that not all members campaign at once.
@@ -288,9 +285,8 @@ async fn messages(local: &Arc<Local>, stream: Stream, hello: &Hello) -> anyhow::
     }
     local.connected(from);
     let metrics = local.metrics.network.peer(from);
-    let supports = if hello.is_duplex() { Feature::DeepTransactions } else { Feature::Base };
-    let mut caller =
-        Caller { local, from, outbox: &outbox, metrics, supports, has_told_support: false };
+    outbox.raise_level(announcement::read_hello(hello));
+    let mut caller = Caller { local, from, outbox: &outbox, metrics, has_announced: false };
     let outcome = tokio::select! {
         outcome = caller.listen(listening) => outcome,
         () = outbox.drain() => Ok(()),
@@ -310,9 +306,8 @@ struct Caller<'a> {
     from: u64,
     outbox: &'a Arc<Outbox>,
     metrics: Arc<PeerMetrics>,
-    /// The newest feature that the peer has said it supports.
-    supports: Feature,
-    has_told_support: bool,
+    /// Whether the peer's level is complete.
+    has_announced: bool,
 }
 
 impl Caller<'_> {
@@ -336,31 +331,22 @@ impl Caller<'_> {
         }
     }
 
-    /// Notes what the first pings say that the peer supports. Any other frame ends them.
-    fn note_support(&mut self, frame: &PeerFrame) {
-        if self.has_told_support {
-            return;
+    fn on_signal(&mut self, signal: announcement::Signal, answer: u64) {
+        self.outbox.raise_level(signal.level);
+        self.outbox.post_frame(|out| put_pong(out, answer));
+        self.outbox.flush();
+        if signal.is_last {
+            self.end_announcement();
         }
-        match frame {
-            PeerFrame::Ping(SUPPORTS_USERS) => return self.supports = Feature::Users,
-            PeerFrame::Ping(SUPPORTS_HISTORIES) => return self.supports = Feature::Histories,
-            PeerFrame::Ping(SUPPORTS_REPORTS) => {
-                self.supports = Feature::Reports;
-                self.outbox.allow_reports();
-            }
-            PeerFrame::Ping(_)
-            | PeerFrame::Message(_)
-            | PeerFrame::Pong(_)
-            | PeerFrame::Introduction { .. }
-            | PeerFrame::Verdict(_)
-            | PeerFrame::SnapshotWaits
-            | PeerFrame::TimedPong(..)
-            | PeerFrame::Tokens(_)
-            | PeerFrame::Answer(..) => {}
+    }
+
+    /// Passes the peer's level on, once for each connection.
+    fn end_announcement(&mut self) {
+        if !std::mem::replace(&mut self.has_announced, true) {
+            let level = self.outbox.level();
+            self.local.shared.peer_levels.set(self.from, level);
+            self.local.on_connection(self.from, level);
         }
-        self.has_told_support = true;
-        self.local.shared.features.set(self.from, self.supports);
-        self.local.on_connection(self.from, self.supports == Feature::Reports);
     }
 
     /// Answers a question. Another thread prepares the answer, because that may block.
@@ -382,10 +368,10 @@ impl Caller<'_> {
         if let Some(topic) = questions::topic(number) {
             return self.on_question(number, topic);
         }
-        self.outbox.post_frame(|out| match number {
-            SUPPORTS_REPORTS => put_pong(out, SUPPORTS_REPORTS_TOO),
-            _ if self.supports < Feature::Reports => put_pong(out, number),
-            _ => put_timed_pong(out, number, unix_millis(SystemTime::now())),
+        let is_timed = self.outbox.level().supports(Capability::ClockChecks);
+        self.outbox.post_frame(|out| match is_timed {
+            true => put_timed_pong(out, number, unix_millis(SystemTime::now())),
+            false => put_pong(out, number),
         });
         self.outbox.flush();
     }
@@ -397,7 +383,14 @@ impl Caller<'_> {
             self.metrics.received_bytes.add(body.len() as u64);
             let frame =
                 read_frame(body).inspect_err(|_| self.metrics.received_failures.increment())?;
-            self.note_support(&frame);
+            if let PeerFrame::Ping(number) = frame
+                && let Some((signal, answer)) = announcement::read_ping(number)
+            {
+                self.on_signal(signal, answer);
+                continue;
+            }
+            // Releases before 0.3.0 do not mark their last signal.
+            self.end_announcement();
             match frame {
                 PeerFrame::Ping(number) => self.on_ping(number),
                 PeerFrame::Tokens(tokens) => local.shared.token_uses.merge(&tokens),
@@ -409,7 +402,7 @@ impl Caller<'_> {
                     Verdict::Welcome => {
                         local.reverse.open(self.from, self.outbox.clone());
                         // The first report may have found no connection.
-                        local.on_connection(self.from, self.supports == Feature::Reports);
+                        local.on_connection(self.from, self.outbox.level());
                     }
                     Verdict::Removed => local.dismiss(from, Dismissal::Removed),
                     Verdict::NotYours => local.dismiss(from, Dismissal::DataLost),

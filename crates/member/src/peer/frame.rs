@@ -6,7 +6,7 @@
 //!                                    ◄───      welcome
 //!                                    ◄───      202 introduction: its incarnation 8
 //!   203 verdict on that              ───►
-//!   messages 1…8, 200 ping 8         ───►     the first pings tell what the caller supports
+//!   messages 1…8, 200 ping 8         ───►     the first pings: see the module `announcement`
 //!                                    ◄───      201 pong 8; 205 pong 8 and the time 8
 //!   206 tokens in use                ───►
 //!                                    ◄───      207 number 8 of a question, and its answer
@@ -17,7 +17,7 @@
 //! to the caller. A name that does not resolve or a firewall can prevent that for long. Before the
 //! caller accepts these messages, it checks the called member's incarnation. If the greeting does
 //! not offer "duplex", the called member only answers pings. Message 8 and the frames 205 and 206
-//! are sent only to peers that support reports.
+//! are sent only to peers whose level supports them.
 
 use std::time::Duration;
 
@@ -27,19 +27,6 @@ use replica::PeerMessage;
 use super::bytes::{Reader, WireError, put_bytes, put_i64, put_list, put_u8, put_u64};
 use super::hello::{self, Verdict};
 use super::wire::{message, put_frame};
-
-/// The number of a ping with which a caller says that it can execute commands about users, roles
-/// and following another cluster. Members without these features only answer it.
-pub(crate) const SUPPORTS_USERS: u64 = u64::from_le_bytes(*b"users\0\0\xff");
-
-/// The same for the command that gives the history an ID. Sent after [`SUPPORTS_USERS`].
-pub(crate) const SUPPORTS_HISTORIES: u64 = u64::from_le_bytes(*b"history\xff");
-
-/// The same for [`Feature::Reports`](crate::Feature::Reports). Sent last.
-pub(crate) const SUPPORTS_REPORTS: u64 = u64::from_le_bytes(*b"reports\xff");
-
-/// The number in the answer to that ping, if the called member supports reports too.
-pub(crate) const SUPPORTS_REPORTS_TOO: u64 = u64::from_le_bytes(*b"reports\xfe");
 
 /// A frame on a connection for messages.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -14,21 +14,19 @@ use tokio::io::AsyncRead;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tracing::{info, warn};
+use versions::Capability;
 
 use super::accept::{answer, check_message, check_peer, on_disconnected};
+use super::announcement::{self, Signal};
 use super::dial::Answer;
-use super::frame::{
-    PeerFrame, SUPPORTS_HISTORIES, SUPPORTS_REPORTS, SUPPORTS_REPORTS_TOO, SUPPORTS_USERS,
-    put_ping, put_tokens, put_verdict, read_frame,
-};
+use super::frame::{PeerFrame, put_ping, put_tokens, put_verdict, read_frame};
 use super::hello::{Purpose, Verdict};
 use super::net::{Frames, Silence, Stream};
 use super::outbox::{Outbox, Posted};
 use super::questions::{self, PeerAnswer, Questions, Unanswered};
 use super::{Dismissal, Local, snapshot};
-use crate::clocks::SKEW_MILLIS_MIN;
+use crate::clocks::{SKEW_MILLIS_MIN, unix_millis};
 use crate::counters::PeerMetrics;
-use crate::handle::unix_millis;
 use crate::random::jitter;
 
 /// Shortest and longest pause between two attempts to connect.
@@ -52,7 +50,6 @@ const TIMED_ROUND_TRIP_MAX: Duration = Duration::from_millis(500);
 struct Session {
     /// Whether messages of the peer are accepted on it.
     is_introduced: bool,
-    takes_reports: bool,
     /// How far the peer knows the tokens in use.
     tokens_told: Option<u64>,
     /// Whether the peer's clock differs from this member's.
@@ -145,9 +142,10 @@ impl Link {
         self.outbox.is_connected()
     }
 
-    /// Returns whether the peer has answered that it supports this release.
-    pub(crate) fn takes_reports(&self) -> bool {
-        self.outbox.takes_reports()
+    /// Returns whether the peer has announced a capability, on a connection of either side.
+    pub(crate) fn supports(&self, capability: Capability) -> bool {
+        self.outbox.level().supports(capability)
+            || self.local.shared.peer_levels.supports(self.id.0, capability)
     }
 
     async fn keep_connected(self: Arc<Link>) {
@@ -279,9 +277,7 @@ impl Link {
         self.metrics.connected.set(1);
         let (listening, speaking) = tokio::io::split(stream);
         self.outbox.connect(Box::new(speaking));
-        self.outbox.post_frame(|out| put_ping(out, SUPPORTS_USERS));
-        self.outbox.post_frame(|out| put_ping(out, SUPPORTS_HISTORIES));
-        self.outbox.post_frame(|out| put_ping(out, SUPPORTS_REPORTS));
+        self.outbox.post_frame(|out| announcement::PINGS.iter().for_each(|it| put_ping(out, *it)));
         self.outbox.flush();
         self.questions.open();
         let mut session = Session::default();
@@ -341,14 +337,10 @@ impl Link {
         for body in bodies {
             let len = body.len() as u64;
             match read_frame(body).inspect_err(|_| self.metrics.received_failures.increment())? {
-                PeerFrame::Pong(SUPPORTS_USERS | SUPPORTS_HISTORIES) => {}
-                PeerFrame::Pong(SUPPORTS_REPORTS) => local.on_connection(peer, false),
-                PeerFrame::Pong(SUPPORTS_REPORTS_TOO) => {
-                    session.takes_reports = true;
-                    self.outbox.allow_reports();
-                    self.tell_tokens(session);
-                    self.outbox.flush();
-                    local.on_connection(peer, true);
+                PeerFrame::Pong(number) | PeerFrame::TimedPong(number, _)
+                    if let Some(signal) = announcement::read_pong(number) =>
+                {
+                    self.on_signal(signal, session);
                 }
                 PeerFrame::Answer(number, body) => self.questions.on_answer(number, Some(body)),
                 PeerFrame::Pong(number) | PeerFrame::TimedPong(number, _)
@@ -392,8 +384,17 @@ impl Link {
         Ok(())
     }
 
+    fn on_signal(&self, signal: Signal, session: &mut Session) {
+        self.outbox.raise_level(signal.level);
+        if signal.is_last {
+            self.tell_tokens(session);
+            self.outbox.flush();
+            self.local.on_connection(self.id.0, self.outbox.level());
+        }
+    }
+
     fn tell_tokens(&self, session: &mut Session) {
-        if session.takes_reports {
+        if self.outbox.level().supports(Capability::SharedTokens) {
             let tokens = self.local.shared.token_uses.news(&mut session.tokens_told);
             if !tokens.is_empty() {
                 self.outbox.post_frame(|out| put_tokens(out, &tokens));

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use replica::PeerMessage;
 use tokio::io::AsyncWrite;
 use tokio::sync::Notify;
+use versions::{Capability, Level};
 
 use super::wire::put_message;
 
@@ -40,8 +41,8 @@ struct State {
     counted: usize,
     /// Whether a write to the connection has failed.
     broken: bool,
-    /// Whether the peer on this connection understands reports and requests for records.
-    takes_reports: bool,
+    /// What the peer has announced on this connection so far.
+    level: Level,
 }
 
 /// What happened to a message.
@@ -60,7 +61,7 @@ impl Outbox {
         if state.sink.is_none() || state.broken || state.waiting.len() > WAITING_BYTES_MAX {
             return Posted::Dropped;
         }
-        if !state.takes_reports
+        if !state.level.supports(Capability::Reports)
             && matches!(
                 message,
                 PeerMessage::Report(_) | PeerMessage::RecordsWanted(_) | PeerMessage::ShortOfSpace
@@ -72,14 +73,15 @@ impl Outbox {
         Posted::Waiting
     }
 
-    /// Returns whether [`Outbox::allow_reports`] was called for this connection.
-    pub(crate) fn takes_reports(&self) -> bool {
-        self.state.lock().takes_reports
+    /// Returns what the peer has announced on this connection so far.
+    pub(crate) fn level(&self) -> Level {
+        self.state.lock().level
     }
 
-    /// Records that the peer on this connection understands reports and requests for records.
-    pub(crate) fn allow_reports(&self) {
-        self.state.lock().takes_reports = true;
+    /// Records that the peer on this connection has at least this level.
+    pub(crate) fn raise_level(&self, level: Level) {
+        let mut state = self.state.lock();
+        state.level = state.level.max(level);
     }
 
     /// Adds bytes that are already framed.

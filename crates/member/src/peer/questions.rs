@@ -135,16 +135,15 @@ impl Questions {
 
 #[cfg(test)]
 mod tests {
-    use super::super::frame::{
-        PeerFrame, SUPPORTS_HISTORIES, SUPPORTS_REPORTS, SUPPORTS_USERS, read_frame,
-    };
+    use super::super::announcement::PINGS;
+    use super::super::frame::{PeerFrame, read_frame};
     use super::super::net::Frames;
     use super::*;
 
     #[test]
     fn other_pings_are_no_questions() {
         let century = 100 * 366 * 24 * 3_600 * 1_000_000;
-        for number in [0, century, SUPPORTS_USERS, SUPPORTS_HISTORIES, SUPPORTS_REPORTS] {
+        for number in [0, century].into_iter().chain(PINGS) {
             assert_eq!(topic(number), None, "{number:x}");
         }
     }

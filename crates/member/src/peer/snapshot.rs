@@ -23,7 +23,7 @@ use super::net::{Frames, Stream, read_hello};
 use super::stock::{put_stock, stock};
 use super::wire::{message, put_frame, put_message};
 use super::{Link, Local};
-use crate::{Feature, priority};
+use crate::{Capability, priority};
 
 /// Time without progress after which a transfer is aborted.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -95,8 +95,7 @@ pub(crate) fn send(local: &Arc<Local>, link: &Arc<Link>, announced: Message) {
 
 async fn send_whole(local: &Local, link: &Link, announced: Message) -> Result<u64> {
     let (to, reader) = (announced.to, local.snapshot_store.read(&announced)?);
-    let asks = reader.has_segments()
-        && (link.takes_reports() || local.shared.features.supports(to.0, Feature::Reports));
+    let asks = reader.has_segments() && link.supports(Capability::Segments);
     let (stock, frames) = encode(reader);
     let mut stream = open(local, link, to).await?;
     let mut first = Vec::new();

@@ -181,11 +181,11 @@ async fn member_of_the_first_release_is_called_as_before() {
     caller.reaches(1).await;
     assert!(caller.peers.send(vec![message(2, 1)]).is_empty(), "nothing is refused");
     let mut kinds = Vec::new();
-    while kinds.len() < 5 {
+    while kinds.len() < 6 {
         kinds.push(net::read_hello(&mut stream).await.unwrap()[0]);
     }
     kinds.sort();
-    assert_eq!(kinds, [1, 200, 200, 200, 200], "a Raft message and four pings, which it answers");
+    assert_eq!(kinds, [1, 200, 200, 200, 200, 200], "a Raft message and pings, which it answers");
 }
 
 #[tokio::test]
@@ -221,10 +221,21 @@ async fn member_without_data_learns_the_cluster_from_a_caller() {
 async fn request_waits_until_a_peer_has_said_what_it_supports() {
     let shared = member(1, [NOWHERE, NOWHERE], &Host::default()).local.shared.clone();
     let handle = crate::Handle::new(shared.clone());
-    assert!(!handle.await_support(crate::Feature::Users).await);
+    assert!(!handle.await_support(Capability::Users).await);
     tokio::spawn(async move {
         tokio::time::sleep(Duration::from_secs(2)).await;
-        shared.features.set(2, crate::Feature::Reports);
+        shared.peer_levels.set(2, Level::CURRENT);
     });
-    assert!(handle.await_support(crate::Feature::Users).await);
+    assert!(handle.await_support(Capability::Users).await);
+}
+
+#[tokio::test]
+async fn cluster_version_has_the_lowest_level_of_all_members() {
+    let shared = member(1, [NOWHERE, NOWHERE], &Host::default()).local.shared.clone();
+    let handle = crate::Handle::new(shared.clone());
+    let current = format!("3.7.0+{}", Level::CURRENT.0);
+    for (level, version) in [(u8::MAX, &*current), (4, "3.7.0+4"), (2, "3.7.0")] {
+        shared.peer_levels.set(2, Level(level));
+        assert_eq!(handle.cluster_version(), version);
+    }
 }

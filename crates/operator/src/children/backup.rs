@@ -3,6 +3,7 @@
 //! Keys and certificates are files, which members read again when they change, so no pod restarts.
 //! They are optional, so that a missing one stops the backups and not the members.
 
+use planner::Capability;
 use planner::crd::{BackupAuth, BackupSpec, BucketLookup, RaftCluster, ServerSideEncryption};
 use serde_json::{Value, json};
 
@@ -57,7 +58,7 @@ pub(super) fn selection(cluster: &RaftCluster) -> Option<String> {
     let status = cluster.status.as_ref()?;
     let cluster_id = status.cluster_id.as_ref()?;
     let history = status.backup.as_ref().and_then(|backup| backup.history.as_ref());
-    Some(match history.filter(|_| !cluster.spec.version.starts_with("0.1.")) {
+    Some(match history.filter(|_| !Capability::Histories.is_missing_in(&cluster.spec.version)) {
         Some(history) => format!("--history={history}"),
         None => format!("--cluster-id={cluster_id}"),
     })

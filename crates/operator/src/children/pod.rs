@@ -14,6 +14,7 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::ResourceRequirements;
+use planner::Capability;
 use planner::crd::{
     AntiAffinity, CompactionMode, PullPolicy, RaftCluster, RaftClusterSpec, RaftClusterStatus,
     ServerSpec, StorageFormat,
@@ -293,7 +294,9 @@ fn arguments(cluster: &RaftCluster, site: &Site, token: &str) -> Vec<String> {
 fn storage_format(cluster: &RaftCluster) -> Option<&'static str> {
     match cluster.spec.storage.format? {
         StorageFormat::Segments => Some("segments"),
-        StorageFormat::Snapshots if cluster.spec.version.starts_with("0.1.") => None,
+        StorageFormat::Snapshots if Capability::Segments.is_missing_in(&cluster.spec.version) => {
+            None
+        }
         StorageFormat::Snapshots => Some("snapshots"),
     }
 }

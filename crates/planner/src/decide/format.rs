@@ -6,6 +6,7 @@
 //! counts as one with snapshots.
 
 use super::{autogrow, versions};
+use crate::Capability::Segments;
 use crate::crd::{Reason, StorageFormat, in_bytes, quantity_of};
 use crate::observed::{Identity, View};
 
@@ -18,7 +19,7 @@ pub(crate) fn has_segments(view: &View<'_>) -> bool {
     if status.storage_format == Some(StorageFormat::Segments) {
         return true;
     }
-    if view.identity == Identity::NotFormed || versions::is_before_0_2(&view.spec.version) {
+    if view.identity == Identity::NotFormed || Segments.is_missing_in(&view.spec.version) {
         return false;
     }
     match view.spec.storage.format {
@@ -31,7 +32,7 @@ pub(crate) fn has_segments(view: &View<'_>) -> bool {
                 return false;
             };
             match versions::running(view).first() {
-                Some(running) => versions::V0_2 <= *running,
+                Some(running) => running.supports(Segments),
                 None => Some(&*pod.revision) == view.revision(),
             }
         }
@@ -44,8 +45,8 @@ fn quota_bytes(view: &View<'_>) -> u64 {
 
 /// Returns why the pods must not get the requested format or memory.
 pub(super) fn objection(view: &View<'_>) -> Option<(Reason, String)> {
-    let is_old = versions::is_before_0_2(&view.spec.version)
-        || versions::running(view).first().is_some_and(|lowest| *lowest < versions::V0_2);
+    let is_old = Segments.is_missing_in(&view.spec.version)
+        || versions::running(view).first().is_some_and(|lowest| !lowest.supports(Segments));
     let (reason, text) = match view.spec.storage.format {
         Some(StorageFormat::Segments) if is_old => (
             Reason::UnsupportedVersion,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::{format, restore, versions};
 use crate::crd::{BucketLookup, Reason};
 use crate::observed::{ClusterId, Identity, Ordinal, RootUser, View};
+use crate::{Capability, Version};
 
 /// Why the operator does not follow the specification.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,7 +48,7 @@ pub(super) fn refusal(view: &View<'_>) -> Option<Refusal> {
             "replicas is {replicas}: set it to 1, 3, 5, 7 or 9, or to 0 to hibernate"
         )));
     }
-    let Some(wanted) = versions::parse(&view.spec.version) else {
+    let Some(wanted) = Version::parse(&view.spec.version) else {
         return Some(Refusal::Contradiction(format!(
             "version is {:?}: use three numbers, like 0.4.0",
             view.spec.version
@@ -58,15 +59,13 @@ pub(super) fn refusal(view: &View<'_>) -> Option<Refusal> {
     }
     let running = versions::running(view);
     if let Some(lowest) = running.first()
-        && (wanted[0] != lowest[0] || lowest[1] + 1 < wanted[1])
+        && (wanted.major != lowest.major || lowest.minor + 1 < wanted.minor)
     {
         return Some(Refusal::Version(
             Reason::UnsupportedVersion,
             format!(
-                "version {} cannot follow the running version {}: upgrade by one minor version at \
-                 a time, and wait for each upgrade to finish",
-                versions::text(&wanted),
-                versions::text(lowest)
+                "version {wanted} cannot follow the running version {lowest}: upgrade by one minor \
+                 version at a time, and wait for each upgrade to finish"
             ),
         ));
     }
@@ -78,7 +77,6 @@ pub(super) fn refusal(view: &View<'_>) -> Option<Refusal> {
     }
     let floor = versions::floor(view)?;
     (wanted < floor).then(|| {
-        let (wanted, floor) = (versions::text(&wanted), versions::text(&floor));
         let text = format!(
             "version {wanted} cannot read the data, and {floor} is the oldest version that can: go \
              back no further than that, or restore a snapshot into a new cluster"
@@ -94,26 +92,30 @@ pub(super) fn refusal(view: &View<'_>) -> Option<Refusal> {
 /// its answer about users.
 pub(crate) fn beyond_version(view: &View<'_>) -> Option<String> {
     let spec = view.spec;
-    if !versions::is_before_0_2(&spec.version) {
-        return None;
-    }
     let is_first_build =
         view.observed.auth.report.is_some_and(|report| report.root == RootUser::Unsupported);
     let backup = spec.backup.as_ref();
     let lookup = backup.and_then(|backup| backup.bucket_lookup);
+    let has_sse = backup.is_some_and(|it| it.sse.is_some() || it.sse_kms_key_id.is_some());
+    let has_lookup = lookup.is_some_and(|lookup| lookup != BucketLookup::Auto);
+    let omits_checksums = backup.is_some_and(|backup| backup.checksums == Some(false));
+    let accepts_loss = spec.revert.as_ref().is_some_and(|revert| revert.accept_loss);
     let fields = [
-        (spec.ui, "ui"),
-        (backup.is_some() && is_first_build, "backup"),
-        (lookup.is_some_and(|lookup| lookup != BucketLookup::Auto), "backup.bucketLookup"),
-        (backup.is_some_and(|it| it.sse.is_some() || it.sse_kms_key_id.is_some()), "backup.sse"),
-        (backup.is_some_and(|backup| backup.checksums == Some(false)), "backup.checksums"),
-        (spec.revert.as_ref().is_some_and(|revert| revert.accept_loss), "revert.acceptLoss"),
+        (spec.ui, "ui", Capability::LivePage),
+        // The first version of which every build has backups.
+        (backup.is_some() && is_first_build, "backup", Capability::Histories),
+        (has_lookup, "backup.bucketLookup", Capability::S3Options),
+        (has_sse, "backup.sse", Capability::S3Options),
+        (omits_checksums, "backup.checksums", Capability::S3Options),
+        (accepts_loss, "revert.acceptLoss", Capability::AcceptLoss),
     ];
-    let (_, field) = fields.into_iter().find(|(is_set, _)| *is_set)?;
+    let (_, field, needed) =
+        fields.into_iter().find(|(is_set, _, it)| *is_set && it.is_missing_in(&spec.version))?;
     Some(format!(
-        "the members of version {} do not support spec.{field}: set spec.version to 0.2.0, or \
-         remove the field",
-        spec.version
+        "the members of version {} do not support spec.{field}: set spec.version to {}, or remove \
+         the field",
+        spec.version,
+        needed.since()
     ))
 }
 

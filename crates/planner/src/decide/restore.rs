@@ -1,6 +1,6 @@
 //! Decides what a new cluster begins with.
 
-use super::versions;
+use crate::Capability;
 use crate::observed::{Identity, View};
 use crate::step::{Content, Next, Step};
 
@@ -16,32 +16,35 @@ pub(super) fn content(view: &View<'_>) -> Content {
     if names_other || names_state { Content::Backup } else { Content::BackupOrEmpty }
 }
 
-/// Returns a field of `spec.restore` that members before 0.2.0 ignore. They would restore another
+/// Returns the given fields of `spec.restore` that older members ignore. They would restore another
 /// state.
-fn new_field(view: &View<'_>) -> Option<&'static str> {
-    let restore = view.spec.restore.as_ref().filter(|_| view.identity == Identity::NotFormed)?;
-    let fields = [
-        (restore.backup.is_some(), "backup"),
-        (restore.history.is_some(), "history"),
-        (restore.accept_loss, "acceptLoss"),
-    ];
-    fields.into_iter().find_map(|(is_set, field)| is_set.then_some(field))
+fn new_fields(view: &View<'_>) -> impl Iterator<Item = (&'static str, Capability)> {
+    let restore = view.spec.restore.as_ref().filter(|_| view.identity == Identity::NotFormed);
+    let fields = restore.into_iter().flat_map(|restore| {
+        [
+            (restore.backup.is_some(), "backup", Capability::RestoreByName),
+            (restore.history.is_some(), "history", Capability::Histories),
+            (restore.accept_loss, "acceptLoss", Capability::AcceptLoss),
+        ]
+    });
+    fields.filter_map(|(is_set, field, needed)| is_set.then_some((field, needed)))
 }
 
 /// Describes a field of `spec.restore` that the requested version would ignore.
 pub(super) fn beyond_version(view: &View<'_>) -> Option<String> {
-    let field = new_field(view).filter(|_| versions::is_before_0_2(&view.spec.version))?;
+    let version = &view.spec.version;
+    let (field, needed) = new_fields(view).find(|(_, needed)| needed.is_missing_in(version))?;
     Some(format!(
-        "the members of version {} ignore spec.restore.{field}, so nothing is restored: set \
-         spec.version to 0.2.0",
-        view.spec.version
+        "the members of version {version} ignore spec.restore.{field}, so nothing is restored: set \
+         spec.version to {}",
+        needed.since()
     ))
 }
 
 /// Returns what must happen before a member may be told to restore: all pods must run a version
 /// that understands `spec.restore`. They have no data yet.
 pub(super) fn preparation(view: &View<'_>) -> Option<Next> {
-    new_field(view)?;
+    new_fields(view).next()?;
     if let Some(text) = beyond_version(view) {
         return Some(Next::WaitFor(text));
     }

@@ -7,43 +7,24 @@
 
 use std::collections::BTreeSet;
 
+use versions::{Capability, Version};
+
 use super::format;
 use crate::observed::{ObservedPod, PodState, View};
-
-/// Major, minor and patch version.
-pub(crate) type Version = [u32; 3];
-
-pub(super) fn parse(text: &str) -> Option<Version> {
-    let mut numbers = text.split('.').map(|number| number.parse::<u32>().ok());
-    let version = [numbers.next()??, numbers.next()??, numbers.next()??];
-    let is_sane = version.iter().all(|number| *number < 1_000_000);
-    (numbers.next().is_none() && is_sane).then_some(version)
-}
-
-pub(crate) fn text([major, minor, patch]: &Version) -> String {
-    format!("{major}.{minor}.{patch}")
-}
-
-/// The version that brought histories of backups, and segments.
-pub(super) const V0_2: Version = [0, 2, 0];
-
-pub(super) fn is_before_0_2(version: &str) -> bool {
-    parse(version).is_some_and(|version| version < V0_2)
-}
 
 /// Returns the versions of the members that answer.
 pub(crate) fn running(view: &View<'_>) -> BTreeSet<Version> {
     let members = view.leader_report().into_iter().flat_map(|report| report.members.values());
-    members.filter_map(|member| parse(member.health.version()?)).collect()
+    members.filter_map(|member| Version::parse(member.health.version()?)).collect()
 }
 
 /// Returns the oldest version that can read the data.
 pub(crate) fn floor(view: &View<'_>) -> Option<Version> {
-    let known = view.observed.cluster.status.versions.floor.as_deref().and_then(parse);
-    let started = parse(&view.spec.version).filter(|_| has_started(view));
+    let known = view.observed.cluster.status.versions.floor.as_deref().and_then(Version::parse);
+    let started = Version::parse(&view.spec.version).filter(|_| has_started(view));
     let highest = running(view).last().copied().max(started);
-    let oldest = highest.map(|[major, minor, _]| [major, minor.saturating_sub(1), 0]);
-    let oldest = oldest.max(format::has_segments(view).then_some(V0_2));
+    let oldest = highest.map(|it| Version { minor: it.minor.saturating_sub(1), patch: 0, ..it });
+    let oldest = oldest.max(format::has_segments(view).then_some(Capability::Segments.since()));
     known.max(oldest)
 }
 

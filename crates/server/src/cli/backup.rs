@@ -13,7 +13,6 @@ use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail, ensure};
-use backup::moment::Typed;
 use backup::reader::{Audience, ReadError, Reader, Reading};
 use backup::scratch::TemporaryFiles;
 use backup_core::choice::{ChoiceError, Selector, choose};
@@ -23,6 +22,7 @@ use clap::{Args, Subcommand};
 use ctl::Printer;
 use ctl::arguments::number;
 use ctl::failure::note;
+use ctl::moment::{Timestamp, Typed};
 use mvcc::{Revision, Spill};
 use settings::RepositoryConfig;
 use store::{History, HistoryId};
@@ -76,7 +76,7 @@ struct HistoryFlags {
 #[derive(Args)]
 #[command(next_help_heading = "Moment")]
 struct MomentFlags {
-    /// Moment to restore, as 2026-12-18T03:00:00Z, `2026-12-18 03:00 +01:00` or `10m ago`.
+    /// Moment to restore, as 2026-12-18T03:00:00Z, a local time like 03:00, or `10m ago`.
     #[arg(long)]
     time: Option<String>,
     /// Revision to restore instead.
@@ -140,15 +140,21 @@ impl Moment {
         Ok(match (time.as_str(), flags.revision.unwrap_or(0), name.as_str()) {
             ("", 0, "") => Moment::Latest,
             ("", revision, "") => Moment::Revision(Revision(revision)),
-            (time, 0, "") => {
-                Moment::Time(Typed::parse(time).with_context(|| format!("--time `{time}`"))?)
-            }
+            (time, 0, "") => Moment::Time(
+                Typed::parse_strictly(time).with_context(|| format!("--time `{time}`"))?,
+            ),
             ("", 0, _) => Moment::Kept(name),
             (_, _, _) => {
                 bail!("--time, --revision and --snapshot each name a moment: give one of them")
             }
         })
     }
+}
+
+/// Returns the time of `--time` in milliseconds since 1970, if the present one is `now`.
+fn millis_of(typed: Typed, now: u64) -> Result<u64> {
+    let time = typed.at(Timestamp::from_millisecond(now.try_into()?)?).context("--time")?;
+    time.as_millisecond().try_into().context("--time is before 1970")
 }
 
 fn selector(flags: &HistoryFlags) -> Result<Selector> {
@@ -184,7 +190,7 @@ async fn restored(
     let reader = open(&source.repository.config()?, selector).await?;
     let wanted = match moment {
         Moment::Latest => Wanted::Latest,
-        Moment::Time(typed) => Wanted::Time(typed.at(reader.now)),
+        Moment::Time(typed) => Wanted::Time(millis_of(typed, reader.now)?),
         Moment::Revision(revision) => Wanted::Revision(revision),
         Moment::Kept(name) => reader.kept(selector, &name).await?,
     };

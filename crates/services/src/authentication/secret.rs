@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use etcd_api::Refusal;
-use member::{Feature, Handle};
+use member::{Capability, Handle};
 use raft::RoleKind;
 use replica::Published;
 use ring::rand::{SecureRandom, SystemRandom};
@@ -26,7 +26,8 @@ const FOLLOWER_INTERVALS: u32 = 10;
 pub(crate) fn with_new_secret(handle: &Handle, kind: SecretKind) -> Result<AuthChange, Refusal> {
     let mut random = [0; SECRET_BYTES];
     SystemRandom::new().fill(&mut random).map_err(|_| Refusal::Stopped)?;
-    let kind = if handle.all_support(Feature::Reports) { kind } else { SecretKind::Exposed };
+    let kind =
+        if handle.all_support(Capability::PrivateTokenSecret) { kind } else { SecretKind::Exposed };
     Ok(AuthChange::Enable { secret: Bytes::from(kind.mark(random)) })
 }
 
@@ -36,7 +37,8 @@ pub async fn replace_exposed_secret(handle: Handle) {
     let mut waited = 0;
     loop {
         sleep(INTERVAL).await;
-        let is_exposed = has_exposed(&handle.published()) && handle.all_support(Feature::Reports);
+        let is_exposed =
+            has_exposed(&handle.published()) && handle.all_support(Capability::PrivateTokenSecret);
         waited = if is_exposed { waited + 1 } else { 0 };
         let patience =
             if handle.published().role == RoleKind::Leader { 1 } else { FOLLOWER_INTERVALS };

@@ -1,5 +1,7 @@
 //! The few protobuf messages in etcd's database.
 
+use mvcc::{put_varint, take_varint};
+
 /// A field of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Field<'a> {
@@ -29,14 +31,6 @@ pub(super) fn put_message(out: &mut Vec<u8>, field: u8, message: &[u8]) {
     out.extend_from_slice(message);
 }
 
-fn put_varint(out: &mut Vec<u8>, mut number: u64) {
-    while 0x80 <= number {
-        out.push(number.to_le_bytes()[0] | 0x80);
-        number >>= 7;
-    }
-    out.push(number.to_le_bytes()[0]);
-}
-
 /// Reads all fields of a message. Returns `None` if it is invalid.
 pub(super) fn fields(mut rest: &[u8]) -> Option<Vec<Field<'_>>> {
     let mut fields = Vec::new();
@@ -55,17 +49,4 @@ pub(super) fn fields(mut rest: &[u8]) -> Option<Vec<Field<'_>>> {
         });
     }
     Some(fields)
-}
-
-fn take_varint(rest: &mut &[u8]) -> Option<u64> {
-    let mut number = 0;
-    for shift in (0..u64::BITS).step_by(7) {
-        let (byte, behind) = rest.split_first()?;
-        *rest = behind;
-        number |= u64::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Some(number);
-        }
-    }
-    None
 }

@@ -8,10 +8,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that is not ready must not block the draining of its node.
@@ -30,10 +30,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: holdfast-operator/templates/rbac.yaml
@@ -45,10 +45,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 rules:
   # The operator never changes a specification.
   - apiGroups: [raft.holdfast.dev]
@@ -99,10 +99,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 rules:
   - apiGroups: [""]
     resources: [nodes, persistentvolumes]
@@ -121,10 +121,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -141,10 +141,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -163,10 +163,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -184,10 +184,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -207,10 +207,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -229,10 +229,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -251,10 +251,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 spec:
   replicas: 2
   selector:
@@ -266,10 +266,10 @@ spec:
       labels:
         app.kubernetes.io/name: holdfast-operator
         app.kubernetes.io/instance: "holdfast-operator"
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         app.kubernetes.io/part-of: holdfast
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: holdfast-operator-0.2.0
+        helm.sh/chart: holdfast-operator-0.3.0
       annotations:
         kubectl.kubernetes.io/default-container: operator
     spec:
@@ -286,7 +286,7 @@ spec:
       terminationGracePeriodSeconds: 10
       containers:
         - name: operator
-          image: localhost/holdfast-operator:0.2.0
+          image: localhost/holdfast-operator:0.3.0
           imagePullPolicy: Never
           args:
             - --lease-name=holdfast-operator
@@ -363,10 +363,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -382,10 +382,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -408,10 +408,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-1"
@@ -461,7 +461,7 @@ spec:
       tolerationSeconds: 60
   containers:
     - name: trial
-      image: localhost/holdfast-operator:0.2.0
+      image: localhost/holdfast-operator:0.3.0
       imagePullPolicy: Never
       args:
         - trial

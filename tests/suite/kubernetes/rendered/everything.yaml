@@ -9,10 +9,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -42,10 +42,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 spec:
   maxUnavailable: 1
   # A pod that is not ready must not block the draining of its node.
@@ -64,10 +64,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: holdfast-operator/templates/rbac.yaml
@@ -79,10 +79,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 rules:
   # The operator never changes a specification.
   - apiGroups: [raft.holdfast.dev]
@@ -136,10 +136,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 rules:
   - apiGroups: [""]
     resources: [nodes, persistentvolumes]
@@ -158,10 +158,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -178,10 +178,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -200,10 +200,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -221,10 +221,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -244,10 +244,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -266,10 +266,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -288,10 +288,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 spec:
   replicas: 2
   selector:
@@ -303,10 +303,10 @@ spec:
       labels:
         app.kubernetes.io/name: holdfast-operator
         app.kubernetes.io/instance: "holdfast-operator"
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         app.kubernetes.io/part-of: holdfast
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: holdfast-operator-0.2.0
+        helm.sh/chart: holdfast-operator-0.3.0
         example.com/team: store
       annotations:
         kubectl.kubernetes.io/default-container: operator
@@ -404,10 +404,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
     release: prometheus
 spec:
   selector:
@@ -429,10 +429,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
     release: prometheus
 spec:
   namespaceSelector:
@@ -457,10 +457,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
     release: prometheus
 spec:
   # The groups of the PrometheusRule. The template replaces RUNBOOKS with the URL of the runbooks.
@@ -851,10 +851,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -870,10 +870,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -896,10 +896,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-1"

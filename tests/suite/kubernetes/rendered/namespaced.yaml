@@ -8,10 +8,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 automountServiceAccountToken: false
 ---
 # Source: holdfast-operator/templates/rbac.yaml
@@ -24,10 +24,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 rules:
   # The operator never changes a specification.
   - apiGroups: [raft.holdfast.dev]
@@ -79,10 +79,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -101,10 +101,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -123,10 +123,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -145,10 +145,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
 spec:
   replicas: 1
   selector:
@@ -160,10 +160,10 @@ spec:
       labels:
         app.kubernetes.io/name: holdfast-operator
         app.kubernetes.io/instance: "holdfast-operator"
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         app.kubernetes.io/part-of: holdfast
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: holdfast-operator-0.2.0
+        helm.sh/chart: holdfast-operator-0.3.0
       annotations:
         kubectl.kubernetes.io/default-container: operator
     spec:
@@ -180,7 +180,7 @@ spec:
       terminationGracePeriodSeconds: 10
       containers:
         - name: operator
-          image: localhost/holdfast-operator:0.2.0
+          image: localhost/holdfast-operator:0.3.0
           imagePullPolicy: Never
           args:
             - --namespace=holdfast-system
@@ -258,10 +258,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -277,10 +277,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -303,10 +303,10 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast-operator
     app.kubernetes.io/instance: "holdfast-operator"
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: holdfast
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: holdfast-operator-0.2.0
+    helm.sh/chart: holdfast-operator-0.3.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-1"
@@ -356,7 +356,7 @@ spec:
       tolerationSeconds: 60
   containers:
     - name: trial
-      image: localhost/holdfast-operator:0.2.0
+      image: localhost/holdfast-operator:0.3.0
       imagePullPolicy: Never
       args:
         - trial

@@ -189,7 +189,7 @@ async fn own_history(source: &Source, members: &Client, moment: &Moment) -> Resu
         && !source.moment.accept_loss
     {
         let revision = Revision(u64::try_from(state.revision)?);
-        until_stored(&config, id, time.at(reader.now), revision).await?;
+        until_stored(&config, id, super::millis_of(*time, reader.now)?, revision).await?;
     }
     Ok(Selector { history: Some(id), cluster_id: None })
 }

@@ -1,6 +1,7 @@
 //! Finds the keys that differ from an earlier state, and writes them back.
 
 use anyhow::{Context, Result, bail};
+use ctl::Channel;
 use etcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use etcd_api::etcdserverpb::kv_client::KvClient;
 use etcd_api::etcdserverpb::request_op::Request;
@@ -11,7 +12,6 @@ use etcd_api::etcdserverpb::{
 };
 use mvcc::{KeyRange, RangeRequest as Keys, Resident, Unreadable, Version, View, hash};
 use tonic::Status;
-use transport::channel::Channel;
 
 /// Number of keys that are read at once.
 const PAGE_KEYS: usize = 500;

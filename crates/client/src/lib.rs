@@ -1,4 +1,9 @@
 //! A connection to a member for the generated gRPC clients.
+//!
+//! An [`Endpoint`] says where a member is and how to reach it: by TCP or a Unix socket, with or
+//! without TLS. It opens a [`Channel`], which sends the caller's [`Credentials`] with each call.
+//! The commands, the plugin and a cluster that follows another one use it. Choosing a member and
+//! retrying are left to them.
 
 use std::future::Future;
 use std::io;
