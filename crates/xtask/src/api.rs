@@ -16,7 +16,7 @@ mod tests;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
@@ -85,21 +85,12 @@ fn missing(released: &Listing, documentation: &Value) -> Result<Vec<String>> {
 }
 
 fn record(workspace: &Workspace, commit: &str) -> Result<()> {
-    let git = || {
-        let mut git = Command::new("git");
-        git.current_dir(&workspace.root);
-        git
-    };
-    let hash = output(
-        git().args(["rev-parse", "--verify", "--short=7"]).arg(format!("{commit}^{{commit}}")),
-    )
-    .with_context(|| format!("cannot find {commit}; a shallow clone must fetch it first"))?;
+    let hash = workspace
+        .git(&["rev-parse", "--verify", "--short=7", &format!("{commit}^{{commit}}")])
+        .with_context(|| format!("cannot find {commit}; a shallow clone must fetch it first"))?;
     let hash = hash.trim();
     let source = workspace.target.join("api").join(hash);
-    fs::create_dir_all(&source).with_context(|| format!("cannot create {}", source.display()))?;
-    let archive = source.join("source.tar");
-    output(git().args(["archive", hash, "--output"]).arg(&archive))?;
-    output(Command::new("tar").arg("-xf").arg(&archive).current_dir(&source))?;
+    workspace.unpack(hash, &source)?;
     let listing = listing::of(&document(&source, &source.join("target"))?, &Listing::new())?;
     fs::remove_dir_all(&source).with_context(|| format!("cannot remove {}", source.display()))?;
     let path = workspace.root.join(RECORDED).join(format!("{hash}.txt"));

@@ -107,7 +107,7 @@ impl Quality {
                 bail!("{obstacle}");
             }
             if self.fast {
-                build_fast(workspace, binaries)?;
+                build_fast(workspace, binaries, &[])?;
                 return binaries.iter().map(|binary| built_fast(workspace, *binary)).collect();
             }
             let build = |&binary| ensure_static(dist::program(workspace, binary, recipe)?);
@@ -195,7 +195,8 @@ fn place(workspace: &Workspace, binary: Binary) -> PathBuf {
 /// Builds the operator too. Tests that need the server usually need both, and a build of one alone
 /// could not share its dependencies with the other.
 pub fn server(workspace: &Workspace) -> Result<PathBuf> {
-    build_fast(workspace, &BINARIES)?;
+    // With `--examples`, dependencies get the features that they have in tests.
+    build_fast(workspace, &BINARIES, &["--examples"])?;
     built_fast(workspace, SERVER)
 }
 
@@ -228,11 +229,11 @@ fn selected(names: &[String]) -> Result<Vec<Binary>> {
 }
 
 /// Builds all binaries for tests in one run of cargo, so that they share the dependencies.
-fn build_fast(workspace: &Workspace, binaries: &[Binary]) -> Result<()> {
+fn build_fast(workspace: &Workspace, binaries: &[Binary], more: &[&str]) -> Result<()> {
     if std::env::var_os(PROGRAMS).is_some() {
         return Ok(());
     }
-    let mut line = CommandLine::new(["cargo", "build", "--workspace"]);
+    let mut line = CommandLine::new(["cargo", "build", "--workspace"]).with(more.iter().copied());
     for binary in binaries {
         line = line.with(["--bin", binary.name]);
     }

@@ -29,7 +29,6 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::value_parser;
 
 use crate::command::exit_code;
-use crate::mutants::by_tests::{PERMISSIONS, PLANNER, READS, RESTARTS, SALVAGE, Suite};
 use crate::mutants::format::{Hunter, Mutant};
 use crate::mutants::hunt::{Hunt, Outcome};
 use crate::mutants::patch::{Misfit, Planted};
@@ -47,8 +46,8 @@ const SEEDS_MAX: u64 = 20_000;
 const SEEDS_SOUND: u64 = 200;
 /// Distance between two starts. A search never reaches the next start.
 const START_STRIDE: u64 = 1_000_000;
-/// The planted bugs that tests must find, in the order of their options.
-const SUITES: [Suite; 5] = [PLANNER, PERMISSIONS, RESTARTS, SALVAGE, READS];
+/// The crate that `--tests` leaves out, because its tests need most of the server compiled again.
+const SLOW_SUITE: &str = "member";
 /// Options that make no sense if tests search for the bugs.
 const SIMULATOR_OPTIONS: [&str; 4] = ["check", "starts", "seeds_max", "build"];
 
@@ -71,20 +70,23 @@ pub(crate) struct Options {
     /// Only create and build the copy
     #[arg(long)]
     build: bool,
-    /// Apply the planner's planted bugs, and check that its tests find them
-    #[arg(long, group = "suite", conflicts_with_all = SIMULATOR_OPTIONS)]
+    /// Search for the bugs that the tests of their crates must find, except those of --reads
+    #[arg(long, conflicts_with_all = SIMULATOR_OPTIONS)]
+    tests: bool,
+    /// The same for the planner
+    #[arg(long, conflicts_with_all = SIMULATOR_OPTIONS)]
     planner: bool,
     /// The same for the permission checks of the crate `store`
-    #[arg(long, group = "suite", conflicts_with_all = SIMULATOR_OPTIONS)]
+    #[arg(long, conflicts_with_all = SIMULATOR_OPTIONS)]
     permissions: bool,
     /// The same for the starts of the log
-    #[arg(long, group = "suite", conflicts_with_all = SIMULATOR_OPTIONS)]
+    #[arg(long, conflicts_with_all = SIMULATOR_OPTIONS)]
     restarts: bool,
     /// The same for the salvage of a truncated segment
-    #[arg(long, group = "suite", conflicts_with_all = SIMULATOR_OPTIONS)]
+    #[arg(long, conflicts_with_all = SIMULATOR_OPTIONS)]
     salvage: bool,
     /// The same for reads that share one read index
-    #[arg(long, group = "suite", conflicts_with_all = SIMULATOR_OPTIONS)]
+    #[arg(long, conflicts_with_all = SIMULATOR_OPTIONS)]
     reads: bool,
     /// Run the simulator with the bug NAME applied; ARGS are passed to it
     #[arg(long, value_names = ["NAME", "ARGS"], num_args = 1.., allow_hyphen_values = true)]
@@ -98,10 +100,18 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
     if let Some(words) = options.run {
         return run_one(workspace, words);
     }
-    let flags =
-        [options.planner, options.permissions, options.restarts, options.salvage, options.reads];
-    if let Some(at) = flags.iter().position(|is_chosen| *is_chosen) {
-        return SUITES[at].run(workspace, &names);
+    let flags = [
+        (options.planner, "planner"),
+        (options.permissions, "store"),
+        (options.restarts, "wal"),
+        (options.salvage, "mvcc"),
+        (options.reads, SLOW_SUITE),
+    ];
+    if options.tests || flags.iter().any(|(is_set, _)| *is_set) {
+        let is_wanted = |package: &str| {
+            flags.contains(&(true, package)) || (options.tests && package != SLOW_SUITE)
+        };
+        return by_tests::run(workspace, is_wanted, &names);
     }
     let starts = options.starts.unwrap_or(if check { 1 } else { STARTS });
 
@@ -125,7 +135,8 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
 
     if check {
         // This is the simulation of the gate, which saves another build of the simulator.
-        let status = Command::new(&simulator).arg("smoke").env_remove(VARIABLE).status();
+        let smoke = ["smoke", "--sample", &crate::sample::read()?.to_string()];
+        let status = Command::new(&simulator).args(smoke).env_remove(VARIABLE).status();
         let status = status.with_context(|| format!("cannot run {}", simulator.display()))?;
         ensure!(status.success(), "with no bug active, the simulation fails; fix that first");
     }
@@ -192,7 +203,7 @@ fn run_one(workspace: &Workspace, words: Vec<String>) -> Result<ExitCode> {
 
 /// Returns whether a file is a planted bug. `path` is relative to the root.
 pub(crate) fn is_mutant(path: &str) -> bool {
-    is_in(DIRECTORY, path) || SUITES.iter().any(|suite| is_in(suite.directory, path))
+    is_in("crates/", path) && path.split('/').nth(2) == Some("mutants")
 }
 
 /// Returns whether a file is a planted bug in this directory.

@@ -17,6 +17,7 @@
 
 mod build;
 mod cache;
+mod checkers;
 pub mod debian;
 mod prebuilt;
 mod set;
@@ -28,7 +29,11 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::arch::Arch;
 use crate::command::on_path;
+pub(crate) use crate::tools::build::check_go;
 pub use crate::tools::cache::directory as cache_directory;
+pub(crate) use crate::tools::cache::lock;
+pub(crate) use crate::tools::checkers::check_checker;
+pub use crate::tools::checkers::checker;
 pub use crate::tools::prebuilt::KUBERNETES_VERSION;
 use crate::tools::prebuilt::Package;
 use crate::tools::set::{SETS, Set, Tool};
@@ -121,16 +126,10 @@ pub fn is_prebuilt(name: &str) -> Result<bool> {
     Ok(prebuilt_of(find(name)?.1)?.is_some())
 }
 
-/// Returns the path of a linter, a test runner or etcd 3.4. It comes from conda-forge, or from
-/// `PATH` where `micromamba` is not installed.
-pub fn checker(name: &str) -> Result<PathBuf> {
-    let package = prebuilt::package_of(name).with_context(|| format!("unknown tool `{name}`"))?;
-    if prebuilt::is_possible() || package.installed(name)?.is_some() {
-        return package.install(name);
-    }
-    on_path(name).with_context(|| {
-        format!("neither micromamba nor {name} {} is on PATH; install one", package.version)
-    })
+/// Checks quickly that the tool `name` is there, or can be installed.
+pub(crate) fn check(name: &str) -> Result<()> {
+    let needs_go = path_if_there(name)?.is_none() && !is_prebuilt(name)?;
+    if needs_go { check_go() } else { Ok(()) }
 }
 
 /// Returns the programs that validate a CustomResourceDefinition like an API server: one for each

@@ -56,40 +56,64 @@ impl Workspace {
             .context("cannot parse the output of `cargo metadata`")
     }
 
+    /// Runs git in the workspace's own repository, and returns its output.
+    pub(crate) fn git(&self, words: &[&str]) -> Result<String> {
+        // Git would otherwise use a repository further up, in which an archive was unpacked.
+        ensure!(self.is_clone(), "these sources have no `.git`; use a clone of the repository");
+        output(Command::new("git").current_dir(&self.root).args(words))
+    }
+
+    /// Returns whether the sources are a clone, and not an unpacked archive.
+    pub(crate) fn is_clone(&self) -> bool {
+        self.root.join(".git").exists()
+    }
+
     /// Returns the paths of all files that git tracks or would track, relative to the root and
-    /// sorted.
+    /// sorted. In an archive, these are all files but cargo's output.
     pub(crate) fn files(&self) -> Result<Vec<String>> {
-        let mut git = Command::new("git");
-        git.current_dir(&self.root).args([
-            "ls-files",
-            "--cached",
-            "--others",
-            "--exclude-standard",
-            "-z",
-        ]);
-        let listing = output(&mut git).context("cannot list the repository's files")?;
-        let mut files: Vec<String> = listing
-            .split('\0')
-            .filter(|path| !path.is_empty() && self.root.join(path).is_file())
-            .map(str::to_owned)
-            .collect();
+        let mut files = Vec::new();
+        if self.is_clone() {
+            let words = ["ls-files", "--cached", "--others", "--exclude-standard", "-z"];
+            let listing = self.git(&words).context("cannot list the repository's files")?;
+            files.extend(listing.split_terminator('\0').map(str::to_owned));
+        } else {
+            self.walk(&self.root, &mut files)?;
+        }
+        files.retain(|path| self.root.join(path).is_file());
         files.sort();
         files.dedup();
         Ok(files)
     }
 
-    /// Returns the checked-out commit, marked `-dirty` if files differ from it.
-    pub fn commit(&self) -> Result<String> {
-        let mut git = Command::new("git");
-        git.current_dir(&self.root).args(["describe", "--always", "--dirty", "--exclude=*"]);
-        Ok(output(&mut git)?.trim().to_owned())
+    fn walk(&self, directory: &Path, files: &mut Vec<String>) -> Result<()> {
+        let entries = directory.read_dir();
+        for entry in entries.with_context(|| format!("cannot list {}", directory.display()))? {
+            let entry = entry?;
+            let path = entry.path();
+            if !entry.file_type()?.is_dir() {
+                files.push(relative(&self.root, &path));
+            } else if path != self.target && entry.file_name() != "target" {
+                self.walk(&path, files)?;
+            }
+        }
+        Ok(())
     }
 
-    /// Returns the hash of the checked-out commit.
-    pub(crate) fn head(&self) -> Result<String> {
-        let mut git = Command::new("git");
-        git.current_dir(&self.root).args(["rev-parse", "HEAD"]);
-        Ok(output(&mut git)?.trim().to_owned())
+    /// Returns the checked-out commit, marked `-dirty` if files differ from it.
+    pub fn commit(&self) -> Result<String> {
+        Ok(self.git(&["describe", "--always", "--dirty", "--exclude=*"])?.trim().to_owned())
+    }
+
+    /// Unpacks the sources of a commit into a directory, which is emptied first.
+    pub(crate) fn unpack(&self, commit: &str, directory: &Path) -> Result<()> {
+        crate::files::empty_directory(directory)?;
+        let path = directory.join("sources.tar");
+        self.git(&["archive", "--output", &path.display().to_string(), commit])?;
+        let mut archive = ::tar::Archive::new(std::fs::File::open(&path)?);
+        // Cargo would take sources with old times for those that it has compiled already.
+        archive.set_preserve_mtime(false);
+        archive.unpack(directory).with_context(|| format!("cannot unpack {}", path.display()))?;
+        Ok(std::fs::remove_file(path)?)
     }
 
     /// Returns the path of a crate's manifest, relative to the root.
@@ -120,4 +144,21 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
         String::from_utf8_lossy(&output.stderr).trim()
     );
     String::from_utf8(output.stdout).with_context(|| format!("the output of {shown} is not UTF-8"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn archive_has_files_but_no_commit() {
+        let root = std::env::temp_dir().join(format!("xtask-archive-{}", std::process::id()));
+        for path in [".ci/run", "crates/a/lib.rs", "target/debug/a"] {
+            crate::files::write(&root.join(path), "").unwrap();
+        }
+        let workspace = Workspace { target: root.join("target"), root, packages: Vec::new() };
+        assert_eq!(workspace.files().unwrap(), [".ci/run", "crates/a/lib.rs"]);
+        assert!(workspace.commit().unwrap_err().to_string().contains("use a clone"));
+        std::fs::remove_dir_all(workspace.root).unwrap();
+    }
 }

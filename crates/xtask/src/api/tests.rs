@@ -3,6 +3,8 @@
 use std::io::Write as _;
 use std::process::Stdio;
 
+use std::process::Command;
+
 use super::*;
 
 /// Returns the JSON of a crate `x` that has a module `mN` for each text.

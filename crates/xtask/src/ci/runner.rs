@@ -37,12 +37,14 @@ pub(super) struct Step {
 /// When a step runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Lane {
-    /// Before the others, while the set-up proceeds.
+    /// Before the others. A failure ends the run.
     First,
     /// At normal priority. These steps have time limits, and do not wait for cargo's build lock.
     Foreground,
     /// Beside the foreground, at the lowest priority. The output goes to a log.
     Background,
+    /// After all others, with the machine to itself.
+    Last,
 }
 
 /// The results of a step.
@@ -55,12 +57,20 @@ pub(super) struct Report {
     pub(super) entries: Vec<Entry>,
 }
 
+/// Which tests run, and with which seeds.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Scope {
+    /// Number from which all seeds follow, and the choice among the expensive tests.
+    pub(super) sample: u32,
+    /// Whether all expensive tests run.
+    pub(super) is_full: bool,
+}
+
 /// What all steps of a run share.
 pub(super) struct Gate<'a> {
     pub(super) workspace: &'a Workspace,
     pub(super) setup: &'a Setup<'a>,
-    /// Number that selects the sample of the expensive tests. `None` means all of them.
-    pub(super) sample: Option<u32>,
+    pub(super) scope: Scope,
     /// Directory for logs, records and programs.
     pub(super) directory: PathBuf,
 }
@@ -91,17 +101,19 @@ impl<'a> Gate<'a> {
     pub(super) fn new(
         workspace: &'a Workspace,
         setup: &'a Setup<'a>,
-        sample: Option<u32>,
+        scope: Scope,
     ) -> Result<Gate<'a>> {
         let directory = workspace.target.join("ci");
         fs::create_dir_all(&directory)
             .with_context(|| format!("cannot create {}", directory.display()))?;
-        Ok(Gate { workspace, setup, sample, directory })
+        Ok(Gate { workspace, setup, scope, directory })
     }
 
     /// Runs a step, or skips it if something that it needs is missing.
     pub(super) fn run(&self, step: &Step) -> Report {
         let name = step.name;
+        // These come first, because the system's packages help to install the others.
+        step.wants.iter().for_each(|want| _ = self.setup.get(*want));
         if let Some(reason) = step.needs.iter().find_map(|need| self.setup.get(*need).err()) {
             println!("ci: {name} is skipped: {reason}");
             return Report::without_run(step, Verdict::Skipped(reason.to_owned()));
@@ -262,7 +274,7 @@ mod tests {
         let (lane, needs, wants) = (Lane::Background, &[], &[]);
         let step =
             Step { name, what: name, lane, is_long: false, needs_build: false, needs, wants, work };
-        let report = Gate::new(&workspace, &setup, None).unwrap().run(&step);
+        let report = Gate::new(&workspace, &setup, Scope::default()).unwrap().run(&step);
         fs::remove_dir_all(&workspace.root).unwrap();
         report.entries.into_iter().map(|entry| entry.verdict).collect()
     }

@@ -1,14 +1,18 @@
 //! Installs or builds what the steps of the gate need.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 
-use crate::command::{CommandLine, on_path};
+use crate::ci::system::{self, Packages};
+use crate::command::CommandLine;
 use crate::record::{Entry, Verdict};
+use crate::released::PREVIOUS;
+use crate::run::must;
 use crate::tools;
 use crate::workspace::Workspace;
 
@@ -20,6 +24,14 @@ const NPM_PACKAGES: [&str; 3] = ["azurite@3.37.0", "oxlint@1.99.0", "typescript@
 /// Something that a step needs. The set-up provides them in this order, the quick ones first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Need {
+    /// `rustfmt` or `clippy`.
+    Component(&'static str),
+    /// The rights of root.
+    Root,
+    /// Git's history.
+    Clone,
+    /// Packages of the system.
+    System(Packages),
     /// A linter or test runner.
     Checker(&'static str),
     /// The Python packages. Its path is the directory of their programs.
@@ -32,6 +44,8 @@ pub(super) enum Need {
     Tool(&'static str),
     /// The programs in `tests/suite/go`.
     GoClients,
+    /// The server of the previous release.
+    Release,
 }
 
 /// The needs of a run, each with its path or the reason why it is missing.
@@ -43,7 +57,11 @@ pub(super) struct Setup<'a> {
 impl Need {
     fn name(self) -> &'static str {
         match self {
-            Need::Checker(name) | Need::Tool(name) => name,
+            Need::Component(name) | Need::Checker(name) | Need::Tool(name) => name,
+            Need::Root => "root",
+            Need::Clone => "git",
+            Need::System(_) => "system packages",
+            Need::Release => "the previous release",
             Need::Python => "Python packages",
             Need::Npm => "npm packages",
             Need::Go => "Go",
@@ -67,6 +85,17 @@ impl<'a> Setup<'a> {
         needs.sort_unstable();
         needs.dedup();
         Setup { workspace, needs: needs.into_iter().map(|need| (need, OnceLock::new())).collect() }
+    }
+
+    /// Returns what cannot be provided: a line for each reason. Takes seconds.
+    pub(super) fn obstacles(&self) -> Vec<String> {
+        let mut names: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        for (need, _) in &self.needs {
+            if let Err(reason) = self.check(*need) {
+                names.entry(format!("{reason:#}")).or_default().push(need.name());
+            }
+        }
+        names.iter().map(|(reason, names)| format!("{}: {reason}", names.join(", "))).collect()
     }
 
     /// Provides everything. Returns the time that this took, and a skip for each failure.
@@ -93,14 +122,39 @@ impl<'a> Setup<'a> {
         self.needs.iter().any(|(listed, _)| *listed == need).then(|| self.get(need).ok())?
     }
 
-    fn provide(&self, need: Need) -> Result<PathBuf> {
+    /// Checks quickly that `need` is there, or can be provided.
+    fn check(&self, need: Need) -> Result<()> {
         match need {
+            Need::Component(name) => system::install_component(name),
+            Need::Root => system::is_root()
+                .then_some(())
+                .context("run as root to test Kubernetes, broken networks and full disks"),
+            Need::Clone => self.workspace.commit().map(drop),
+            Need::System(packages) => packages.check(),
+            Need::Checker(name) => tools::check_checker(name),
+            Need::Python if system::can_install() => Ok(()),
+            Need::Python => must(&[python(), "-c", "import ensurepip"])
+                .map(drop)
+                .map_err(|_| anyhow!("install Python 3 with venv (Debian: python3-venv)")),
+            Need::Npm => system::check_node(),
+            Need::Go | Need::GoClients => tools::check_go(),
+            Need::Tool(name) => tools::check(name),
+            Need::Release => PREVIOUS.check(self.workspace),
+        }
+    }
+
+    /// Provides `need`. The path is empty for what has none.
+    fn provide(&self, need: Need) -> Result<PathBuf> {
+        self.check(need)?;
+        match need {
+            Need::Component(_) | Need::Root | Need::Clone | Need::Go => Ok(PathBuf::new()),
+            Need::System(packages) => packages.install().map(|()| PathBuf::new()),
             Need::Checker(name) => tools::checker(name),
             Need::Python => self.python(),
             Need::Npm => self.npm(),
-            Need::Go => on_path("go").context("there is no `go` on PATH; install Go 1.26 or later"),
             Need::Tool(name) => tools::path_or_build(name),
             Need::GoClients => self.go_clients(),
+            Need::Release => PREVIOUS.build(self.workspace, "holdfast"),
         }
     }
 
@@ -111,10 +165,7 @@ impl<'a> Setup<'a> {
             wanted += &fs::read_to_string(self.workspace.root.join(path))
                 .with_context(|| format!("cannot read {path}"))?;
         }
-        // Patroni runs as the user `postgres`, who cannot read a Python in root's home.
-        let system = "/usr/bin/python3";
-        let python = if Path::new(system).is_file() { system } else { "python3" };
-        let create = CommandLine::new([python, "-m", "venv", "--clear", &text(&directory)]);
+        let create = CommandLine::new([python(), "-m", "venv", "--clear", &text(&directory)]);
         let install = CommandLine::new([text(&directory.join("bin/pip"))])
             .with(["install", "--quiet", "--no-compile"])
             .with(REQUIREMENTS.into_iter().flat_map(|path| ["--requirement", path]));
@@ -158,6 +209,12 @@ impl<'a> Setup<'a> {
         ensure!(output.status.success(), "`{line}` failed: {}", said.trim());
         Ok(())
     }
+}
+
+fn python() -> &'static str {
+    // Patroni runs as the user `postgres`, who cannot read a Python in root's home.
+    let system = "/usr/bin/python3";
+    if Path::new(system).is_file() { system } else { "python3" }
 }
 
 /// Returns a command of Go for the module `tests/suite/go`, with the settings of the tests.

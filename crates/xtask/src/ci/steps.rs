@@ -9,16 +9,27 @@ use std::num::NonZero;
 use anyhow::{Context, Result, ensure};
 
 use crate::ci::output::Format;
-use crate::ci::runner::{Job, Lane, Step};
+use crate::ci::runner::{Job, Lane, Scope, Step};
 use crate::ci::setup::{self, Need, text};
+use crate::ci::system::Packages;
 use crate::command::{CommandLine, on_path};
 use crate::image::VERSION;
 use crate::programs::PROGRAMS;
+use crate::sample;
 use crate::suites::CLIENT_THREADS;
 use crate::tools::KUBERNETES_VERSION;
 
 /// Name of the step that builds the tests and the programs that they start.
 pub(super) const BUILD: &str = "build";
+
+const PLANTED_BUGS: &str = "planted-bugs";
+/// Names that `--only` still takes, and their steps.
+pub(super) const FORMER_NAMES: [(&str, &str); 4] = [
+    ("planner-bugs", PLANTED_BUGS),
+    ("permission-bugs", PLANTED_BUGS),
+    ("restart-bugs", PLANTED_BUGS),
+    ("salvage-bugs", PLANTED_BUGS),
+];
 
 /// Programs that tests start.
 const BINARIES: [&str; 7] = [
@@ -35,12 +46,17 @@ const RUST_CLIENT: &str = "client-in-rust";
 /// The tests that start the server's process. Those of the chart and the definition do not.
 const SERVER_TESTS: &str = "binary_id(=server::program) or (binary_id(=tests::suite) \
                             and not test(/^kubernetes::(alerts|chart|definition|server_says)/))";
+/// Part of the names of the tests that need the previous release.
+const UPGRADE_TESTS: &str = "::previous_release::";
+/// Part of the names of the tests that need the machine to themselves.
+const ALONE_TESTS: &str = "::alone_";
 
 /// Number of parts of the process tests, of which the plain gate runs one with client threads.
 const THREADS_PARTS: u32 = 3;
 /// Number of random operations that the plain gate compares with etcd: a quarter of all.
 const DIFFERENTIAL_OPS: &str = "25000";
 
+const SYSTEM: Need = Need::System(Packages::Tests);
 const NEXTEST: Need = Need::Checker("cargo-nextest");
 const MACHETE: Need = Need::Checker("cargo-machete");
 const DENY: Need = Need::Checker("cargo-deny");
@@ -50,11 +66,13 @@ const ETCDCTL: Need = Need::Tool("etcdctl");
 const ETCDUTL: Need = Need::Tool("etcdutl");
 /// What the tests of processes use.
 const TEST_TOOLS: &[Need] = &[
+    Need::Root,
     NEXTEST,
     Need::Python,
     Need::Npm,
     Need::Tool("etcd"),
     Need::Checker("etcd-3.4"),
+    Need::Checker("etcdctl-3.4"),
     ETCDCTL,
     ETCDUTL,
     Need::Tool("kube-apiserver"),
@@ -69,17 +87,28 @@ const TEST_TOOLS: &[Need] = &[
 
 /// All steps. Those of a lane run in this order.
 pub(super) const STEPS: &[Step] = &[
-    first("format", "rustfmt", |job| job.check(cargo("fmt --check"))),
+    first("format", "rustfmt", |job| job.check(cargo("fmt --check")))
+        .needing(&[Need::Component("rustfmt")]),
     first("tidy", "the repository's own rules", |job| job.check(cargo("xtask tidy"))),
+    first("go-format", "gofmt", go_format).needing(&[Need::Go]),
+    first("python", "ruff and mypy", python).needing(&[Need::Python]).wanting(&[SYSTEM]),
+    first("shell", "shellcheck", shell).needing(&[SHELLCHECK]).wanting(&[SYSTEM]),
+    first("clippy", "clippy on all code, with the fuzz targets", clippy)
+        .needing(&[Need::Component("clippy")])
+        .wanting(&[SYSTEM]),
+    first(BUILD, "compiling the tests and programs", build).wanting(&[SYSTEM]),
     first("unused", "unused dependencies", unused).needing(&[MACHETE]),
     first("licences", "licences and sources of dependencies", licences).needing(&[DENY]),
-    first("shell", "shellcheck", shell).needing(&[SHELLCHECK]),
     first("workflows", "actionlint", workflows).needing(&[ACTIONLINT, SHELLCHECK]),
-    first(BUILD, "compiling the tests and programs", build),
     foreground("tests", "all tests, with clients on the driver's thread", tests)
         .wanting(TEST_TOOLS),
     foreground("threads", "the process tests, with three client threads", threads)
         .wanting(TEST_TOOLS),
+    foreground("upgrade", "upgrades from the previous release, and the way back", |job| {
+        run_tests(job, "0", Selection::Named(UPGRADE_TESTS))
+    })
+    .needing(&[Need::Release])
+    .wanting(&[NEXTEST]),
     foreground("etcd-common", "etcd's suite `common`", |job| suite(job, "common")).needing(&[
         Need::Tool("etcd-common"),
         ETCDCTL,
@@ -92,7 +121,8 @@ pub(super) const STEPS: &[Step] = &[
     ]),
     foreground("storage", "Kubernetes' storage tests, on the disk", |job| suite(job, "storage"))
         .needing(&[Need::Tool("apiserver-storage"), ETCDCTL, ETCDUTL]),
-    foreground("kubernetes", "the operator on a local Kubernetes", kubernetes),
+    foreground("kubernetes", "the operator on a local Kubernetes", kubernetes)
+        .needing(&[Need::Root]),
     foreground("kubernetes-1.33", "the short behaviours on Kubernetes 1.33", |job| {
         let line = cargo("xtask e2e --quick").with_variable(KUBERNETES_VERSION, "1.33.4");
         job.check(with_programs(job, line))
@@ -102,9 +132,7 @@ pub(super) const STEPS: &[Step] = &[
         job.check(with_programs(job, cargo("xtask e2e --quick").with_variable("TESTS_IPV6", "1")))
     })
     .long(),
-    background("python", "ruff and mypy", python).needing(&[Need::Python]),
     background("javascript", "oxlint and tsc", javascript).needing(&[Need::Npm]),
-    background("clippy", "clippy on all code, with the fuzz targets", clippy),
     background("docs", "rustdoc", docs),
     background("doc-tests", "the examples in the documentation", |job| {
         job.test(cargo("test --workspace --doc --no-fail-fast"), Format::Libtest)
@@ -112,21 +140,12 @@ pub(super) const STEPS: &[Step] = &[
     background("api", "the public items of `raft` against its releases", |job| {
         job.check(cargo("xtask api"))
     }),
-    background("go", "gofmt and go vet", go).needing(&[Need::Go]),
+    background("go", "go vet", |job| job.check(setup::go(&["vet", "./..."]))).needing(&[Need::Go]),
     background("simulation", "the simulation and its planted bugs", |job| {
-        job.check(cargo("xtask mutants --check"))
+        job.check(with_sample(job, cargo("xtask mutants --check")))
     }),
-    background("planner-bugs", "the planted bugs of the planner", |job| {
-        job.check(cargo("xtask mutants --planner"))
-    }),
-    background("permission-bugs", "the planted bugs of the permission checks", |job| {
-        job.check(cargo("xtask mutants --permissions"))
-    }),
-    background("restart-bugs", "the planted bugs of the log's starts", |job| {
-        job.check(cargo("xtask mutants --restarts"))
-    }),
-    background("salvage-bugs", "the planted bugs of the salvage of segments", |job| {
-        job.check(cargo("xtask mutants --salvage"))
+    background(PLANTED_BUGS, "the planted bugs that tests must find", |job| {
+        job.check(cargo("xtask mutants --tests"))
     }),
     background("read-bugs", "the planted bugs of shared reads", |job| {
         job.check(cargo("xtask mutants --reads"))
@@ -137,12 +156,11 @@ pub(super) const STEPS: &[Step] = &[
     })
     .needing(&[Need::Go])
     .long(),
-    background(
-        "release",
-        "a release, with the compiler profile, and its packages at work",
-        release,
-    )
-    .long(),
+    Step { lane: Lane::Last, ..first("release", "a release, and its packages at work", release) }
+        .needing(&[Need::Root, Need::System(Packages::Release), Need::Clone])
+        .long(),
+    Step { lane: Lane::Last, ..foreground("alone", "the tests that measure a process", alone) }
+        .wanting(&[NEXTEST, Need::Tool("etcd"), ETCDUTL]),
 ];
 
 type Work = fn(&mut Job<'_>) -> Result<()>;
@@ -204,7 +222,10 @@ fn shell(job: &mut Job<'_>) -> Result<()> {
 
 fn workflows(job: &mut Job<'_>) -> Result<()> {
     let (actionlint, shellcheck) = (text(&job.path(ACTIONLINT)?), text(&job.path(SHELLCHECK)?));
-    job.check(CommandLine::new([&actionlint, "-shellcheck", &shellcheck]))
+    // Without `.git`, actionlint does not find the files itself.
+    let mut workflows = files(job, ".yaml")?;
+    workflows.retain(|path| path.starts_with(".github/workflows/"));
+    job.check(CommandLine::new([&actionlint, "-shellcheck", &shellcheck]).with(workflows))
 }
 
 fn release(job: &mut Job<'_>) -> Result<()> {
@@ -231,10 +252,10 @@ fn javascript(job: &mut Job<'_>) -> Result<()> {
     job.check(CommandLine::new([&text(&programs.join("tsc")), "-p", ".config/tsconfig.json"]))
 }
 
-fn go(job: &mut Job<'_>) -> Result<()> {
+fn go_format(job: &mut Job<'_>) -> Result<()> {
     let differences = job.output(CommandLine::new(["gofmt", "-l"]).with(files(job, ".go")?))?;
     ensure!(differences.is_empty(), "run `gofmt -w` on these files:\n{differences}");
-    job.check(setup::go(&["vet", "./..."]))
+    Ok(())
 }
 
 fn clippy(job: &mut Job<'_>) -> Result<()> {
@@ -304,71 +325,104 @@ fn with_programs(job: &Job<'_>, line: CommandLine) -> CommandLine {
     if client.is_file() { line.with_variable("CLIENT_IN_RUST_BIN", &text(&client)) } else { line }
 }
 
+fn with_sample(job: &Job<'_>, line: CommandLine) -> CommandLine {
+    line.with_variable(sample::VARIABLE, &job.gate.scope.sample.to_string())
+}
+
 fn tests(job: &mut Job<'_>) -> Result<()> {
-    if job.gate.sample.is_some() {
+    if !job.gate.scope.is_full {
         job.leave_out(
             "the operator's model with a fault at nine of ten writes",
             "only with --full",
         );
         job.leave_out("three quarters of the operations compared with etcd", "only with --full");
     }
-    run_tests(job, "0", &["--filterset", "all()"], "--tests")
+    run_tests(job, "0", Selection::All)
 }
 
 fn threads(job: &mut Job<'_>) -> Result<()> {
-    let part = job.gate.sample.filter(|_| nextest(job).is_some()).map(|n| n % THREADS_PARTS + 1);
-    if part.is_some() {
+    let Scope { sample, is_full } = job.gate.scope;
+    let parts = if is_full || nextest(job).is_none() { 1 } else { THREADS_PARTS };
+    if parts > 1 {
         job.leave_out("two thirds of the process tests with client threads", "only with --full");
     }
-    let part = part.map_or("hash:1/1".to_owned(), |part| format!("hash:{part}/{THREADS_PARTS}"));
-    let selection = ["--filterset", SERVER_TESTS, "--partition", &part];
-    run_tests(job, "3", &selection, "--test suite --test program")
+    run_tests(job, "3", Selection::Server { part: sample % parts + 1, parts })
 }
 
-/// Runs the tests of nextest's `selection`, or without nextest those in cargo's `targets`.
-fn run_tests(
-    job: &mut Job<'_>,
-    client_threads: &str,
-    selection: &[&str],
-    targets: &str,
-) -> Result<()> {
+fn alone(job: &mut Job<'_>) -> Result<()> {
+    let Scope { sample, is_full } = job.gate.scope;
+    let (chosen, other) = if sample % THREADS_PARTS == 0 { ("3", "0") } else { ("0", "3") };
+    run_tests(job, chosen, Selection::Named(ALONE_TESTS))?;
+    if is_full {
+        return run_tests(job, other, Selection::Named(ALONE_TESTS));
+    }
+    job.leave_out(&format!("these tests with {other} client threads"), "only with --full");
+    Ok(())
+}
+
+/// The Rust tests that a step runs.
+#[derive(Clone, Copy)]
+enum Selection {
+    /// All that have no step of their own.
+    All,
+    /// One part of those of them that start the server.
+    Server { part: u32, parts: u32 },
+    /// The process tests whose names contain this.
+    Named(&'static str),
+}
+
+fn run_tests(job: &mut Job<'_>, client_threads: &str, selection: Selection) -> Result<()> {
     let path = |name: &str| text(&job.gate.directory.join(name));
     let (line, format) = match nextest(job) {
         Some(nextest) => {
             // One more than the tests of processes may take (see .config/nextest.toml), so that
             // the other tests run while those wait.
             let slots = std::thread::available_parallelism().map_or(1, NonZero::get) + 1;
-            let line = nextest
+            let mut line = nextest
                 .with(["run", "--binaries-metadata", &path("binaries.json")])
                 .with(["--cargo-metadata", &path("metadata.json")])
-                .with(selection.iter().copied())
                 .with(["--test-threads", &slots.to_string(), "--message-format", "libtest-json"])
                 .with_variable("NEXTEST_EXPERIMENTAL_LIBTEST_JSON", "1");
+            if let Selection::Server { part, parts } = selection {
+                let part = format!("hash:{part}/{parts}");
+                line = line.with(["--filterset", SERVER_TESTS, "--partition", &part]);
+            }
             (line, Format::Nextest)
         }
-        None => (cargo(&format!("test --workspace --no-fail-fast {targets}")), Format::Libtest),
-    };
-    let line = with_programs(job, line).with_variable(CLIENT_THREADS, client_threads);
-    let line = match job.gate.sample {
-        Some(sample) => line
-            .with_variable("TESTS_SAMPLE", &sample.to_string())
-            .with_variable("DIFFERENTIAL_OPS", DIFFERENTIAL_OPS),
         None => {
+            let targets = match selection {
+                Selection::All | Selection::Named(_) => "--tests",
+                Selection::Server { .. } => "--test suite --test program",
+            };
+            (cargo(&format!("test --workspace --no-fail-fast {targets}")), Format::Libtest)
+        }
+    };
+    let line = match selection {
+        Selection::Named(name) => line.with(["--", name]),
+        Selection::All | Selection::Server { .. } => {
+            line.with(["--", "--skip", UPGRADE_TESTS, "--skip", ALONE_TESTS])
+        }
+    };
+    let line = with_sample(job, with_programs(job, line));
+    let line = line.with_variable(CLIENT_THREADS, client_threads);
+    let line = match job.gate.scope.is_full {
+        true => {
             line.with_variable("TESTS_ALL_FAULTS", "1").with_variable("TESTS_ALL_VERSIONS", "1")
         }
+        false => line.with_variable("DIFFERENTIAL_OPS", DIFFERENTIAL_OPS),
     };
     job.test(line, format)
 }
 
 fn suite(job: &mut Job<'_>, name: &str) -> Result<()> {
     let mut line = cargo("xtask suites --client-threads 0,3").with([name]);
-    if let Some(sample) = job.gate.sample {
-        line = line.with(["--quick", "--sample", &sample.to_string()]);
+    if !job.gate.scope.is_full {
+        line = line.with(["--quick", "--sample", &job.gate.scope.sample.to_string()]);
     }
     job.check(with_programs(job, line))
 }
 
 fn kubernetes(job: &mut Job<'_>) -> Result<()> {
-    let line = cargo("xtask e2e").with(job.gate.sample.map(|_| "--quick"));
+    let line = cargo("xtask e2e").with((!job.gate.scope.is_full).then_some("--quick"));
     job.check(with_programs(job, line))
 }

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::fmt;
 use std::time::Duration;
 
-use crate::ci::runner::{Lane, Report};
+use crate::ci::runner::{Lane, Report, Scope};
 use crate::record::Verdict;
 
 /// Number of slow tests that are listed.
@@ -14,8 +14,9 @@ const SLOWEST: usize = 10;
 pub(super) struct Summary {
     pub(super) reports: Vec<Report>,
     pub(super) took: Duration,
-    /// `None` for the full gate.
-    pub(super) sample: Option<u32>,
+    pub(super) scope: Scope,
+    /// A step that ran only because others need it.
+    pub(super) implied: Option<&'static str>,
 }
 
 /// Lines about single tests, by verdict.
@@ -31,7 +32,15 @@ impl Summary {
     /// Returns whether the run passes. With `skips_nothing`, a skipped test fails it.
     pub(super) fn passes(&self, skips_nothing: bool) -> bool {
         let lists = Lists::of(&self.reports);
-        lists.failed.is_empty() && (lists.skipped.is_empty() || !skips_nothing)
+        self.has_checked()
+            && lists.failed.is_empty()
+            && (lists.skipped.is_empty() || !skips_nothing)
+    }
+
+    /// Returns whether anything that was asked for has passed.
+    fn has_checked(&self) -> bool {
+        let asked = self.reports.iter().filter(|report| Some(report.step) != self.implied);
+        asked.flat_map(|it| &it.entries).any(|it| matches!(it.verdict, Verdict::Passed(_)))
     }
 }
 
@@ -75,8 +84,11 @@ impl fmt::Display for Summary {
         writeln!(f)?;
         let failed = self.reports.iter().filter(|report| report.has_failed());
         let failed: String = failed.map(|report| format!(" {}", report.step)).collect();
-        let mode = self.sample.map_or("--full".to_owned(), |sample| format!("--sample {sample}"));
-        if failed.is_empty() {
+        let full = if self.scope.is_full { "--full " } else { "" };
+        let mode = format!("{full}--sample {}", self.scope.sample);
+        if failed.is_empty() && !self.has_checked() {
+            writeln!(f, "The run fails, because all that it should check was skipped.")?;
+        } else if failed.is_empty() {
             writeln!(f, "To repeat this run: cargo xtask ci {mode}")?;
         } else {
             writeln!(f, "To repeat the failed steps: cargo xtask ci {mode} --only{failed}")?;
@@ -119,7 +131,8 @@ mod tests {
         let entries = verdicts.into_iter().map(|verdict| Entry::new("a", verdict)).collect();
         let took = Duration::from_secs(3);
         let report = Report { step: "tests", lane: Lane::Foreground, took: Some(took), entries };
-        Summary { reports: vec![report], took, sample: Some(7) }
+        let scope = Scope { sample: 7, is_full: false };
+        Summary { reports: vec![report], took, scope, implied: None }
     }
 
     #[test]
@@ -140,6 +153,13 @@ mod tests {
         assert!(text.contains("Skipped on this machine:\n  tests: a: needs root\n"), "{text}");
         assert!(text.ends_with("\n1 passed, 0 failed, 1 skipped\n"), "{text}");
         assert!(summary.passes(false) && !summary.passes(true));
+    }
+
+    #[test]
+    fn run_in_which_nothing_passed_fails() {
+        assert!(!summary(vec![Verdict::Skipped("needs root".to_owned())]).passes(false));
+        let passed = summary(vec![Verdict::Passed(Duration::ZERO)]);
+        assert!(!Summary { implied: Some("tests"), ..passed }.passes(false));
     }
 
     #[test]

@@ -1,7 +1,8 @@
 //! Planted bugs that the tests of their own crate must find.
 //!
-//! They have the same format as those of the core. One build of the tests contains all of them. It
-//! uses the workspace's target directory and features, so that no dependency is built twice.
+//! A suite is a directory `crates/NAME/mutants` with a `suite.json`. Its bugs have the same format
+//! as those of the core. One build contains the bugs of all suites. It uses the workspace's target
+//! directory and features, so that no dependency is built twice.
 //!
 //! All cores search, each for one bug at a time. The test that a bug's file names runs first, and
 //! the others only if that one passes.
@@ -12,136 +13,130 @@ use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use serde::Deserialize;
 
 use super::format::Mutant;
-use super::{VARIABLE, choose, copy, load, number, summarize};
+use super::{DIRECTORY, VARIABLE, choose, copy, is_mutant, load, number, summarize};
 use crate::command::cargo_command;
+use crate::files;
 use crate::workspace::Workspace;
 
-/// Name of the test target that is added to the copy. `--workspace --lib` would build the tests of
-/// every crate, and `--package` would select other features of the dependencies.
-const TARGET: &str = "planted";
-
-/// Planted bugs, and the tests that must find them.
-pub(super) struct Suite {
-    /// Directory of the planted bugs.
-    pub(super) directory: &'static str,
-    /// Crate with the tests.
-    package: &'static str,
+/// The tests that must find the planted bugs of a crate.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Suite {
+    #[serde(skip)]
+    package: String,
     /// Root file of the tests, relative to the crate.
-    root: &'static str,
+    root: String,
     /// Parts of the names of the tests that search, fastest first.
-    hunters: &'static [&'static str],
+    tests: Vec<String>,
 }
 
-/// The operator's decisions.
-pub(super) const PLANNER: Suite = Suite {
-    directory: "crates/planner/mutants/",
-    package: "planner",
-    root: "tests/main.rs",
-    hunters: &[
-        "scripts_print",
-        "model_of_operators",
-        "without_faults",
-        "survivor_that_missed",
-        "recovered_only_if",
-        "fault_at_every_write",
-    ],
-};
-
-/// The permission checks of the state machine, and following another cluster.
-pub(super) const PERMISSIONS: Suite = Suite {
-    directory: "crates/store/mutants/",
-    package: "store",
-    root: "src/lib.rs",
-    hunters: &["auth::tests", "follow::tests"],
-};
-
-/// A start of the log that continues in its last segment.
-pub(super) const RESTARTS: Suite = Suite {
-    directory: "crates/wal/mutants/",
-    package: "wal",
-    root: "tests/main.rs",
-    hunters: &["restarts::"],
-};
-
-/// A truncated segment that is written again without its lost values.
-pub(super) const SALVAGE: Suite = Suite {
-    directory: "crates/mvcc/mutants/",
-    package: "mvcc",
-    root: "tests/main.rs",
-    hunters: &["salvage::"],
-};
-
-/// Reads that share one read index.
-pub(super) const READS: Suite = Suite {
-    directory: "crates/member/mutants/",
-    package: "member",
-    root: "src/lib.rs",
-    hunters: &["inbox::tests"],
-};
-
-impl Suite {
-    /// Applies all bugs, and runs the tests with each of the named ones, or with all.
-    pub(super) fn run(&self, workspace: &Workspace, names: &[String]) -> Result<ExitCode> {
-        let mutants = load(workspace, self.directory)?;
-        let chosen = choose(&mutants, names)?;
-        let tests = self.build(workspace, &mutants)?;
-        let hunters = select(&tests.list()?, self.hunters)?;
-        let orders = chosen.iter().map(|&at| Ok((at, order(&mutants[at], &hunters)?)));
-        let orders: Vec<(usize, Vec<&str>)> = orders.collect::<Result<_>>()?;
-
-        let finders = in_parallel(&orders, |(at, order)| {
-            let finder = tests.first_to_fail(number(*at), order)?;
-            println!("{}", outcome(&mutants[*at], finder));
-            Ok(finder)
-        })?;
-        // A test that always fails would "find" every bug.
-        let relied_on: BTreeSet<&str> = finders.iter().copied().flatten().collect();
-        in_parallel(&Vec::from_iter(relied_on), |test| {
-            ensure!(tests.passes(0, test)?, "`{test}` fails with no bug active; fix that first");
-            Ok(())
-        })?;
-
-        let missed = chosen.iter().zip(&finders).filter(|(_, finder)| finder.is_none());
-        let missed: Vec<&str> = missed.map(|(at, _)| mutants[*at].name.as_str()).collect();
-        if !missed.is_empty() {
-            println!("mutants: the tests of `{}` miss {}", self.package, missed.join(", "));
-        }
-        summarize(chosen.iter().map(|at| mutants[*at].name.as_str()), &missed)
+/// Applies the bugs of all suites, and searches for those of the wanted crates, or for the named
+/// ones among them.
+pub(super) fn run(
+    workspace: &Workspace,
+    is_wanted: impl Fn(&str) -> bool,
+    names: &[String],
+) -> Result<ExitCode> {
+    let suites = suites(workspace)?;
+    let (mut mutants, mut owners) = (Vec::new(), Vec::new());
+    for suite in &suites {
+        mutants.extend(load(workspace, &format!("crates/{}/mutants/", suite.package))?);
+        owners.resize(mutants.len(), suite.package.as_str());
     }
+    let (chosen, others): (Vec<usize>, Vec<usize>) =
+        choose(&mutants, names)?.into_iter().partition(|at| is_wanted(owners[*at]));
+    if let Some(&at) = others.first().filter(|_| !names.is_empty()) {
+        bail!("`{}` belongs to `{}`, which the options leave out", mutants[at].name, owners[at]);
+    }
+    let packages = chosen.iter().map(|at| owners[*at]).collect();
+    let tests = build(workspace, &suites, &mutants, &packages)?;
+    let finders = in_parallel(&chosen, |&at| {
+        let tests = &tests[owners[at]];
+        let finder = tests.first_to_fail(number(at), &order(&mutants[at], &tests.hunters)?)?;
+        println!("{}", outcome(&mutants[at], finder));
+        Ok(finder.map(|test| (owners[at], test)))
+    })?;
+    // A test that always fails would "find" every bug.
+    let relied_on: BTreeSet<_> = finders.iter().copied().flatten().collect();
+    in_parallel(&Vec::from_iter(relied_on), |(package, test)| {
+        let passes = tests[package].passes(0, test)?;
+        ensure!(passes, "`{test}` fails with no bug active; fix that first");
+        Ok(())
+    })?;
 
-    /// Creates the copy with all bugs, and builds the tests in it.
-    fn build(&self, workspace: &Workspace, mutants: &[Mutant]) -> Result<Tests> {
-        let Suite { package, root, .. } = self;
-        // All suites use one copy, because they share their artifacts. Cargo would otherwise check
-        // the files of the copy that built a crate last, and not build it with this suite's bugs.
-        let source = workspace.target.join("mutants").join("tests");
-        let manifest = format!("crates/{package}/Cargo.toml");
-        let text = std::fs::read_to_string(workspace.root.join(&manifest))
-            .with_context(|| format!("cannot read {manifest}"))?;
-        let text = format!("{text}\n[[test]]\nname = \"{TARGET}\"\npath = \"{root}\"\n");
-        copy::write_sources(workspace, mutants, &source, BTreeMap::from([(manifest, text)]))?;
+    let missed = chosen.iter().zip(&finders).filter(|(_, finder)| finder.is_none());
+    let missed: Vec<&str> = missed.map(|(at, _)| mutants[*at].name.as_str()).collect();
+    if !missed.is_empty() {
+        println!("mutants: the tests miss {}", missed.join(", "));
+    }
+    summarize(chosen.iter().map(|at| mutants[*at].name.as_str()), &missed)
+}
 
-        let output = cargo_command()
-            .args(["test", "--no-run", "--color=never", "--workspace", "--test", TARGET])
-            .args(other_artifacts(workspace))
-            .arg("--target-dir")
-            .arg(&workspace.target)
-            .current_dir(&source)
-            .output()
-            .context("cannot run cargo")?;
-        let text = String::from_utf8_lossy(&output.stderr);
-        if !output.status.success() {
-            bail!("the sources with all planted bugs do not compile:\n{text}");
-        }
-        let line = text.lines().find(|line| line.trim_start().starts_with("Executable "));
+/// Reads the suite of each crate with planted bugs, except the simulator.
+fn suites(workspace: &Workspace) -> Result<Vec<Suite>> {
+    let paths = workspace.files()?;
+    let bugs = paths.iter().filter(|path| is_mutant(path) && !path.starts_with(DIRECTORY));
+    let packages: BTreeSet<&str> = bugs.filter_map(|path| path.split('/').nth(1)).collect();
+    let read = |package: &str| {
+        let path = format!("crates/{package}/mutants/suite.json");
+        let suite = serde_json::from_str(&files::read_text(&workspace.root.join(&path))?);
+        let suite = suite.with_context(|| format!("cannot parse {path}"))?;
+        Ok(Suite { package: package.to_owned(), ..suite })
+    };
+    packages.into_iter().map(read).collect()
+}
+
+/// Returns the name of the test target that is added to a crate of the copy. `--workspace --lib`
+/// would build the tests of every crate, and `--package` would select other features of the
+/// dependencies.
+fn target(package: &str) -> String {
+    format!("planted_{}", package.replace('-', "_"))
+}
+
+/// Creates the copy with all bugs, and builds the tests of `packages` in it.
+fn build<'s>(
+    workspace: &Workspace,
+    suites: &'s [Suite],
+    mutants: &[Mutant],
+    packages: &BTreeSet<&str>,
+) -> Result<BTreeMap<&'s str, Tests>> {
+    let source = workspace.target.join("mutants").join("tests");
+    let mut manifests = BTreeMap::new();
+    for Suite { package, root, .. } in suites {
+        let (path, name) = (format!("crates/{package}/Cargo.toml"), target(package));
+        let text = files::read_text(&workspace.root.join(&path))?;
+        manifests.insert(path, format!("{text}\n[[test]]\nname = {name:?}\npath = {root:?}\n"));
+    }
+    copy::write_sources(workspace, mutants, &source, manifests)?;
+
+    let output = cargo_command()
+        .args(["test", "--no-run", "--color=never", "--workspace"])
+        .args(packages.iter().map(|package| format!("--test={}", target(package))))
+        .args(other_artifacts(workspace))
+        .arg("--target-dir")
+        .arg(&workspace.target)
+        .current_dir(&source)
+        .output()
+        .context("cannot run cargo")?;
+    let text = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "the sources with all planted bugs do not compile:\n{text}");
+    let mut built = BTreeMap::new();
+    for suite in suites.iter().filter(|suite| packages.contains(&*suite.package)) {
+        let name = format!("/{}-", target(&suite.package));
+        let line = text.lines().find(|line| line.contains("Executable ") && line.contains(&name));
         let path = line.and_then(|line| line.split_once('(')?.1.strip_suffix(')'));
         let path =
             path.with_context(|| format!("cargo did not print the path of the tests:\n{text}"))?;
-        let directory = source.join("crates").join(package);
-        Ok(Tests { executable: source.join(path), directory })
+        let directory = source.join("crates").join(&suite.package);
+        let mut tests = Tests { executable: source.join(path), directory, hunters: Vec::new() };
+        let parts = Vec::from_iter(suite.tests.iter().map(String::as_str));
+        tests.hunters = select(&tests.list()?, &parts)?;
+        built.insert(&*suite.package, tests);
     }
+    Ok(built)
 }
 
 /// The tests of a copy.
@@ -149,6 +144,8 @@ struct Tests {
     executable: PathBuf,
     /// Working directory, as cargo would set it.
     directory: PathBuf,
+    /// The tests that search.
+    hunters: Vec<String>,
 }
 
 impl Tests {
@@ -193,7 +190,7 @@ fn select(tests: &[String], parts: &[&str]) -> Result<Vec<String>> {
     let mut selected = Vec::new();
     for part in parts {
         let matching: Vec<&String> = tests.iter().filter(|test| test.contains(part)).collect();
-        ensure!(!matching.is_empty(), "no test's name contains `{part}`: correct by_tests.rs");
+        ensure!(!matching.is_empty(), "no test's name contains `{part}`: correct suite.json");
         selected.extend(matching.into_iter().cloned());
     }
     Ok(selected)

@@ -84,6 +84,7 @@ const ALLOWED: &[Allowed] = &[
             "store",
             "tls",
             "transport",
+            "versions",
             "wal",
         ],
         outside: Outside::Any,
@@ -107,6 +108,7 @@ const ALLOWED: &[Allowed] = &[
     Allowed {
         name: "follow",
         workspace: &[
+            "client",
             "etcd-api",
             "follow-core",
             "member",
@@ -117,7 +119,6 @@ const ALLOWED: &[Allowed] = &[
             "settings",
             "store",
             "tls",
-            "transport",
         ],
         outside: Outside::Any,
     },
@@ -166,12 +167,14 @@ const ALLOWED: &[Allowed] = &[
     },
     Allowed {
         name: "ctl",
-        workspace: &["etcd-api", "settings", "tls", "transport"],
+        workspace: &["client", "etcd-api", "settings", "tls"],
         outside: Outside::Any,
     },
+    Allowed { name: "client", workspace: &["etcd-api", "settings", "tls"], outside: Outside::Any },
+    Allowed { name: "versions", workspace: &[], outside: Outside::Only(&[]) },
     Allowed { name: "ui", workspace: &[], outside: Outside::Only(&[]) },
     Allowed { name: "plugin", workspace: &["ctl", "planner", "etcd-api"], outside: Outside::Any },
-    Allowed { name: "planner", workspace: &[], outside: Outside::Blocking },
+    Allowed { name: "planner", workspace: &["versions"], outside: Outside::Blocking },
     Allowed {
         name: "operator",
         workspace: &["planner", "etcd-api", "metrics"],

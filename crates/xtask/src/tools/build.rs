@@ -11,6 +11,7 @@ use serde::Deserialize;
 use crate::arch::Arch;
 use crate::tools::cache;
 use crate::tools::set::{Makes, PATCHED, Replaces, Set, Tool, replaced_by_directories};
+use crate::workspace::output;
 
 /// Interval between progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(15);
@@ -91,18 +92,16 @@ fn remove_unfinished(directory: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Checks that Go is installed.
-fn check_go() -> Result<()> {
-    match Command::new("go").arg("version").stdout(Stdio::null()).status() {
-        Ok(_) => Ok(()),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => bail!(
-            "there is no `go` on PATH, and these programs are built from Go modules; install Go \
-             1.26 or later (https://go.dev/dl, or your distribution's golang package), or \
-             micromamba for those that conda-forge has, or name programs that you have by the \
-             variables that `cargo xtask tools --help` lists"
-        ),
-        Err(error) => Err(error).context("cannot run `go version`"),
-    }
+/// Checks that Go is installed, in a version that can download the one that a module needs.
+pub(crate) fn check_go() -> Result<()> {
+    let version = output(Command::new("go").args(["env", "GOVERSION"])).unwrap_or_default();
+    let mut numbers = version.split(|it: char| !it.is_ascii_digit()).flat_map(str::parse::<u32>);
+    ensure!(
+        (numbers.next(), numbers.next()) >= (Some(1), Some(21)),
+        "there is no recent `go` on PATH; install Go 1.26 or later (https://go.dev/dl), or name \
+         programs that you have by the variables that `cargo xtask tools --help` lists"
+    );
+    Ok(())
 }
 
 /// Writes the `go.mod` of the set into `building`, and the set's own source if it has one.

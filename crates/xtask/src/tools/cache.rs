@@ -21,7 +21,7 @@ pub fn directory() -> Result<PathBuf> {
 }
 
 /// Creates and locks `directory`. Waits if another run is working in it.
-pub(super) fn lock(directory: &Path) -> Result<File> {
+pub(crate) fn lock(directory: &Path) -> Result<File> {
     fs::create_dir_all(directory)
         .with_context(|| format!("cannot create the directory {}", directory.display()))?;
     let path = directory.join("lock");

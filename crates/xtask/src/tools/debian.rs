@@ -21,9 +21,18 @@ pub struct Unpacked {
     pub root: PathBuf,
 }
 
+fn directory(name: &str, arch: Arch) -> Result<PathBuf> {
+    Ok(cache::directory()?.join(format!("tools/debian/{name}-{arch}")))
+}
+
+/// Returns a package, if the cache has it.
+pub(super) fn cached(name: &'static str, arch: Arch) -> Result<Option<Unpacked>> {
+    directory(name, arch)?.join("version").is_file().then(|| unpack(name, arch)).transpose()
+}
+
 /// Downloads and unpacks a package, unless the cache has it.
 pub fn unpack(name: &'static str, arch: Arch) -> Result<Unpacked> {
-    let directory = cache::directory()?.join(format!("tools/debian/{name}-{arch}"));
+    let directory = directory(name, arch)?;
     let _lock = cache::lock(&directory)?;
     let (stamp, root) = (directory.join("version"), directory.join("root"));
     if !stamp.is_file() {

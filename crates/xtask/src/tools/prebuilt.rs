@@ -42,6 +42,7 @@ pub(super) const PACKAGES: &[Package] = &[
     package("cargo-deny", "0.19.0", &["cargo-deny"]),
     package("cargo-machete", "0.9.1", &["cargo-machete"]),
     package("actionlint", "1.7.12", &["actionlint"]),
+    package("llvm-tools", "22.1.2", &["llvm-profdata"]),
     package("shellcheck", "0.11.0", &["shellcheck"]),
 ];
 

@@ -257,6 +257,19 @@ pub(super) const SETS: &[Set] = &[
         ..PLAIN
     },
     Set {
+        name: "actionlint",
+        version: "1.7.12",
+        modules: &["github.com/rhysd/actionlint"],
+        makes: Makes::Helper,
+        tools: &[tool(
+            "actionlint",
+            "github.com/rhysd/actionlint/cmd/actionlint",
+            "ACTIONLINT_BIN",
+            15,
+        )],
+        ..PLAIN
+    },
+    Set {
         name: "nfpm",
         version: "2.48.0",
         modules: &["github.com/goreleaser/nfpm/v2"],

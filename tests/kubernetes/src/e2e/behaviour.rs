@@ -308,7 +308,7 @@ fn rolled(target: &Target, _: &Cluster) -> Result<()> {
 
 fn bad_image(target: &Target, _: &Cluster) -> Result<()> {
     let version = env!("CARGO_PKG_VERSION");
-    target.patch(r#"{"spec":{"version":"0.2.99"}}"#)?;
+    target.patch(r#"{"spec":{"version":"0.3.99"}}"#)?;
     wait_for("a pod to try the missing image", LIMIT, || {
         let format = "jsonpath={.items[*].status.containerStatuses[*].state.waiting.reason}";
         let reasons = target.ask(&["get", "pods", "-o", format])?;

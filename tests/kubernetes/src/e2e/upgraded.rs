@@ -1,15 +1,11 @@
 //! Upgrades chart and images of the release `b0c9229` with Helm, rolls them back, and upgrades them
-//! again. Then its cluster gets the current version.
-
-use std::path::PathBuf;
+//! again. Then its cluster gets each later version.
 
 use anyhow::{Context, Result, ensure};
 use xtask::arch::Arch;
-use xtask::command::{CommandLine, step};
-use xtask::image::{self, VERSION};
-use xtask::run::must;
+use xtask::image::{self, NO_REGISTRY, VERSION};
+use xtask::released::{PREVIOUS, Release};
 use xtask::workspace::Workspace;
-use xtask::{files, tools};
 
 use crate::e2e::behaviour::{LIMIT, ROLL_LIMIT};
 use crate::e2e::certified::{Certified, TestRun};
@@ -17,65 +13,38 @@ use crate::e2e::plugin;
 use crate::e2e::probe_client::Seen;
 use crate::e2e::target::{NAME, Target};
 
-const COMMIT: &str = "b0c9229";
-/// The version that it calls itself.
-const OLDER: &str = "0.1.0";
+const OLDER: Release = Release { commit: "b0c9229", version: "0.1.0" };
 /// What the names of its images begin with. The nodes get them from archives, and pull nothing.
 const OLDER_REGISTRY: &str = "ghcr.io/holdfast";
-const PROGRAMS: [&str; 2] = ["holdfast", "holdfast-operator"];
+/// The images of earlier releases: release, registry and program.
+const IMAGES: [(Release, &str, &str); 3] = [
+    (OLDER, OLDER_REGISTRY, "holdfast"),
+    (OLDER, OLDER_REGISTRY, "holdfast-operator"),
+    (PREVIOUS, NO_REGISTRY, "holdfast"),
+];
 
-/// Returns the directory with the sources of the release.
-fn directory() -> Result<PathBuf> {
-    Ok(tools::cache_directory()?.join("releases").join(COMMIT))
-}
-
-fn program(name: &str) -> Result<PathBuf> {
-    Ok(directory()?.join("target/debug").join(name))
-}
-
-/// Builds the programs of the release from git, unless the cache has them.
+/// Builds the programs of the releases from git, unless the cache has them.
 pub(super) fn prepare(workspace: &Workspace) -> Result<()> {
-    if PROGRAMS.iter().all(|name| program(name).is_ok_and(|path| path.is_file())) {
-        return Ok(());
-    }
-    let directory = directory()?;
-    files::empty_directory(&directory)?;
-    let [root, to, archive] = [&workspace.root, &directory, &directory.join("sources.tar")]
-        .map(|path| path.display().to_string());
-    must(&["git", "-C", &root, "archive", "--output", &archive, COMMIT])
-        .with_context(|| format!("the clone lacks the commit {COMMIT}: `git fetch --unshallow`"))?;
-    must(&["tar", "--extract", "--file", &archive, "--directory", &to])?;
-    let line = CommandLine::new(["cargo", "build", "--locked", "--target-dir=target"]).with([
-        "--package=server",
-        "--package=operator",
-        "--bins",
-    ]);
-    let status = step(&format!("e2e: building {COMMIT}"), || line.status(&directory))?;
-    ensure!(status.success(), "`{line}` failed with {status}");
-    Ok(())
+    IMAGES.iter().try_for_each(|(release, _, name)| release.build(workspace, name).map(drop))
 }
 
 /// Members of the release keep running while the operator is upgraded and rolled back. No write
 /// fails, also not when they are upgraded themselves.
 pub(super) fn upgraded(run: &TestRun<'_>) -> Result<Seen> {
     let helm = &run.target.helm;
-    for name in PROGRAMS {
-        let (image, archive) = (format!("{OLDER_REGISTRY}/{name}:{OLDER}"), format!("{name}.tar"));
-        let archive = image::write_program(
-            &program(name)?,
-            &image,
-            &[Arch::HOST],
-            directory()?.join(archive),
-        )?;
+    for (release, registry, name) in IMAGES {
+        let image = format!("{registry}/{name}:{}", release.version);
+        let path = release.directory()?.join(format!("{name}.tar"));
+        let archive = image::write_program(&release.program(name)?, &image, &[Arch::HOST], path)?;
         run.cluster.load(&[archive])?;
     }
     helm.uninstall()?;
-    helm.install_from(&directory()?.join("charts/holdfast-operator"))?;
+    helm.install_from(&OLDER.directory()?.join("sources/charts/holdfast-operator"))?;
     let target = run.target("{client: {auto: {}}, peer: {auto: {}}}".to_owned());
     target.create()?;
     let [client, peer] = ["client", "peer"].map(|audience| format!("{NAME}-{audience}-tls"));
     let mut certified = Certified::begin(run, &target, &client, &peer)?;
-    let older = format!("{OLDER_REGISTRY}/holdfast:{OLDER}");
+    let older = format!("{OLDER_REGISTRY}/holdfast:{}", OLDER.version);
     ensure_runs(&target, &older)?;
     plugin::works_with_an_older_operator(&target)?;
 
@@ -90,10 +59,12 @@ pub(super) fn upgraded(run: &TestRun<'_>) -> Result<Seen> {
     certified.ensure_not_restarted().context("the operator was upgraded again")?;
     ensure_runs(&target, &older)?;
 
-    let before = target.pods()?;
-    target.patch(&format!(r#"{{"spec":{{"version":"{VERSION}"}}}}"#))?;
-    target.wait_until_whole(3, &before, ROLL_LIMIT)?;
-    ensure_runs(&target, &format!("{}/holdfast:{VERSION}", image::NO_REGISTRY))?;
+    for version in [PREVIOUS.version, VERSION] {
+        let before = target.pods()?;
+        target.patch(&format!(r#"{{"spec":{{"version":"{version}"}}}}"#))?;
+        target.wait_until_whole(3, &before, ROLL_LIMIT)?;
+        ensure_runs(&target, &format!("{NO_REGISTRY}/holdfast:{version}"))?;
+    }
     let mut seen = certified.mark("upgraded")?;
     ensure!(seen.failed_writes == 0, "writes have failed during the upgrade: {seen:?}");
     let end = certified.end()?;
