@@ -11,9 +11,10 @@ use launcher::member::{Flags, new_cluster};
 use tempfile::TempDir;
 
 use crate::address::{CLIENT_PORT, Loopback, METRICS_PORT, PEER_PORT};
+use crate::alone::Turn;
 use crate::options::{Storage, Wires};
 use crate::process::Process;
-use crate::{Client, Network, Options, programs, wait};
+use crate::{Client, Network, Options, Server, programs, wait};
 
 /// Log message of a server that is ready.
 pub const READY: &str = "ready to serve client requests";
@@ -46,6 +47,7 @@ pub struct Cluster {
     loopback: Option<Loopback>,
     network: Option<Network>,
     directory: TempDir,
+    _turn: Turn,
 }
 
 impl Cluster {
@@ -67,13 +69,14 @@ impl Cluster {
     /// If the program is missing, or there is no free address or directory.
     pub fn prepare(options: Options) -> Result<Cluster> {
         let program = options.server.program()?;
+        let _turn = Turn::take();
         let directory = directory(options.storage)?;
         let (loopback, network) = match options.wires {
             Wires::Loopback => (Some(Loopback::claim()?), None),
             Wires::Namespaces | Wires::Names => (None, Some(Network::new(options.members)?)),
         };
         let mut cluster =
-            Cluster { options, program, members: Vec::new(), loopback, network, directory };
+            Cluster { options, program, members: Vec::new(), loopback, network, directory, _turn };
         for at in 0..cluster.options.members {
             cluster.resolve_all_but(at, &[])?;
         }
@@ -130,6 +133,16 @@ impl Cluster {
         let peers = peers.iter().map(|at| self.peer_url(*at).replace("http://", ""));
         let flag = format!("--join={}", peers.collect::<Vec<_>>().join(","));
         self.members[at].bootstrap = vec![flag];
+    }
+
+    /// Makes members run another program from their next start on.
+    ///
+    /// # Errors
+    ///
+    /// If the program is missing.
+    pub fn switch_to(&mut self, server: Server) -> Result<()> {
+        (self.program, self.options.server) = (server.program()?, server);
+        Ok(())
     }
 
     fn named(&self, at: usize) -> String {

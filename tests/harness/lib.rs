@@ -15,18 +15,23 @@
 //!   are printed.
 //! - Addresses are never shared: each cluster has its own network below 127.0.0.0/8, reserved by a
 //!   listening socket, or its own namespaces.
-//! - Tests wait for other processes by polling with a time limit ([`wait`]).
+//! - Tests wait for other processes by polling with a time limit ([`wait`]). Before they read a
+//!   member's own state or its metrics, they wait with [`converge`].
+//! - A test that measures a process runs [`alone`].
 //!
 //! # Not provided
 //!
 //! - Clients do not retry or choose endpoints, because a test must know which request went where.
 
 pub mod address;
+pub mod alone;
 pub mod client;
 pub mod cluster;
+pub mod converge;
 pub mod go;
 pub mod network;
 pub mod options;
+pub mod pages;
 pub mod programs;
 pub mod random;
 pub mod wait;

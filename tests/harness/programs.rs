@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 use anyhow::{Context, Result, bail, ensure};
 use xtask::image;
 use xtask::record::{self, Verdict};
+use xtask::released::PREVIOUS;
 use xtask::tools;
 use xtask::workspace::Workspace;
 
@@ -19,6 +20,8 @@ pub enum Server {
     EarlierEtcd(&'static str),
     /// Holdfast.
     Holdfast,
+    /// The previous release of Holdfast.
+    PreviousRelease,
 }
 
 impl Server {
@@ -33,6 +36,7 @@ impl Server {
             Server::EarlierEtcd(name @ "etcd-3.4") => tools::checker(name),
             Server::EarlierEtcd(name) => tool(name),
             Server::Holdfast => holdfast(),
+            Server::PreviousRelease => PREVIOUS.program("holdfast"),
         }
     }
 
@@ -43,6 +47,7 @@ impl Server {
             Server::Etcd => "etcd",
             Server::EarlierEtcd(name) => name,
             Server::Holdfast => "holdfast",
+            Server::PreviousRelease => "the previous release",
         }
     }
 }

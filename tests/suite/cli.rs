@@ -4,6 +4,8 @@ mod dev;
 mod etcdctl;
 mod failover;
 mod habits;
+mod released;
+mod script;
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -19,7 +21,7 @@ use tests::{Cluster, Options, Server, programs, wait};
 const LIMIT: Duration = Duration::from_secs(60);
 
 /// Timeouts that a busy machine does not reach.
-const PATIENCE: [(&str, &str); 2] =
+pub(crate) const PATIENCE: [(&str, &str); 2] =
     [("ETCDCTL_DIAL_TIMEOUT", "30s"), ("ETCDCTL_COMMAND_TIMEOUT", "30s")];
 
 fn start_cluster(members: usize) -> Result<Cluster> {

@@ -76,7 +76,9 @@ fn play_topic(topic: &str) {
     let needed = match server() {
         Server::Etcd | Server::EarlierEtcd(_) => programs::etcd(),
         Server::Holdfast if topic == "etcdctl" => programs::etcdctl(),
-        Server::Holdfast => Ok(programs::holdfast().expect("holdfast builds")),
+        Server::Holdfast | Server::PreviousRelease => {
+            Ok(programs::holdfast().expect("holdfast builds"))
+        }
     };
     let Some(_) = or_skip(&format!("conformance {topic}"), needed) else { return };
     let scripts = Mutex::new(names_in(&root().join(topic)).expect("the topic has a directory"));

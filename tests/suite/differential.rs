@@ -12,13 +12,13 @@
 //! | variable | default | |
 //! | --- | --- | --- |
 //! | `DIFFERENTIAL_OPS` | 100000 | minimum number of operations to compare |
-//! | `DIFFERENTIAL_SEED` | random | first seed; set it to repeat a failed run |
+//! | `DIFFERENTIAL_SEED` | from `TESTS_SAMPLE` | first seed; set it to repeat a failed run |
 
 use std::env;
 use std::fmt;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 use anyhow::Result;
 use tests::programs::or_skip;
@@ -203,10 +203,8 @@ fn number(variable: &str) -> Option<u64> {
 }
 
 fn first_seed() -> u64 {
-    number("DIFFERENTIAL_SEED").unwrap_or_else(|| {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("the time is after 1970");
-        now.as_secs() * 1000
-    })
+    number("DIFFERENTIAL_SEED")
+        .unwrap_or_else(|| u64::from(xtask::sample::read().expect("the sample is valid")) * 1000)
 }
 
 #[test]

@@ -50,6 +50,7 @@ pub(crate) fn run(options: &Options, world: &Shared) -> Result<Value> {
     let rest = operator.measure("a question to each cluster", |world, elapsed| {
         least <= elapsed && world.asked.len() == clusters
     })?;
+    fastrand::seed(0);
     let failures = (0..options.failures).map(|_| operator.fail_leader(fastrand::usize(..clusters)));
     let failures = failures.collect::<Result<Vec<Value>>>()?;
     Ok(json!({"clusters": clusters, "creation": creation, "takeover": takeover, "rest": rest,

@@ -7,7 +7,7 @@ use etcd_api::etcdserverpb as pb;
 use etcd_api::health::HealthCheckRequest;
 use pb::alarm_request::AlarmAction;
 use pb::downgrade_request::DowngradeAction;
-use tests::{Client, Cluster, wait};
+use tests::{Client, Cluster, converge, wait};
 
 use super::words::{Words, parse_number};
 use crate::draw;
@@ -224,11 +224,10 @@ async fn downgrade(words: &mut Words, client: &Client) -> Result<String> {
 /// `hashkv REVISION`: compares the hashes of all members. The hash itself is not shown.
 async fn hash_kv(cluster: &Cluster, words: &mut Words) -> Result<String> {
     let revision = parse_number(&words.need("a revision")?)?;
+    converge::all_applied(cluster).await?;
     let mut hashes = Vec::new();
     for at in 0..cluster.members_len() {
         let client = cluster.client(at)?;
-        // A member hashes what it has applied. After a linearizable read, that is everything.
-        client.range("applied").await?;
         match client.maintenance().hash_kv(pb::HashKvRequest { revision }).await {
             Ok(response) => hashes.push(response.into_inner()),
             Err(status) => return Ok(draw::status(&status)),

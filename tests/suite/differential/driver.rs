@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use etcd_api::etcdserverpb as pb;
-use tests::{Client, Cluster};
+use tests::{Client, Cluster, converge};
 use tokio::time::timeout;
 use tonic::Status;
 
@@ -44,7 +44,7 @@ impl Driver {
         let caught_up_and_done = async {
             match self.catch_up(op).await {
                 Ok(()) => self.dispatch(op).await,
-                Err(status) => draw::status(&status),
+                Err(error) => format!("{error:#}"),
             }
         };
         match timeout(ANSWER_MAX, caught_up_and_done).await {
@@ -63,7 +63,7 @@ impl Driver {
 
     /// For requests that a member answers from its own state: waits until the member has caught up
     /// with the others.
-    async fn catch_up(&self, op: &Op) -> Result<(), tonic::Status> {
+    async fn catch_up(&self, op: &Op) -> anyhow::Result<()> {
         let is_local = matches!(
             op,
             Op::KeepAlive(_) | Op::TimeToLive(_) | Op::Leases | Op::Status | Op::Alarms
@@ -74,7 +74,7 @@ impl Driver {
             is_local.then(|| self.client())
         };
         if let Some(client) = asked.filter(|_| self.clients.len() > 1) {
-            client.range("any").await?;
+            converge::applied(client, 0).await?;
         }
         Ok(())
     }

@@ -12,8 +12,8 @@ use tokio_stream::StreamExt;
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::process::gateway::get;
 use crate::process::run;
+use tests::pages::get;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 

@@ -202,6 +202,19 @@ fn backups_of_the_first_format_are_restored() {
     });
 }
 
+/// Commit 8539a95a stored these backups.
+#[test]
+fn backups_of_the_second_format_are_restored() -> Result<()> {
+    let stored = programs::workspace().join("tests/suite/process/formats/backups-2");
+    let (url, directory) = (format!("file://{}", stored.display()), tempfile::tempdir()?);
+    for (moment, keys) in [("--snapshot=named", 2), ("--revision=5", 4), ("--revision=6", 3)] {
+        let data = directory.path().join(moment).display().to_string();
+        let said = backup(&["restore", &url, moment, "--data-dir", &data])?;
+        ensure!(said.contains(&format!(", {keys} keys\n")), "{moment}: {said}");
+    }
+    Ok(())
+}
+
 #[test]
 fn the_last_changes_are_stored_before_a_leader_stops() {
     run(async {

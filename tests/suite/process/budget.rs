@@ -1,13 +1,9 @@
 //! The memory of a member stays near its budget, whichever threads bring values into it.
 
-use std::time::Duration;
-
 use anyhow::{Result, ensure};
 use etcd_api::etcdserverpb as pb;
-use tests::wait::until_async;
-use tests::{Client, Cluster, Options, Server};
+use tests::{Client, Cluster, Options, Server, alone, converge};
 
-use super::cold::metric;
 use super::run;
 
 const BUDGET_BYTES: u32 = 80_000_000;
@@ -34,7 +30,7 @@ fn put(number: usize) -> pb::PutRequest {
 }
 
 fn megabytes(cluster: &mut Cluster) -> Result<f64> {
-    Ok(launcher::usage::memory(cluster.process_mut(0)?.id())?.anonymous)
+    Ok(alone::memory(cluster.process_mut(0)?.id())?.anonymous)
 }
 
 async fn write(client: &Client) -> Result<()> {
@@ -72,7 +68,7 @@ async fn compare_and_write(client: &Client) -> Result<()> {
 }
 
 #[test]
-fn memory_does_not_grow_when_other_threads_read_and_write_values() {
+fn alone_memory_does_not_grow_when_other_threads_read_and_write_values() {
     run(async {
         let budget = format!("--memory-budget-bytes={BUDGET_BYTES}");
         let flags =
@@ -85,11 +81,8 @@ fn memory_does_not_grow_when_other_threads_read_and_write_values() {
         // After a start all values are cold, so the warming fills the budget.
         cluster.stop(0)?;
         cluster.start_all()?;
-        until_async("the warming", Duration::from_secs(60), async || {
-            let resident = metric(&cluster, "holdfast_resident_value_bytes").ok()?;
-            (0.7 * f64::from(BUDGET_BYTES) < resident).then_some(())
-        })
-        .await?;
+        let is_warm = |bytes| 0.7 * f64::from(BUDGET_BYTES) < bytes;
+        converge::metric(&cluster.client_urls(), "holdfast_resident_value_bytes", is_warm).await?;
         // Both connections stay open, so each has a thread of its own. The thread of the reader is
         // idle while its values are evicted.
         let (reader, writer) = (cluster.client(0)?, cluster.client(0)?);

@@ -10,12 +10,11 @@ use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use etcd_api::etcdserverpb as pb;
 use etcd_api::mvccpb::KeyValue;
-use tests::wait::until_async;
-use tests::{Client, Cluster, Options, Server, programs};
+use tests::{Client, Cluster, Options, Server, converge, pages, programs};
 use tokio_stream::StreamExt;
 use tonic::{Code, Status, Streaming};
 
-use super::{gateway, run};
+use super::run;
 
 const FLAGS: [&str; 2] = ["--memory-budget-bytes=100000", "--unsafe-no-fsync"];
 
@@ -48,13 +47,6 @@ fn is_round<'k>(found: impl IntoIterator<Item = &'k KeyValue>, round: i64) -> bo
     found.eq((0..KEYS).map(|number| (key(number), value(round, number))))
 }
 
-/// Returns the value of a metric without labels.
-pub(super) fn metric(cluster: &Cluster, name: &str) -> Result<f64> {
-    let page = gateway::get(&cluster.client_url(0), "/metrics")?;
-    let line = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    Ok(line.with_context(|| format!("there is no metric {name}"))?.parse()?)
-}
-
 /// Writes all keys, and waits until nearly all values are evicted. Returns the previous versions.
 async fn write(cluster: &Cluster, round: i64) -> Result<Vec<KeyValue>> {
     let (mut kv, mut previous) = (cluster.client(0)?.kv(), Vec::new());
@@ -63,13 +55,10 @@ async fn write(cluster: &Cluster, round: i64) -> Result<Vec<KeyValue>> {
         let put = pb::PutRequest { key, value, prev_kv: true, ..Default::default() };
         previous.extend(kv.put(put).await?.into_inner().prev_kv);
     }
-    let resident_max = 2.0 * metric(cluster, "holdfast_memory_budget_bytes")?;
-    until_async("the eviction", Duration::from_secs(60), async || {
-        let is_current = metric(cluster, "holdfast_segment_bytes").ok()? > 3e6;
-        let resident = metric(cluster, "holdfast_resident_value_bytes").ok()?;
-        (is_current && resident < resident_max).then_some(())
-    })
-    .await?;
+    let urls = [cluster.client_url(0)];
+    let resident_max = 2.0 * pages::metric(&urls, "holdfast_memory_budget_bytes")?;
+    converge::metric(&urls, "holdfast_segment_bytes", |bytes| bytes > 3e6).await?;
+    converge::metric(&urls, "holdfast_resident_value_bytes", |bytes| bytes < resident_max).await?;
     Ok(previous)
 }
 
@@ -199,7 +188,7 @@ fn store_many_times_its_budget_is_read_in_all_ways_also_after_a_restart() {
                     .with_context(|| format!("round {round} {when}"))?;
             }
             check_events(&mut watch(&client, 2 + KEYS).await?).await.context(when)?;
-            let cold = metric(&cluster, "holdfast_cold_read_values_total")?;
+            let cold = pages::metric(&[cluster.client_url(0)], "holdfast_cold_read_values_total")?;
             ensure!(cold > 2_000.0, "only {cold} values were read from the disk {when}");
             cluster.kill(0);
             cluster.start_all()?;

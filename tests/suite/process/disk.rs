@@ -8,9 +8,8 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
 use tests::programs::or_skip;
-use tests::{Cluster, Options, Server, wait};
+use tests::{Cluster, Options, Server, converge, wait};
 
-use super::cold::metric;
 use super::history::{self, Did};
 use super::observer::Observer;
 use super::workload::Workload;
@@ -172,8 +171,7 @@ async fn fill_and_delete(cluster: &mut Cluster) -> Result<()> {
         errors.iter().any(|error| error.contains("the disk is full")).then_some(())
     })
     .await?;
-    let is_shown = || (metric(cluster, "holdfast_disk_full").ok()? > 0.0).then_some(());
-    wait::until("the metric to show the full disk", FULL_MAX, is_shown)?;
+    converge::metric(&[cluster.client_url(0)], "holdfast_disk_full", |full| full > 0.0).await?;
     wait::until("the log to name the cause", FULL_MAX, || {
         let said = cluster.process_mut(0).ok()?.said();
         said.contains("disk is full").then_some(())

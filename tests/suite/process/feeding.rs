@@ -2,28 +2,15 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::ensure;
 use etcd_api::etcdserverpb as pb;
 use tests::wait::until_async;
-use tests::{Cluster, Options, Server};
+use tests::{Cluster, Options, Server, converge, pages};
 
-use super::{gateway, run};
+use super::run;
 
 const FLAGS: [&str; 3] =
     ["--memory-budget-bytes=100000", "--snapshot-catchup-entries=1", "--unsafe-no-fsync"];
-
-/// Returns the sum of all series of a metric at all members.
-fn total(cluster: &Cluster, name: &str) -> Result<u64> {
-    let mut total = 0;
-    for url in cluster.client_urls() {
-        let page = gateway::get(&url, "/metrics")?;
-        let series = page.lines().filter_map(|line| line.rsplit_once(' '));
-        for (_, value) in series.filter(|(series, _)| series.split('{').next() == Some(name)) {
-            total += value.parse::<u64>()?;
-        }
-    }
-    Ok(total)
-}
 
 #[test]
 fn metrics_and_log_show_that_a_member_was_fed() {
@@ -37,10 +24,8 @@ fn metrics_and_log_show_that_a_member_was_fed() {
             let (key, value) = ("key".into(), vec![1; 20_000].into());
             kv.put(pb::PutRequest { key, value, ..Default::default() }).await.ok()?;
             let has_dropped = |at| {
-                let page = gateway::get(&cluster.client_url(at), "/metrics").unwrap_or_default();
-                let index =
-                    page.lines().find_map(|it| it.strip_prefix("holdfast_checkpoint_index "));
-                index.and_then(|index| index.parse::<u64>().ok()).is_some_and(|index| 50 < index)
+                let index = pages::metric(&[cluster.client_url(at)], "holdfast_checkpoint_index");
+                index.is_ok_and(|index| 50.0 < index)
             };
             (has_dropped(0) && has_dropped(1)).then_some(())
         })
@@ -55,8 +40,7 @@ fn metrics_and_log_show_that_a_member_was_fed() {
             "etcd_network_snapshot_receive_total_duration_seconds_count",
             "etcd_snap_db_fsync_duration_seconds_count",
         ] {
-            until_async(name, limit, async || (total(&cluster, name).ok()? > 0).then_some(()))
-                .await?;
+            converge::metric(&cluster.client_urls(), name, |count| count > 0.0).await?;
         }
         Ok(())
     });

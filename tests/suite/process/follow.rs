@@ -10,8 +10,8 @@ use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
 use serde_json::Value;
 use tests::programs::or_skip;
-use tests::wait::{until, until_async};
-use tests::{Client, Cluster, Options, Random, Server, programs};
+use tests::wait::until;
+use tests::{Client, Cluster, Options, Random, Server, converge, programs};
 
 use super::{rounds, run};
 
@@ -43,11 +43,7 @@ pub(crate) fn await_state(cluster: &Cluster, state: &str) -> Result<Value> {
 /// Waits until a cluster has everything that the other one has, and compares the hashes.
 pub(super) async fn assert_same(source: &Client, copy: &Client) -> Result<()> {
     let revision = tests::client::revision(source.range("x").await?.header.as_ref());
-    until_async(format!("revision {revision}"), PATIENCE, async || {
-        let there = copy.status().await.ok()?.header?.revision;
-        (revision <= there).then_some(())
-    })
-    .await?;
+    converge::applied(copy, revision).await?;
     let hash = |client: &Client| {
         let mut client = client.maintenance();
         async move { client.hash_kv(pb::HashKvRequest { revision }).await }

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use etcd_api::etcdserverpb as pb;
 use tests::programs::or_skip;
 use tests::wait::{until, until_async};
-use tests::{Cluster, Options, Server};
+use tests::{Cluster, Options, Server, alone};
 
 use super::disk::SmallDisk;
 use super::follow::{assert_same, await_state, follower};
@@ -45,11 +45,11 @@ fn await_one_copy(copy: &Cluster, at: usize, megabytes: u64) -> Result<()> {
 }
 
 #[test]
-fn copy_of_a_large_source_takes_little_memory() {
+fn alone_copy_of_a_large_source_takes_little_memory() {
     run(async {
         let source = source(120).await?;
         let mut idle = Cluster::start(Options::new(Server::Holdfast, 1).flags(&FLAGS))?;
-        let idle = launcher::usage::memory(idle.process_mut(0)?.id())?.peak;
+        let idle = alone::memory(idle.process_mut(0)?.id())?.peak;
         let mut copy = Cluster::start(follower(&source, 2, &FLAGS))?;
         for at in 0..2 {
             assert_same(&source.client(0)?, &copy.client(at)?).await?;
@@ -67,7 +67,7 @@ fn copy_of_a_large_source_takes_little_memory() {
         let leader = copy.leader().await?;
         copy.process_mut(leader)?.wait_for("took over the users", PATIENCE)?;
         for at in 0..2 {
-            let peak = launcher::usage::memory(copy.process_mut(at)?.id())?.peak;
+            let peak = alone::memory(copy.process_mut(at)?.id())?.peak;
             println!("member {at} took {peak:.0} MB, an idle one {idle:.0} MB");
             ensure!(peak < idle + GROWTH_MAX, "{peak:.0} MB, and an idle member has {idle:.0}");
         }

@@ -24,8 +24,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
-use tests::wait::until_async;
-use tests::{Client, Cluster, Options, Server, programs};
+use tests::{Client, Cluster, Options, Server, converge, programs};
 use tonic::Request;
 use tonic::metadata::AsciiMetadataValue;
 
@@ -166,10 +165,8 @@ fn data_of_version_1_keeps_its_format_until_it_is_switched_to_segments() {
             cluster.await_ready(0)?;
             cluster.process_mut(0)?.wait_for(said, Duration::from_secs(30))?;
             if !flags.is_empty() {
-                let url = cluster.client_url(0);
-                let is_saved = |page: &String| !page.contains("\nholdfast_segments 0\n");
-                let page = async || super::gateway::get(&url, "/metrics").ok().filter(is_saved);
-                until_async("the first segment", Duration::from_secs(30), page).await?;
+                converge::metric(&cluster.client_urls(), "holdfast_segments", |count| count > 0.0)
+                    .await?;
             }
             check_keys(&cluster.client(0)?, 0, &KEYS).await?;
             check_keys(&cluster.client(0)?, 40, &KEYS_AT_40).await?;
@@ -285,10 +282,8 @@ fn segments_of_version_3_are_opened_whole() {
         let compacted = check_keys(&client, COMPACTED - 1, &[]).await;
         ensure!(compacted.is_err(), "the history reaches back behind its compaction");
         check_leases(&client).await?;
-        let page = super::gateway::get(&cluster.client_url(0), "/metrics")?;
-        let dead = page.lines().find_map(|line| line.strip_prefix("holdfast_segment_dead_bytes "));
-        ensure!(dead.is_some_and(|bytes| bytes != "0"), "the dead records have {dead:?} bytes");
-        Ok(())
+        converge::metric(&cluster.client_urls(), "holdfast_segment_dead_bytes", |bytes| bytes > 0.0)
+            .await
     });
 }
 

@@ -6,6 +6,7 @@ use std::net::TcpStream;
 use anyhow::{Context, Result, ensure};
 use tests::cluster::Cluster;
 use tests::options::Options;
+use tests::pages::get;
 use tests::programs::Server;
 
 /// Sends a document, and returns the status line and the reader of the body.
@@ -22,15 +23,6 @@ fn post(cluster: &Cluster, path: &str, document: &str) -> Result<(String, BufRea
     let mut status = String::new();
     reader.read_line(&mut status)?;
     Ok((status.trim_end().to_owned(), reader))
-}
-
-/// Returns the response for a page, with its headers.
-pub(crate) fn get(url: &str, path: &str) -> Result<String> {
-    let address = url.strip_prefix("http://").context("the URL has another scheme")?;
-    let (mut stream, mut response) = (TcpStream::connect(address)?, String::new());
-    write!(stream, "GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n")?;
-    stream.read_to_string(&mut response)?;
-    Ok(response)
 }
 
 /// Reads the headers, and returns the length of the body if there is one.

@@ -9,7 +9,7 @@ use etcd_api::v3electionpb::election_client::ElectionClient;
 use etcd_api::v3lockpb::LockRequest;
 use etcd_api::v3lockpb::lock_client::LockClient;
 use tests::wait::until_async;
-use tests::{Client, Cluster, Options, Server};
+use tests::{Client, Cluster, Options, Server, alone};
 use tokio_stream::StreamExt;
 use tonic::transport::Endpoint;
 
@@ -37,7 +37,7 @@ async fn put(client: &Client, key: String) -> Result<i64> {
 }
 
 #[test]
-fn memory_stays_bounded_while_clients_wait_and_much_is_written_and_compacted() {
+fn alone_memory_stays_bounded_while_clients_wait_and_much_is_written_and_compacted() {
     run(async {
         // With this format nothing is evicted, so all that a client holds is in memory.
         let flags =
@@ -85,7 +85,7 @@ fn memory_stays_bounded_while_clients_wait_and_much_is_written_and_compacted() {
                 client.kv().compact(pb::CompactionRequest { revision, physical: true }).await?;
             }
         }
-        let peak = launcher::usage::memory(cluster.process_mut(0)?.id())?.peak;
+        let peak = alone::memory(cluster.process_mut(0)?.id())?.peak;
         ensure!(peak < MEGABYTES_MAX, "the member had {peak} MB after {WRITES} MiB were written");
         ensure!(!waiter.is_finished(), "the second lock has not waited");
         client.lease().lease_revoke(pb::LeaseRevokeRequest { id: 1 }).await?;

@@ -12,11 +12,9 @@ use etcd_api::etcdserverpb as pb;
 use etcd_api::mvccpb::KeyValue;
 use pb::request_op::Request::{RequestPut, RequestRange};
 use serde_json::Value;
-use tests::wait::until_async;
-use tests::{Client, Cluster, Options};
+use tests::{Client, Cluster, Options, alone, converge};
 use tonic::{Code, Streaming};
 
-use super::cold::metric;
 use super::run;
 
 /// The election timeout also sets how long a write may take, and some here read all values.
@@ -87,18 +85,16 @@ impl Member {
         for (key, value) in small.chain((0..KEYS).map(|at| (key(at), value(at)))) {
             kv.put(pb::PutRequest { key, value, ..Default::default() }).await?;
         }
-        until_async("the eviction", Duration::from_secs(60), async || {
-            (metric(&cluster, "holdfast_resident_value_bytes").ok()? < 5e6).then_some(())
-        })
-        .await?;
+        converge::metric(&cluster.client_urls(), "holdfast_resident_value_bytes", |it| it < 5e6)
+            .await?;
         cluster.stop(0)?;
         cluster.start_all()?;
-        let peak = launcher::usage::memory(cluster.process_mut(0)?.id())?.peak;
+        let peak = alone::memory(cluster.process_mut(0)?.id())?.peak;
         Ok(Member { cluster, peak })
     }
 
     fn check_memory(&mut self, what: &str) -> Result<()> {
-        let growth = launcher::usage::memory(self.cluster.process_mut(0)?.id())?.peak - self.peak;
+        let growth = alone::memory(self.cluster.process_mut(0)?.id())?.peak - self.peak;
         println!("{what}: {growth:.0} MB");
         ensure!(growth < GROWTH_MAX, "the member has grown by {growth:.0} MB after {what}");
         Ok(())
@@ -168,7 +164,7 @@ fn txn(operations: impl IntoIterator<Item = pb::request_op::Request>) -> pb::Txn
 }
 
 #[test]
-fn gateway_converts_lists_while_they_are_read() {
+fn alone_gateway_converts_lists_while_they_are_read() {
     run(async {
         let mut member = Member::start().await?;
         let found = next_line(&mut member.post("/v3/kv/range", &format!("{{{ALL}}}"))?)?;
@@ -188,7 +184,7 @@ fn gateway_converts_lists_while_they_are_read() {
 }
 
 #[test]
-fn sorting_by_value_holds_no_values_even_in_a_write() {
+fn alone_sorting_by_value_holds_no_values_even_in_a_write() {
     run(async {
         let mut member = Member::start().await?;
         let mut kv = member.cluster.client(0)?.kv().max_decoding_message_size(usize::MAX);
@@ -213,7 +209,7 @@ fn sorting_by_value_holds_no_values_even_in_a_write() {
 }
 
 #[test]
-fn parts_of_a_range_and_lists_of_a_transaction_are_limited() {
+fn alone_parts_of_a_range_and_lists_of_a_transaction_are_limited() {
     run(async {
         let mut member = Member::start().await?;
         let mut kv = member.cluster.client(0)?.kv().max_decoding_message_size(usize::MAX);
@@ -251,7 +247,7 @@ async fn watch(client: &Client, fragment: bool) -> Result<Streaming<pb::WatchRes
 }
 
 #[test]
-fn events_of_a_large_deletion_are_encoded_while_they_are_read() {
+fn alone_events_of_a_large_deletion_are_encoded_while_they_are_read() {
     run(async {
         let mut member = Member::start().await?;
         // Each has a connection of its own, because they are read one after the other.
@@ -302,20 +298,16 @@ fn stall(member: &Member, path: &str, document: &str) -> Result<TcpStream> {
 }
 
 #[test]
-fn lists_that_are_not_read_take_little_memory_and_give_way() {
+fn alone_lists_that_are_not_read_take_little_memory_and_give_way() {
     run(async {
         let mut member = Member::start().await?;
         let stalled = (0..40).map(|_| stall(&member, "/v3/kv/range", &format!("{{{ALL}}}")));
         let _stalled = stalled.collect::<Result<Vec<_>>>()?;
-        until_async("the first values", Duration::from_secs(60), async || {
-            let read = metric(&member.cluster, "holdfast_cold_read_values_total").ok()?;
-            (read > 200.0).then_some(())
-        })
-        .await?;
+        let urls = member.cluster.client_urls();
+        converge::metric(&urls, "holdfast_cold_read_values_total", |read| read > 200.0).await?;
         let mut kv = member.cluster.client(0)?.kv().max_decoding_message_size(usize::MAX);
         check(kv.range(all()).await?.into_inner().kvs.iter())?;
-        let growth =
-            launcher::usage::memory(member.cluster.process_mut(0)?.id())?.peak - member.peak;
+        let growth = alone::memory(member.cluster.process_mut(0)?.id())?.peak - member.peak;
         println!("lists that are not read: {growth:.0} MB");
         ensure!(growth < STALLED_GROWTH_MAX, "the member has grown by {growth:.0} MB");
         Ok(())
@@ -323,7 +315,7 @@ fn lists_that_are_not_read_take_little_memory_and_give_way() {
 }
 
 #[test]
-fn deletion_of_cold_keys_takes_memory_only_for_its_history() {
+fn alone_deletion_of_cold_keys_takes_memory_only_for_its_history() {
     const DELETED: usize = 128 * 1_500;
     run(async {
         let mut cluster = Cluster::start(options())?;
@@ -335,7 +327,7 @@ fn deletion_of_cold_keys_takes_memory_only_for_its_history() {
         }
         cluster.stop(0)?;
         cluster.start_all()?;
-        let peak = launcher::usage::memory(cluster.process_mut(0)?.id())?.peak;
+        let peak = alone::memory(cluster.process_mut(0)?.id())?.peak;
         let pb::RangeRequest { key, range_end, .. } = all();
         let request = pb::DeleteRangeRequest { key, range_end, prev_kv: false };
         let deleted = cluster.client(0)?.kv().delete_range(request).await?.into_inner().deleted;

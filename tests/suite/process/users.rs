@@ -8,7 +8,7 @@ use etcd_api::etcdserverpb as pb;
 use etcd_api::v3lockpb::LockRequest;
 use etcd_api::v3lockpb::lock_client::LockClient;
 use tests::programs::or_skip;
-use tests::{Client, Cluster, Options, Server, programs, wait};
+use tests::{Client, Cluster, Options, Server, converge, programs, wait};
 use tonic::transport::Endpoint;
 use tonic::{Code, Request, Status};
 
@@ -256,10 +256,8 @@ fn member_whose_clock_is_ahead_takes_tokens_and_tells_the_difference() {
             (log.matches("the clock of a peer differs").count() >= 2).then_some(())
         };
         wait::until("both differences", 3 * ELECTION_MAX, knows_both)?;
-        let page = super::gateway::get(&cluster.client_url(0), "/metrics")?;
-        let skew =
-            page.lines().find_map(|line| line.strip_prefix("holdfast_peer_clock_skew_seconds "));
-        ensure!(skew.context("no metric")?.parse::<f64>()? > 3500.0, "the difference is {skew:?}");
+        let urls = [cluster.client_url(0)];
+        converge::metric(&urls, "holdfast_peer_clock_skew_seconds", |skew| skew > 3500.0).await?;
         enable(&cluster.client(0)?).await?;
         Ok(put(&cluster.client(0)?, &log_in(&cluster.client(1)?).await?).await?)
     });

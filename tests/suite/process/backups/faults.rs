@@ -1,16 +1,13 @@
 //! Object stores that work, and those that do not.
 
 use std::fs;
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tests::address::METRICS_PORT;
 use tests::programs::or_skip;
-use tests::{Client, Cluster, Options, Server, programs, wait};
+use tests::{Client, Cluster, Options, Server, converge, programs, wait};
 
 use super::store::{Protocol, Store};
 use super::way::Fault;
@@ -145,7 +142,7 @@ impl Disturbed {
         // The deletion of old files may have noticed it first.
         self.write_until_logged("cannot back up for now", self.faults + 1).await?;
         self.faults += 1;
-        ensure!(self.metric("holdfast_backup_failing")? == 1.0, "the metric shows no fault");
+        self.await_failing(true).await?;
         self.recoveries = self.cluster.process_mut(0)?.said().matches(WORKS_AGAIN).count();
         Ok(())
     }
@@ -154,22 +151,14 @@ impl Disturbed {
     async fn recover(&mut self) -> Result<()> {
         self.write_until_logged(WORKS_AGAIN, self.recoveries + 1).await?;
         // The backups are still late until the next upload has ended.
-        tests::wait::until("the metric to show no fault", NOTICE_MAX, || {
-            self.metric("holdfast_backup_failing").ok().filter(|failing| *failing == 0.0)
-        })?;
+        self.await_failing(false).await?;
         let revision = self.client.range("k").await?.kvs[0].mod_revision;
         until_stored(&self.store, &self.url, revision).await
     }
 
-    fn metric(&self, name: &str) -> Result<f64> {
-        let url = self.cluster.client_url(0);
-        let host = url.trim_start_matches("http://").split(':').next().unwrap_or_default();
-        let mut stream = TcpStream::connect((host, METRICS_PORT))?;
-        stream.write_all(b"GET /metrics HTTP/1.0\r\nhost: tests\r\n\r\n")?;
-        let mut page = String::new();
-        stream.read_to_string(&mut page)?;
-        let value = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-        Ok(value.with_context(|| format!("there is no metric {name}"))?.parse()?)
+    async fn await_failing(&self, wanted: bool) -> Result<()> {
+        let urls = [self.cluster.client_url(0)];
+        converge::metric(&urls, "holdfast_backup_failing", |value| (value > 0.0) == wanted).await
     }
 }
 
@@ -236,8 +225,7 @@ fn backups_go_on_if_old_ones_must_not_be_deleted() {
         disturbed.write_until_logged("old backups are not deleted", 1).await?;
         let revision = disturbed.client.range("k").await?.kvs[0].mod_revision;
         until_stored(&disturbed.store, &disturbed.url, revision).await?;
-        ensure!(disturbed.metric("holdfast_backup_failing")? == 0.0, "the metric shows a fault");
-        Ok(())
+        disturbed.await_failing(false).await
     });
 }
 

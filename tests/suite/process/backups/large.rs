@@ -9,9 +9,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
 use etcd_api::holdfast::{FormRequest, RestoredMoment};
-use launcher::usage;
 use tests::programs::or_skip;
-use tests::{Client, Cluster, Options, Server, programs, wait};
+use tests::{Client, Cluster, Options, Server, alone, programs, wait};
 
 use super::super::admission::{awaits, client, order};
 use super::super::run;
@@ -58,7 +57,7 @@ fn frugal(args: &[&str]) -> Result<String> {
     let child = command.args(args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
     let mut peak = 0.0;
     // A process that has ended shows no memory.
-    while let Ok(memory) = usage::memory(child.id()) {
+    while let Ok(memory) = alone::memory(child.id()) {
         peak = memory.peak;
         std::thread::sleep(Duration::from_millis(2));
     }
@@ -92,7 +91,7 @@ async fn check_restore_at_start(url: &str, value: &[u8]) -> Result<()> {
     client(&new, 0)?.form(FormRequest { restore, ..order(&new, 1, "tests") }).await?;
     new.await_ready(0)?;
     let process = new.process_mut(0)?.id();
-    let peak = usage::memory(process)?.peak;
+    let peak = alone::memory(process)?.peak;
     ensure!(peak < MEMORY_MAX, "the member took {peak} MB");
     ensure!(new.client(0)?.range("key00000").await?.kvs[0].value == value, "a value differs");
     for descriptor in fs::read_dir(format!("/proc/{process}/fd"))? {
@@ -118,7 +117,7 @@ fn check_restore_without_space(url: &str, dir: &Path) -> Result<()> {
 }
 
 #[test]
-fn backups_are_restored_verified_and_reverted_with_little_memory() {
+fn alone_backups_are_restored_verified_and_reverted_with_little_memory() {
     run(async {
         let (repository, temporary) = (tempfile::tempdir()?, tempfile::tempdir()?);
         let root = format!("file://{}", repository.path().display());
@@ -186,7 +185,7 @@ fn snapshot_with_a_value_that_cannot_be_read_is_not_stored() {
 }
 
 #[test]
-fn files_of_etcd_are_restored_and_imported_with_little_memory() {
+fn alone_files_of_etcd_are_restored_and_imported_with_little_memory() {
     run(async {
         let mut source = Cluster::start(Options::new(Server::Holdfast, 1))?;
         fill(&source.client(0)?).await?;
