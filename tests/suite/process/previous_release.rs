@@ -138,8 +138,10 @@ fn contents(server: Server, cluster: &Cluster) -> Result<Vec<String>> {
     for line in lines.split(';') {
         text += &command(server, cluster, &format!("{line} --user=root:secret"))?;
     }
-    let is_of_member = |line: &str| line.contains("ID\" :") || line.contains("RaftTerm");
-    let mut lines = Vec::from_iter(text.lines().filter(|it| !is_of_member(it)).map(str::to_owned));
+    // A restore makes a new cluster, in which earlier tokens are invalid.
+    let changes =
+        |line: &str| ["ID\" :", "RaftTerm", "AuthRevision"].iter().any(|it| line.contains(it));
+    let mut lines = Vec::from_iter(text.lines().filter(|it| !changes(it)).map(str::to_owned));
     lines.sort();
     Ok(lines)
 }
