@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  format, tidy, linters, build ─┬─► set-up ─► tests, etcd's, Kubernetes ─┬─► tests that run alone
-//!                                └─► rustdoc, simulation, planted bugs ───┘
+//!                                └─► clippy, documentation, planted bugs ─┘
 //! ```
 //!
 //! Tests of processes mostly wait. Steps that only compute therefore run beside them, at the lowest

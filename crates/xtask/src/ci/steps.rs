@@ -93,9 +93,6 @@ pub(super) const STEPS: &[Step] = &[
     first("go-format", "gofmt", go_format).needing(&[Need::Go]),
     first("python", "ruff and mypy", python).needing(&[Need::Python]).wanting(&[SYSTEM]),
     first("shell", "shellcheck", shell).needing(&[SHELLCHECK]).wanting(&[SYSTEM]),
-    first("clippy", "clippy on all code, with the fuzz targets", clippy)
-        .needing(&[Need::Component("clippy")])
-        .wanting(&[SYSTEM]),
     first(BUILD, "compiling the tests and programs", build).wanting(&[SYSTEM]),
     first("unused", "unused dependencies", unused).needing(&[MACHETE]),
     first("licences", "licences and sources of dependencies", licences).needing(&[DENY]),
@@ -133,6 +130,9 @@ pub(super) const STEPS: &[Step] = &[
     })
     .long(),
     background("javascript", "oxlint and tsc", javascript).needing(&[Need::Npm]),
+    background("clippy", "clippy on all code, with the fuzz targets", clippy)
+        .needing(&[Need::Component("clippy")])
+        .wanting(&[SYSTEM]),
     background("docs", "rustdoc", docs),
     background("doc-tests", "the examples in the documentation", |job| {
         job.test(cargo("test --workspace --doc --no-fail-fast"), Format::Libtest)
