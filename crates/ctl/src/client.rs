@@ -280,7 +280,9 @@ impl Client {
         let channel = channel.with_header(name, HeaderValue::from_static("true"));
         let login = channel.calling_as(origin, self.access.credentials()?);
         let late = || format!("logging in at {} timed out", self.endpoint());
-        let answer = timeout(self.command_timeout(), login).await.ok().with_context(late)?;
+        let answer = timeout(self.command_timeout(), login).await;
+        // As a status, it outranks the refused connections of other members.
+        let answer = answer.map_err(|_| Status::deadline_exceeded(late()))?;
         let is_leaderless = |status: &Status| {
             [Refusal::NoLeader, Refusal::Timeout]
                 .iter()
