@@ -42,9 +42,9 @@ use crate::tools::set::{SETS, Set, Tool};
 /// than conda-forge has.
 pub const FROM_SOURCE: &str = "TOOLS_FROM_SOURCE";
 
-/// `GOFLAGS` for the programs in `tests/suite/go`. With `-trimpath`, they share the compiled
-/// packages of etcd's client with the tools.
-pub const GO_FLAGS: &str = "-mod=readonly -trimpath";
+/// `GOFLAGS` for the programs in `tests/suite/go`. With the same flags as the tools, they share the
+/// compiled packages of etcd's client.
+pub const GO_FLAGS: &str = "-mod=readonly -trimpath -gcflags=all=-dwarf=false";
 
 /// Build etcd, etcdctl, etcdutl and etcd's benchmark, or the named tools, into a cache
 ///

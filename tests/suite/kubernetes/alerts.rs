@@ -64,6 +64,14 @@ fn promtool() -> Result<PathBuf> {
     Ok(package.or_else(|_| debian::unpack("prometheus", Arch::HOST))?.root.join("usr/bin/promtool"))
 }
 
+/// Returns a file with the rule of one alert. `promtool` would evaluate all others too.
+fn only(rules: &str, alert: &str) -> String {
+    let first = format!("      - alert: Holdfast{alert}");
+    let rest = rules.lines().skip_while(|line| *line != first).skip(1);
+    let rest: Vec<_> = rest.take_while(|line| line.starts_with("        ")).collect();
+    format!("groups:\n  - name: one\n    rules:\n{first}\n{}\n", rest.join("\n"))
+}
+
 #[test]
 fn every_alert_fires_and_is_quiet() {
     let Some(promtool) = or_skip("alerts", promtool()) else { return };
@@ -72,6 +80,10 @@ fn every_alert_fires_and_is_quiet() {
     let alerts = text.lines().filter_map(|line| line.trim().strip_prefix("- alert: Holdfast"));
     let wanted: BTreeSet<_> = alerts.flat_map(|alert| [(alert, true), (alert, false)]).collect();
     assert_eq!(wanted, cases.iter().map(|case| (case.alert, case.fires)).collect());
+
+    let checked = Command::new(&promtool).args(["check", "rules"]).arg(&rules).output();
+    let checked = checked.expect("promtool runs");
+    assert!(checked.status.success(), "{}", String::from_utf8_lossy(&checked.stderr));
 
     let directory = tempfile::tempdir().expect("there is a directory");
     let mut command = Command::new(promtool);
@@ -86,6 +98,8 @@ fn every_alert_fires_and_is_quiet() {
         let interval = format!("{interval}s");
         let test =
             json!({"interval": interval, "input_series": series, "promql_expr_test": [check]});
+        let rules = directory.path().join(format!("{alert}.yaml"));
+        fs::write(&rules, only(&text, alert)).expect("it can be written");
         let file = json!({"rule_files": [rules], "evaluation_interval": interval, "tests": [test]});
         let path = directory.path().join(format!("{at}.yaml"));
         fs::write(&path, file.to_string()).expect("it can be written");

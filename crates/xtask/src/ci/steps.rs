@@ -269,9 +269,8 @@ fn clippy(job: &mut Job<'_>) -> Result<()> {
 }
 
 fn docs(job: &mut Job<'_>) -> Result<()> {
-    // This checks a few dependencies again. With `--examples` it would not, but `--bins` must then
-    // be named too, and the pages of programs would overwrite those of their libraries.
-    let line = cargo("doc --workspace --no-deps --document-private-items");
+    // With the feature that tests add, the dependencies are those that clippy has checked.
+    let line = cargo("doc --workspace --no-deps --document-private-items -F tokio/test-util");
     job.check(line.with_variable("RUSTDOCFLAGS", "-D warnings"))
 }
 
@@ -320,7 +319,8 @@ fn nextest(job: &Job<'_>) -> Option<CommandLine> {
 /// Makes a command use the programs that `build` has built.
 fn with_programs(job: &Job<'_>, line: CommandLine) -> CommandLine {
     let programs = job.gate.directory.join("programs");
-    let line = line.with_variable(PROGRAMS, &text(&programs));
+    // Go programs with small heaps otherwise spend much of their time collecting garbage.
+    let line = line.with_variable(PROGRAMS, &text(&programs)).with_variable("GOGC", "400");
     let client = programs.join(RUST_CLIENT);
     if client.is_file() { line.with_variable("CLIENT_IN_RUST_BIN", &text(&client)) } else { line }
 }

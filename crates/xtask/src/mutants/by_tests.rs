@@ -245,7 +245,8 @@ fn in_parallel<'a, T: Sync, R: Send>(
 /// and not notice changes there any more.
 fn other_artifacts(workspace: &Workspace) -> impl Iterator<Item = String> {
     let packages = workspace.packages.iter();
-    packages.map(|package| format!("--config=profile.dev.package.{}.debug=false", package.name))
+    // No profile of the workspace has this number.
+    packages.map(|it| format!("--config=profile.dev.package.{}.codegen-units=17", it.name))
 }
 
 #[cfg(test)]
