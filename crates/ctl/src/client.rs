@@ -281,7 +281,7 @@ impl Client {
         let login = channel.calling_as(origin, self.access.credentials()?);
         let late = || format!("logging in at {} timed out", self.endpoint());
         let answer = timeout(self.command_timeout(), login).await;
-        // As a status, it outranks the refused connections of other members.
+        // A `Status` counts as an answer, so it is reported instead of a refused connection.
         let answer = answer.map_err(|_| Status::deadline_exceeded(late()))?;
         let is_leaderless = |status: &Status| {
             [Refusal::NoLeader, Refusal::Timeout]

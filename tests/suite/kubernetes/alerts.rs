@@ -64,7 +64,7 @@ fn promtool() -> Result<PathBuf> {
     Ok(package.or_else(|_| debian::unpack("prometheus", Arch::HOST))?.root.join("usr/bin/promtool"))
 }
 
-/// Returns a file with the rule of one alert. `promtool` would evaluate all others too.
+/// Returns a rules file with only one alert, because `promtool` evaluates every rule in a file.
 fn only(rules: &str, alert: &str) -> String {
     let first = format!("      - alert: Holdfast{alert}");
     let rest = rules.lines().skip_while(|line| *line != first).skip(1);

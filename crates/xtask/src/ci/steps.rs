@@ -269,7 +269,7 @@ fn clippy(job: &mut Job<'_>) -> Result<()> {
 }
 
 fn docs(job: &mut Job<'_>) -> Result<()> {
-    // With the feature that tests add, the dependencies are those that clippy has checked.
+    // The tests enable this feature, so with it cargo can reuse what clippy has checked.
     let line = cargo("doc --workspace --no-deps --document-private-items -F tokio/test-util");
     job.check(line.with_variable("RUSTDOCFLAGS", "-D warnings"))
 }

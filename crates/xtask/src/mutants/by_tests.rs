@@ -245,7 +245,7 @@ fn in_parallel<'a, T: Sync, R: Send>(
 /// and not notice changes there any more.
 fn other_artifacts(workspace: &Workspace) -> impl Iterator<Item = String> {
     let packages = workspace.packages.iter();
-    // No profile of the workspace has this number.
+    // Any setting works that differs from the workspace's own profile.
     packages.map(|it| format!("--config=profile.dev.package.{}.codegen-units=17", it.name))
 }
 

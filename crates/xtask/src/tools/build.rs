@@ -13,8 +13,8 @@ use crate::tools::cache;
 use crate::tools::set::{Makes, PATCHED, Replaces, Set, Tool, replaced_by_directories};
 use crate::workspace::output;
 
-/// Go's usual code, without the debug information that the linker would drop.
-const OPTIMISED: &str = "-gcflags=all=-dwarf=false";
+/// Turns off debug information, which the linker would drop anyway.
+const NO_DWARF: &str = "-gcflags=all=-dwarf=false";
 
 /// Interval between progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(15);
@@ -54,12 +54,12 @@ pub(super) fn build(set: &Set, tool: &Tool, program: &Path, arch: Option<Arch>) 
     let flags = format!("-s -w {}", set.linker_flags);
     let output = ["-o", tool.name];
     let command: &[&str] = match set.makes {
-        Makes::Program => &["build", OPTIMISED],
+        Makes::Program => &["build", NO_DWARF],
         // For each package, the last flag that matches counts. All sets share the standard library.
         Makes::Helper => &["build", "-gcflags=all=-N -l -dwarf=false", "-gcflags=std=-dwarf=false"],
-        Makes::Tests => &["test", "-c", "-vet=off", OPTIMISED, "-tags", "e2e"],
+        Makes::Tests => &["test", "-c", "-vet=off", NO_DWARF, "-tags", "e2e"],
         Makes::PatchedTests { .. } => {
-            &["test", "-c", "-vet=off", OPTIMISED, "-gcflags=k8s.io/...=-N -l -dwarf=false"]
+            &["test", "-c", "-vet=off", NO_DWARF, "-gcflags=k8s.io/...=-N -l -dwarf=false"]
         }
     };
     let flags = ["-trimpath", "-ldflags", &flags];
