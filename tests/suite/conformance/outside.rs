@@ -73,7 +73,8 @@ pub(super) fn etcdctl(
         return Ok(normalised(cluster, &told.join("\n")).join("\n"));
     }
     let output = child.wait_with_output()?;
-    let mut drawn = String::from_utf8_lossy(&output.stdout).into_owned();
+    // Go's protobuf prints one or two spaces between fields, by a hash of the program.
+    let mut drawn = String::from_utf8_lossy(&output.stdout).replace("  alarm:", " alarm:");
     drawn.push_str(&String::from_utf8_lossy(&output.stderr));
     if !output.status.success() {
         drawn.push_str(&format!("exit {}\n", output.status.code().unwrap_or(-1)));
