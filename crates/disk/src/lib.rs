@@ -118,6 +118,12 @@ pub trait DiskFile: fmt::Debug + Send + Sync {
     /// Returns the path that the file was opened with, for messages.
     fn path(&self) -> &Path;
 
+    /// Returns the size of the device's sectors in bytes, a multiple of [`SECTOR_BYTES`]. A smaller
+    /// write also rewrites the data beside it. Only known with [`OpenMode::WriteSectors`].
+    fn block_bytes(&self) -> usize {
+        SECTOR_BYTES
+    }
+
     /// Returns whether that path still names this file: false if it was deleted, moved or replaced,
     /// and true if that cannot be found out.
     fn is_at_path(&self) -> bool {

@@ -179,6 +179,10 @@ impl DiskFile for RealFile {
         &self.path
     }
 
+    fn block_bytes(&self) -> usize {
+        self.direct.as_ref().map_or(crate::SECTOR_BYTES, |direct| direct.block_bytes)
+    }
+
     fn is_at_path(&self) -> bool {
         match (fs::metadata(&self.path), self.file.metadata()) {
             (Ok(named), Ok(open)) => (named.dev(), named.ino()) == (open.dev(), open.ino()),

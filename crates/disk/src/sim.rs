@@ -36,6 +36,8 @@ struct State {
     locked: Vec<PathBuf>,
     /// Number of restarts so far. Files opened before the last restart are closed.
     boot: u64,
+    /// Size of the sectors that files report, in bytes.
+    block_bytes: usize,
 }
 
 #[derive(Debug)]
@@ -58,6 +60,7 @@ impl SimDisk {
     #[must_use]
     pub fn new(seed: u64) -> SimDisk {
         let state = State {
+            block_bytes: crate::SECTOR_BYTES,
             files: Files::default(),
             faults: Faults::default(),
             rng: Rng(seed),
@@ -131,6 +134,11 @@ impl SimDisk {
     /// Injects random faults from now on.
     pub fn set_chances(&self, chances: Chances) {
         self.state().faults.chances = chances;
+    }
+
+    /// Sets [`DiskFile::block_bytes`] of all files. Writes still tear at every 512 bytes.
+    pub fn set_block_bytes(&self, bytes: usize) {
+        self.state().block_bytes = bytes;
     }
 
     /// Sets the capacity of the disk in bytes, compared with the sum of all file sizes. `None`
@@ -343,6 +351,10 @@ fn cut_short(offset: u64, bytes: usize) -> usize {
 impl DiskFile for SimFile {
     fn path(&self) -> &Path {
         &self.path
+    }
+
+    fn block_bytes(&self) -> usize {
+        self.disk.state().block_bytes
     }
 
     fn is_at_path(&self) -> bool {

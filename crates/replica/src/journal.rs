@@ -267,6 +267,11 @@ impl Journal {
         self.wal.queued_bytes()
     }
 
+    /// See [`wal::Wal::take_padding_bytes`].
+    pub(crate) fn take_padding_bytes(&mut self) -> u64 {
+        self.wal.take_padding_bytes()
+    }
+
     /// Returns the index of the last durable entry.
     pub(crate) fn durable(&self) -> Index {
         self.wal.committed().last.index

@@ -72,6 +72,10 @@ impl DiskFile for MeteredFile {
         self.0.path()
     }
 
+    fn block_bytes(&self) -> usize {
+        self.0.block_bytes()
+    }
+
     fn is_at_path(&self) -> bool {
         self.0.is_at_path()
     }

@@ -8,6 +8,7 @@ use raft::EntryId;
 
 use crate::error::WalError;
 use crate::outline::{Outline, Step};
+use crate::padding::{block_sectors, padding};
 use crate::record::{self, Ending, Footer};
 use crate::recovery::{Contents, Replay};
 use crate::sector::{self, Position, Salt, offset_of, sectors_for};
@@ -29,7 +30,10 @@ pub(crate) struct Active {
 impl Active {
     /// Returns the maximum number of sectors for the next unit.
     pub(crate) fn free_sectors(&self) -> u32 {
-        if self.is_ended { 0 } else { self.sectors - 1 - self.at.sector }
+        // The footer gets a sector of the device to itself.
+        let block = block_sectors(&*self.file);
+        let end = (self.sectors - 1) / block * block;
+        if self.is_ended { 0 } else { end.saturating_sub(self.at.sector) }
     }
 
     /// Turns a spare segment into the next one: see [`Active::create`].
@@ -85,10 +89,19 @@ impl Active {
         state.put_beginning(&mut beginning);
         let len = sectors_for(beginning.len());
         assert!(len <= BEGINNING_SECTORS_MAX, "a segment begins with {len} sectors of state");
+        let padded = |from: u32, payload: &[u8], end: u32| {
+            let padding = padding(&*file, from, payload.len(), &state.hard_state);
+            let fits = from + sectors_for(padding.len() + payload.len()) <= end;
+            [if fits { &padding[..] } else { &[] }, payload].concat()
+        };
+        if rewrite.is_none() {
+            beginning = padded(at.sector, &beginning, 1 + BEGINNING_SECTORS_MAX);
+        }
         sector::frame(&mut out, &mut at, salt, &beginning);
         contents.add(&[]);
         if let Some(payload) = rewrite {
-            sector::frame(&mut out, &mut at, salt, payload);
+            let unit = padded(at.sector, payload, header.sectors - 1);
+            sector::frame(&mut out, &mut at, salt, &unit);
             contents.add(&steps_of(payload));
         }
         file.write_all_at(0, &out)?;
@@ -146,13 +159,16 @@ pub(crate) fn footer(ending: Ending, last: EntryId, contents: Contents) -> Foote
 }
 
 /// Writes the footer, for which a sector is always free. The log is complete without it, so it is
-/// omitted if there is no space.
+/// omitted if there is no space, or if it would share a sector of the device with a unit.
 pub(crate) fn seal(
     file: &dyn DiskFile,
     at: Position,
     salt: Salt,
     footer: &Footer,
 ) -> Result<(), WalError> {
+    if !at.sector.is_multiple_of(block_sectors(file)) {
+        return Ok(());
+    }
     match write_footer(file, at, salt, footer) {
         Err(error) if error.is_temporary() => Ok(()),
         other => Ok(other?),

@@ -125,6 +125,8 @@
 //!   disk.
 //! - **Each commit begins in a new sector.** Otherwise a write could tear data that an earlier one
 //!   had made durable, and rule 2 would not hold. It costs 256 bytes for each commit on average.
+//!   If the device accepts only sectors of 4 KiB, each unit is filled up to the end of one. A
+//!   device that emulates small sectors is trusted to protect their neighbours.
 //! - **Entries are compressed within a batch, but not across batches.** They have consecutive
 //!   indexes and usually one term, and the commands of one member begin alike. So the head of an
 //!   entry has two or three bytes instead of 24, and a command omits the first bytes that it shares
@@ -160,6 +162,7 @@ mod batch;
 mod error;
 mod log;
 mod outline;
+mod padding;
 mod record;
 mod recovery;
 mod rotation;

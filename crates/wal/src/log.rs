@@ -13,6 +13,7 @@ use crate::active::{Active, footer, seal};
 use crate::batch::{Batch, BatchNumber, Committed, Options, Queue};
 use crate::error::WalError;
 use crate::outline::{Outline, Step};
+use crate::padding::{block_sectors, padding};
 use crate::record::{self, Ending};
 use crate::recovery::{Recovered, Replay, replay};
 use crate::rotation::Rotation;
@@ -45,6 +46,8 @@ pub struct Wal {
     queued: Outline,
     queue: Queue,
     under_way: Option<UnderWay>,
+    /// The size of the filling that was written since it was last taken, in bytes.
+    padding_bytes: u64,
     /// The memory of the last unit, for the next one. New memory would cost page faults.
     buffer: Vec<u8>,
     committed: BatchNumber,
@@ -126,6 +129,7 @@ impl Wal {
             queued: replayed.outline.clone(),
             queue: Queue::default(),
             under_way: None,
+            padding_bytes: 0,
             buffer: Vec::new(),
             committed: BatchNumber(0),
             health: Health::Sound,
@@ -256,7 +260,9 @@ impl Wal {
                 // From here on, the contents of the disk are unknown.
                 self.active.at = at;
                 self.active.is_ended = true;
-                batches.payload = sector::payload_of(&bytes);
+                let mut payload = sector::payload_of(&bytes);
+                let len = batches.ends.last().map_or(0, |(len, _)| *len);
+                batches.payload = payload.split_off(payload.len() - len);
                 self.queue.put_back(batches);
             }
             return Err(error);
@@ -292,6 +298,11 @@ impl Wal {
     #[must_use]
     pub fn queued_bytes(&self) -> usize {
         self.queue.payload.len()
+    }
+
+    /// Returns how many bytes only filled large sectors since the last call.
+    pub fn take_padding_bytes(&mut self) -> u64 {
+        std::mem::take(&mut self.padding_bytes)
     }
 
     /// Returns the durable state.
@@ -364,7 +375,10 @@ impl Wal {
         bytes.clear();
         bytes.reserve(sectors_for(payload_len) as usize * SECTOR_BYTES);
         let payload = &self.queue.payload[..payload_len];
+        let padding = padding(&*self.active.file, at.sector, payload_len, &self.durable.hard_state);
+        let payload = if padding.is_empty() { payload } else { &[&padding, payload].concat() };
         sector::frame(&mut bytes, &mut self.active.at, Salt::of(self.id), payload);
+        self.padding_bytes += padding.len() as u64;
         let batches = self.queue.remove(batches_len);
         self.under_way = Some(UnderWay { batches, at });
         let (file, offset) = (self.active.file.clone(), offset_of(at.sector));
@@ -373,7 +387,9 @@ impl Wal {
 
     /// Returns the change to a segment that has room for the first batch of the queue.
     fn begin_rotation(&mut self) -> Rotation {
-        let sectors = self.queue.first_sectors() + RESERVED_SECTORS;
+        let sectors = self.queue.first_sectors()
+            + RESERVED_SECTORS
+            + 2 * (block_sectors(&*self.active.file) - 1);
         let index = self.spares.iter().rposition(|spare| sectors <= spare.sectors);
         let spare = index.map(|index| self.spares.remove(index));
         // Even if the next segment cannot be begun, nothing more is written to this one.

@@ -43,6 +43,42 @@ fn restarts_of_an_idle_log_add_no_files() {
     }
 }
 
+#[test]
+fn large_sector_with_durable_data_is_not_written_again() {
+    const BLOCK: usize = 4096;
+    let (disk, mut run) = (disk(1), Run::of(Model::default()));
+    disk.set_block_bytes(BLOCK);
+    let check = |before: &SimDisk| {
+        for path in before.paths().iter().filter(|it| it.extension().is_some_and(|it| it == "wal"))
+        {
+            let (old, new) = (before.contents(path).unwrap(), disk.contents(path).unwrap());
+            for (at, (old, new)) in old.chunks(BLOCK).zip(new.chunks(BLOCK)).enumerate() {
+                // A start gives up the footer, or the last unit once it has a copy of that.
+                let is_written_from_its_start = old[..512] != new[..512];
+                assert!(old == new || is_written_from_its_start, "block {at} of {path:?}");
+            }
+        }
+    };
+    for is_closed in [false, true, false] {
+        let mut before = disk.fork();
+        let mut wal = start(&disk, &mut run, "start").unwrap();
+        for len in [1, 480, 3000, 3890, 5000, 40_000, 1] {
+            check(&std::mem::replace(&mut before, disk.fork()));
+            let index = run.newest().last().index.next();
+            let payload = Payload::Command(vec![7; len].into());
+            let entries = vec![Entry { index, term: Term(1), payload }];
+            let op = Op::Write { installed: None, entries, hard_state: None, mark: None };
+            run.queue(&mut wal, &op).unwrap();
+            run.commit(&mut wal).unwrap();
+        }
+        check(&std::mem::replace(&mut before, disk.fork()));
+        if is_closed {
+            wal.close().unwrap();
+            check(&before);
+        }
+    }
+}
+
 /// Plans one fault.
 type Plan = Box<dyn Fn(&SimDisk)>;
 

@@ -27,6 +27,8 @@ const PIECE_BYTES_MAX: usize = 1 << 20;
 #[derive(Debug)]
 pub(super) struct Direct {
     file: File,
+    /// The smallest piece that the device accepts, in bytes.
+    pub(super) block_bytes: usize,
     /// Whether the device has rejected pieces as small as ours.
     is_refused: AtomicBool,
     /// Buffer with an aligned range, to which data that is not aligned is copied.
@@ -37,16 +39,27 @@ impl Direct {
     /// Opens an existing file. Returns `None` if its file system does not support direct I/O.
     pub(super) fn open(path: &Path) -> Option<Direct> {
         let flags = i32::try_from(OFlags::DIRECT.bits()).ok()?;
-        let file = OpenOptions::new().write(true).custom_flags(flags).open(path).ok()?;
-        Some(Direct { file, is_refused: AtomicBool::new(false), buffer: Mutex::default() })
+        let file = OpenOptions::new().read(true).write(true).custom_flags(flags).open(path).ok()?;
+        // `statx` tells the size only since Linux 6.1, but every kernel refuses a smaller read.
+        let mut probe = vec![0; 2 * ALIGNMENT];
+        let start = probe.as_ptr().align_offset(ALIGNMENT);
+        let read = file.read_at(probe.get_mut(start..)?.get_mut(..SECTOR_BYTES)?, 0);
+        let is_large = read.is_err_and(|error| Errno::from_io_error(&error) == Some(Errno::INVAL));
+        let block_bytes = if is_large { ALIGNMENT } else { SECTOR_BYTES };
+        Some(Direct {
+            file,
+            block_bytes,
+            is_refused: AtomicBool::new(false),
+            buffer: Mutex::default(),
+        })
     }
 
     /// Writes like [`crate::DiskFile::write_at`]. Returns `None` if the data must go through the
     /// cache instead; the contents of the range are then unknown.
     pub(super) fn write_at(&self, offset: u64, bytes: &[u8]) -> Option<usize> {
         let bytes = &bytes[..bytes.len().min(PIECE_BYTES_MAX)];
-        let are_sectors = offset.is_multiple_of(SECTOR_BYTES as u64)
-            && bytes.len().is_multiple_of(SECTOR_BYTES)
+        let are_sectors = offset.is_multiple_of(self.block_bytes as u64)
+            && bytes.len().is_multiple_of(self.block_bytes)
             && !bytes.is_empty();
         if !are_sectors || self.is_refused.load(Ordering::Relaxed) {
             return None;
