@@ -9,6 +9,7 @@
 //! priority. A failure before the fork ends the run. A later one does not stop the other steps.
 
 mod output;
+mod robustness;
 mod runner;
 mod setup;
 mod steps;

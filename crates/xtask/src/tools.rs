@@ -143,9 +143,9 @@ fn vet_sources() -> Result<()> {
     let directory = cache_directory()?.join("vet");
     let mut vetted = Vec::new();
     for set in SETS {
-        if set.source.is_some() && !vetted.contains(&set.source) {
+        if !set.sources.is_empty() && !vetted.contains(&set.sources) {
             build::vet(set, &directory.join(set.directory()))?;
-            vetted.push(set.source);
+            vetted.push(set.sources);
         }
     }
     Ok(())

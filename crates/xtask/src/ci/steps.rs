@@ -9,6 +9,7 @@ use std::num::NonZero;
 use anyhow::{Context, Result, ensure};
 
 use crate::ci::output::Format;
+use crate::ci::robustness;
 use crate::ci::runner::{Job, Lane, Scope, Step};
 use crate::ci::setup::{self, Need, text};
 use crate::ci::system::Packages;
@@ -118,6 +119,9 @@ pub(super) const STEPS: &[Step] = &[
     ]),
     foreground("storage", "Kubernetes' storage tests, on the disk", |job| suite(job, "storage"))
         .needing(&[Need::Tool("apiserver-storage"), ETCDCTL, ETCDUTL]),
+    foreground("robustness", "etcd's robustness model", robustness::run)
+        .needing(&[Need::Root, SYSTEM, robustness::DRIVER])
+        .long(),
     foreground("kubernetes", "the operator on a local Kubernetes", kubernetes)
         .needing(&[Need::Root]),
     foreground("kubernetes-1.33", "the short behaviours on Kubernetes 1.33", |job| {

@@ -129,8 +129,8 @@ fn write_module(set: &Set, building: &Path) -> Result<()> {
         let path = building.join(PATCHED).join(path);
         fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
     }
-    if let Some(source) = set.source {
-        let path = building.join("main.go");
+    for (number, source) in set.sources.iter().enumerate() {
+        let path = building.join(format!("main{number}.go"));
         fs::write(&path, source).with_context(|| format!("cannot write {}", path.display()))?;
     }
     Ok(())

@@ -18,9 +18,9 @@ pub(super) struct Set {
     pub(super) replaces: Replaces,
     /// Linker flags in addition to `-s -w`.
     pub(super) linker_flags: &'static str,
-    /// Text of the `main.go` of the tool with the package `.`, if there is one. The other tools are
+    /// Texts of the files of the tool with the package `.`, if there is one. The other tools are
     /// packages of the modules.
-    pub(super) source: Option<&'static str>,
+    pub(super) sources: &'static [&'static str],
     pub(super) makes: Makes,
     pub(super) tools: &'static [Tool],
 }
@@ -71,7 +71,7 @@ macro_rules! crd_check {
             others: &[],
             replaces: Replaces::None,
             linker_flags: "",
-            source: Some(include_str!("sources/crdcheck.go")),
+            sources: &[include_str!("sources/crdcheck.go")],
             makes: Makes::Helper,
             tools: &[tool(concat!("crdcheck-", $version), ".", $variable, 120)],
         }
@@ -88,7 +88,7 @@ macro_rules! earlier_etcd {
             others: &[],
             replaces: Replaces::None,
             linker_flags: "",
-            source: None,
+            sources: &[],
             makes: Makes::Helper,
             tools: &[tool($name, "go.etcd.io/etcd/server/v3", $variable, 60)],
         }
@@ -103,10 +103,17 @@ const PLAIN: Set = Set {
     others: &[],
     replaces: Replaces::None,
     linker_flags: "",
-    source: None,
+    sources: &[],
     makes: Makes::Program,
     tools: &[],
 };
+
+/// The versions of the set `etcd`, so that Go compiles their packages once.
+const ETCD_MODULES: &[(&str, &str)] = &[
+    ("go.etcd.io/etcd/server/v3", "3.7.5"),
+    ("go.etcd.io/etcd/etcdctl/v3", "3.7.5"),
+    ("go.etcd.io/etcd/etcdutl/v3", "3.7.5"),
+];
 
 /// All sets. The first one is built if no name is given.
 pub(super) const SETS: &[Set] = &[
@@ -122,7 +129,7 @@ pub(super) const SETS: &[Set] = &[
         others: &[("go.etcd.io/etcd/v3", "3.7.3")],
         replaces: Replaces::None,
         linker_flags: "-X go.etcd.io/etcd/api/v3/version.GitSHA=v3.7.5",
-        source: None,
+        sources: &[],
         makes: Makes::Program,
         tools: &[
             tool("etcd", "go.etcd.io/etcd/server/v3", "ETCD_BIN", 80),
@@ -135,21 +142,29 @@ pub(super) const SETS: &[Set] = &[
         name: "etcd-tests",
         version: "3.7.4",
         modules: &["go.etcd.io/etcd/tests/v3"],
-        // The versions of the set `etcd`, so that Go compiles their packages once.
-        others: &[
-            ("go.etcd.io/etcd/server/v3", "3.7.5"),
-            ("go.etcd.io/etcd/etcdctl/v3", "3.7.5"),
-            ("go.etcd.io/etcd/etcdutl/v3", "3.7.5"),
-        ],
+        others: ETCD_MODULES,
         replaces: Replaces::None,
         // The tests expect the server to report their own version, and Holdfast reports this one.
         linker_flags: "-X go.etcd.io/etcd/api/v3/version.Version=3.7.1",
-        source: None,
+        sources: &[],
         makes: Makes::Tests,
         tools: &[
             tool("etcd-common", "go.etcd.io/etcd/tests/v3/common", "ETCD_COMMON_TESTS", 30),
             tool("etcd-e2e", "go.etcd.io/etcd/tests/v3/e2e", "ETCD_E2E_TESTS", 20),
         ],
+    },
+    Set {
+        name: "robustness",
+        version: "3.7.4",
+        modules: &["go.etcd.io/etcd/tests/v3"],
+        others: ETCD_MODULES,
+        sources: &[
+            include_str!("sources/robustness/main.go"),
+            include_str!("sources/robustness/cluster.go"),
+            include_str!("sources/robustness/derive.go"),
+        ],
+        tools: &[tool("robustness", ".", "ROBUSTNESS_BIN", 30)],
+        ..PLAIN
     },
     Set {
         name: "kubernetes",
@@ -162,7 +177,7 @@ pub(super) const SETS: &[Set] = &[
         linker_flags: "-X k8s.io/component-base/version.gitVersion=v1.37.3 \
                        -X k8s.io/component-base/version.gitMajor=1 \
                        -X k8s.io/component-base/version.gitMinor=37",
-        source: None,
+        sources: &[],
         makes: Makes::Program,
         tools: &[
             tool(
@@ -237,7 +252,7 @@ pub(super) const SETS: &[Set] = &[
         name: "coredns",
         version: "1.12.4",
         modules: &["github.com/coredns/coredns"],
-        source: Some(include_str!("sources/coredns.go")),
+        sources: &[include_str!("sources/coredns.go")],
         tools: &[tool("coredns", ".", "COREDNS_BIN", 120)],
         ..PLAIN
     },
@@ -283,7 +298,7 @@ pub(super) const SETS: &[Set] = &[
         others: &[],
         replaces: Replaces::None,
         linker_flags: "",
-        source: None,
+        sources: &[],
         makes: Makes::Helper,
         tools: &[tool(
             "versitygw",
@@ -299,7 +314,7 @@ pub(super) const SETS: &[Set] = &[
         others: &[],
         replaces: Replaces::None,
         linker_flags: "",
-        source: Some(include_str!("sources/gcs.go")),
+        sources: &[include_str!("sources/gcs.go")],
         makes: Makes::Helper,
         tools: &[tool("gcs", ".", "GCS_BIN", 60)],
     },
