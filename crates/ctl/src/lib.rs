@@ -44,6 +44,7 @@ pub use client::{Client, Forwarded, Preset, block_on};
 pub use commands::{command, execute, is_ours};
 pub use flags::Calling;
 pub use output::{Format, Printer};
+pub use quoting::shell_word;
 pub use tls::Pem;
 
 /// Runs a command line against the members of `preset`, and returns the exit code. `program` names

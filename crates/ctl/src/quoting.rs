@@ -17,6 +17,15 @@ const ESCAPES: [(u8, u8); 9] = [
     (b'"', b'"'),
 ];
 
+/// Returns text as one word for a POSIX shell.
+pub fn shell_word(text: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@=,".contains(c);
+    if !text.is_empty() && text.chars().all(is_plain) {
+        return text.to_owned();
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
 /// Returns bytes as a literal in double quotes.
 pub(crate) fn quoted(bytes: impl AsRef<[u8]>) -> String {
     let mut text = String::from('"');

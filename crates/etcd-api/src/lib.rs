@@ -36,6 +36,7 @@
 //! numbers; the gRPC health checking protocol.
 
 mod codec;
+mod comparison;
 mod encoded;
 mod refusal;
 

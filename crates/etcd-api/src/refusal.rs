@@ -103,6 +103,9 @@ refusals! {
     BadTransferee = FailedPrecondition, "etcdserver: bad leader transferee";
     /// The member is shutting down.
     Stopped = Unavailable, "etcdserver: server stopped";
+    /// The member's data is in doubt. The request had no effect. etcd has no such error.
+    Quarantined = Unavailable,
+        "holdfast: this member's data differs from its cluster's: use another member";
     /// No leader was found before the client's deadline. The text is Go's.
     NeverProposed = DeadlineExceeded, "context deadline exceeded";
     /// The request timed out.

@@ -18,11 +18,42 @@ pub(crate) const PIECE_BYTES: usize = 384 << 10;
 pub struct Follower<W: World> {
     pub(crate) world: Arc<W>,
     fault: Mutex<Option<String>>,
+    pub(crate) former: Mutex<FormerSource>,
     pub(crate) compared: AtomicU64,
     /// Number of promotions that this member is running.
     promotions: AtomicU64,
     /// The connection for calls of clients.
     pub(crate) forwarding: AsyncMutex<Forwarding<W>>,
+}
+
+/// What the source of a promoted cluster does.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum FormerSource {
+    /// It does not answer.
+    #[default]
+    Silent,
+    /// It runs, and takes no writes.
+    Frozen,
+    /// It takes writes, or has taken some since the promotion.
+    Writes,
+}
+
+impl FormerSource {
+    /// Says what the user must do, if anything.
+    #[must_use]
+    pub fn warning(self) -> Option<&'static str> {
+        match self {
+            FormerSource::Silent => None,
+            FormerSource::Frozen => Some(
+                "the source still runs, and its clients read old data: stop all its members to \
+                 finish the move",
+            ),
+            FormerSource::Writes => Some(
+                "the source takes writes again, so there are two stores: stop all its members, and \
+                 look there for revisions after the promotion",
+            ),
+        }
+    }
 }
 
 /// The connection for calls of clients, or else the member of the last one.
@@ -46,6 +77,7 @@ impl<W: World> Follower<W> {
         Follower {
             world: Arc::new(world),
             fault: Mutex::default(),
+            former: Mutex::default(),
             compared: AtomicU64::new(0),
             promotions: AtomicU64::new(0),
             forwarding: AsyncMutex::new(Forwarding { link: None, failed: None }),

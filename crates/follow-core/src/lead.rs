@@ -1,5 +1,6 @@
 //! What the leader does: decides between copying and replaying, and begins anew after each failure.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 use futures_util::{FutureExt, TryFutureExt};
@@ -19,14 +20,19 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 const BEHIND_MAX: u64 = 10_000;
 
 impl<W: World> Follower<W> {
-    /// Follows the source whenever this member leads. Returns once this cluster is promoted.
-    pub async fn lead(&self) {
+    /// Follows the source whenever this member leads. After the promotion, keeps its leases.
+    pub async fn lead(&self) -> Infallible {
         let mut last = None;
         loop {
             self.world.until(&|state| state.leads).await;
             let deposed = self.world.until(&|state| !state.leads).map(|()| None);
-            let error = match race(self.follow(&mut last).map(Some), deposed).await {
-                Some(Ok(())) => return,
+            let work = async {
+                // Leases run from the promotion on, even if the source hangs in a call.
+                race(self.world.until(&is_promoted).map(Ok), self.follow(&mut last)).await?;
+                self.keep_shared_leases().await
+            };
+            let error = match race(work.map(Some), deposed).await {
+                Some(Ok(never)) => match never {},
                 Some(Err(error)) => error,
                 None => {
                     self.set_fault(None);
@@ -34,7 +40,11 @@ impl<W: World> Follower<W> {
                 }
             };
             self.on_failure(error).await;
-            self.world.sleep(RETRY_PAUSE).await;
+            if self.is_promoted() {
+                self.world.sleep(RETRY_PAUSE / 10).await;
+            } else {
+                race(self.world.sleep(RETRY_PAUSE), self.world.until(&is_promoted)).await;
+            }
         }
     }
 
@@ -71,7 +81,6 @@ impl<W: World> Follower<W> {
             self.world.until(&move |state| !is_parted(state)).await;
         }
         if self.is_promoted() {
-            info!("this cluster was promoted: --follow has no effect any more");
             return Ok(());
         }
         let link = self.connect(*last).await?;

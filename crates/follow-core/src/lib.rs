@@ -15,14 +15,16 @@
 //!
 //! # Contract
 //!
-//! The caller implements [`World`], runs [`Follower::lead`] on each member, refuses clients while
-//! [`awaits_first_copy`], and passes their calls to [`Follower::forward`] while [`forwards`].
+//! The caller implements [`World`], runs [`Follower::lead`] and [`Follower::watch_former_source`]
+//! on each member, refuses clients while [`awaits_first_copy`], and passes their calls to
+//! [`Follower::forward`] while [`forwards`].
 //!
 //! # Invariants
 //!
 //! - A revision is never served under older users and roles than the source had when it was written
 //!   (module `users`), and a forwarded call has no more rights than a client without a user.
 //! - At most one of both clusters takes writes, and a promotion leaves one that can (`promote`).
+//! - While the source answers, a lease that is renewed there does not expire here.
 //! - No promotion that was requested before a successful cancellation completes after it.
 //!
 //! # Decisions
@@ -42,6 +44,7 @@ mod compare;
 mod copy;
 mod error;
 mod follower;
+mod former_source;
 mod forward;
 mod lead;
 mod link;
@@ -52,7 +55,7 @@ mod users;
 mod world;
 
 pub use error::{CallError, Error};
-pub use follower::Follower;
+pub use follower::{Follower, FormerSource};
 pub use forward::{Repeat, awaits_first_copy, forwards};
 pub use link::Link;
 pub use promote::Promoted;

@@ -119,12 +119,11 @@ impl<W: World> Follower<W> {
             if records.is_empty() {
                 return Ok(());
             }
-            // A command of an earlier leader may have made some of them meanwhile, or dropped a
-            // lease that they need. So it takes two refusals at the same revision.
+            // A command of an earlier leader may have made some of them meanwhile.
             if before == Some(ours) {
                 return Err(Error::Diverged(misfit(&view, &records)));
             }
-            let leases = self.missing(link, &leases).await?;
+            let leases = self.with_ttls(link, &leases).await?;
             if self.propose_in_pieces(FollowChange::Replay { leases, records }).await?.is_ok() {
                 return Ok(());
             }
@@ -132,8 +131,9 @@ impl<W: World> Follower<W> {
         }
     }
 
-    /// Returns those leases that this cluster does not have yet, with their time to live.
-    async fn missing(
+    /// Returns leases with their time to live. Those that this cluster has are included, because a
+    /// command that is under way may drop them.
+    async fn with_ttls(
         &self,
         link: &Link<W>,
         leases: &BTreeSet<i64>,
@@ -142,14 +142,15 @@ impl<W: World> Follower<W> {
             return Ok(Vec::new());
         }
         let known = self.world.leases().await?;
-        let mut missing = Vec::new();
-        for id in leases.iter().copied().filter(|id| known.get(*id).is_none()) {
-            missing.push((
-                id,
-                link.call("a lease", || link.source.lease_ttl(id)).await?.unwrap_or(GONE_TTL),
-            ));
+        let mut all = Vec::new();
+        for id in leases.iter().copied() {
+            let ttl = match known.get(id) {
+                Some(lease) => Some(lease.ttl),
+                None => link.call("a lease", || link.source.lease_ttl(id)).await?,
+            };
+            all.push((id, ttl.unwrap_or(GONE_TTL)));
         }
-        Ok(missing)
+        Ok(all)
     }
 }
 

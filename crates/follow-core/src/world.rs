@@ -95,6 +95,8 @@ pub trait World: Send + Sync + 'static {
     async fn propose(&self, command: Command) -> Result<Result<(), Rejection>, Unavailable>;
     /// Returns the leases of this cluster.
     async fn leases(&self) -> Result<LeaseTable, Unavailable>;
+    /// Gives leases of this cluster their full time again, if this member leads.
+    fn extend_leases(&self, ids: Vec<i64>);
     /// Runs long work where it delays nothing else.
     async fn compute<T: Send + 'static>(&self, work: Box<dyn FnOnce() -> T + Send>) -> T;
     /// Connects to the member with this index among the URLs.
@@ -184,6 +186,8 @@ pub trait Source: Send + Sync + 'static {
     async fn leases(&self) -> Result<Vec<i64>, CallError>;
     /// Returns the granted time to live of a lease in seconds; `None` if it does not exist.
     async fn lease_ttl(&self, id: i64) -> Result<Option<i64>, CallError>;
+    /// Returns the remaining time of a lease in seconds, rounded down; negative if it has none.
+    async fn lease_seconds_left(&self, id: i64) -> Result<i64, CallError>;
     /// Hashes the keys up to a revision. `None` if the member does not have that revision.
     async fn hash(&self, revision: u64) -> Result<Option<Hash>, CallError>;
     /// Returns the state of users and roles. `None` for etcd 3.4, which does not tell it.

@@ -1,6 +1,7 @@
 //! Metrics of a cluster that follows another one.
 
 use etcd_api::holdfast::FollowState;
+use follow_core::FormerSource;
 use metrics::{Page, Type};
 
 use crate::Lag;
@@ -32,6 +33,16 @@ pub fn describe_metrics(lag: &Lag, page: &mut Page) {
         "holdfast_follow_compared_revision",
         "Last revision at which this member found the followed cluster to have the same hash.",
         lag.compared_revision,
+    );
+    page.value(
+        "holdfast_follow_source_runs",
+        "Whether the followed cluster still answers after the promotion.",
+        u64::from(lag.former_source != FormerSource::Silent),
+    );
+    page.value(
+        "holdfast_follow_source_writes",
+        "Whether the followed cluster takes writes again after the promotion.",
+        u64::from(lag.former_source == FormerSource::Writes),
     );
     if let Some(age) = lag.age {
         page.fraction(

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use etcd_api::holdfast::FollowState;
+use follow_core::FormerSource;
 use replica::Published;
 use store::FollowStage;
 use tokio::time::{MissedTickBehavior, interval};
@@ -47,6 +48,8 @@ pub struct Lag {
     pub copied_bytes: u64,
     /// Last revision at which the hashes were equal; 0 if this member compared none.
     pub compared_revision: u64,
+    /// What the source does since the promotion.
+    pub former_source: FormerSource,
 }
 
 impl Observation {
@@ -70,7 +73,7 @@ impl Observation {
 }
 
 impl Mirror {
-    /// Asks the source for its revision, as long as this cluster follows.
+    /// Asks the source for its revision, as long as this cluster follows. Then watches it.
     pub(crate) async fn observe(self: Arc<Self>) {
         let mut clock = interval(INTERVAL);
         clock.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -93,6 +96,8 @@ impl Mirror {
                 Err(_) => link = None,
             }
         }
+        drop(link);
+        match self.follower.watch_former_source().await {}
     }
 
     /// Returns how far this member is behind.
@@ -103,6 +108,10 @@ impl Mirror {
         observed.on_reached(published.view.revision().0);
         let mut lag = lag_of(&published);
         if lag.state == FollowState::Promoted {
+            lag.former_source = self.follower.former_source();
+            if let Some(warning) = lag.former_source.warning() {
+                lag.explanation += &format!("; {warning}");
+            }
             return lag;
         }
         lag.source_revision = observed.revision;
@@ -178,6 +187,7 @@ pub fn lag_of(published: &Published) -> Lag {
         age: None,
         copied_bytes,
         compared_revision: 0,
+        former_source: FormerSource::Silent,
     }
 }
 

@@ -37,8 +37,7 @@ pub struct Mirror {
 }
 
 impl Mirror {
-    /// Starts to follow the source. Ends when this cluster is promoted. `spill` takes the source's
-    /// database file while its users are read.
+    /// Starts to follow the source. `spill` takes its database file while its users are read.
     pub fn start(config: &FollowConfig, handle: &Handle, spill: Spill) -> Arc<Mirror> {
         let follower = Follower::new(Local::new(config.clone(), handle.clone(), spill));
         let mirror = Arc::new(Mirror { follower, observed: Mutex::default() });

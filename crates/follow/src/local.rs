@@ -105,6 +105,10 @@ impl World for Local {
         self.handle.lease_table().await
     }
 
+    fn extend_leases(&self, ids: Vec<i64>) {
+        self.handle.extend_leases(ids);
+    }
+
     async fn compute<T: Send + 'static>(&self, work: Box<dyn FnOnce() -> T + Send>) -> T {
         match tokio::task::spawn_blocking(work).await {
             Ok(done) => done,

@@ -190,6 +190,11 @@ impl Source for SourceClient {
         Ok(Some(lease.granted_ttl).filter(|_| lease.ttl >= 0))
     }
 
+    async fn lease_seconds_left(&self, id: i64) -> Result<i64, CallError> {
+        let request = api::LeaseTimeToLiveRequest { id, keys: false };
+        Ok(answer(self.lease(Rights::Own).lease_time_to_live(request).await)?.ttl)
+    }
+
     async fn hash(&self, revision: u64) -> Result<Option<Hash>, CallError> {
         let request = api::HashKvRequest { revision: revision.cast_signed() };
         let hashed = answer_unless(Code::OutOfRange, self.maintenance().hash_kv(request).await)?;

@@ -20,6 +20,10 @@ pub(crate) fn describe_rollback(behind: &Behind) -> String {
                 voters.join(", ")
             )
         }
+        Behind::Alone => "it knows no other voter that could send what it has lost. Start the \
+                          other members. If it was the only voter, put its newest disk back, or \
+                          continue with the newest member and --force-new-cluster"
+            .to_owned(),
         Behind::CatchesUp => "it is catching up".to_owned(),
     };
     format!("this member's disk was put back to an earlier state: {doing}")

@@ -4,7 +4,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use disk::{Disk, DiskError, OpenMode};
 use parking_lot::Mutex;
@@ -21,6 +21,9 @@ const FILE: &str = "called";
 /// Pause between two attempts to resolve this member's own names.
 const RESOLVE_PAUSE: Duration = Duration::from_millis(250);
 
+/// How long a peer counts as running after its last answer.
+const ANSWER_LASTS: Duration = Duration::from_secs(5);
+
 /// What this process knows about its address.
 #[derive(Debug)]
 pub struct Address {
@@ -29,6 +32,8 @@ pub struct Address {
     advertised: Vec<Url>,
     /// This member's URLs in the member list.
     listed: Mutex<Vec<Url>>,
+    /// When a peer last answered a request to be called.
+    answered_at: Mutex<Option<Instant>>,
     /// They stop changing once they say that this is the member.
     facts: watch::Sender<AddressFacts>,
 }
@@ -47,7 +52,14 @@ impl Address {
     ) -> Result<Address, DiskError> {
         let was_called = disk.list(dir)?.iter().any(|name| name == FILE);
         let facts = watch::Sender::new(AddressFacts { was_called, is_pod, ..Default::default() });
-        Ok(Address { disk, dir: dir.to_owned(), advertised, listed: Mutex::default(), facts })
+        Ok(Address {
+            disk,
+            dir: dir.to_owned(),
+            advertised,
+            listed: Mutex::default(),
+            answered_at: Mutex::default(),
+            facts,
+        })
     }
 
     pub(crate) fn facts(&self) -> AddressFacts {
@@ -65,8 +77,18 @@ impl Address {
         };
         let is_listed = listed.iter().any(is_advertised);
         let is_alone = published.members.keys().eq([&member]);
-        self.learn(|facts| (facts.is_listed, facts.is_alone) = (is_listed, is_alone));
+        let answered_at = *self.answered_at.lock();
+        self.learn(|facts| {
+            (facts.is_listed, facts.is_alone) = (is_listed, is_alone);
+            facts.was_answered = answered_at.is_some();
+            facts.is_answered = answered_at.is_some_and(|at| at.elapsed() < ANSWER_LASTS);
+        });
         *self.listed.lock() = listed;
+    }
+
+    /// Records that a peer has answered a request to be called.
+    pub(crate) fn on_answered(&self) {
+        *self.answered_at.lock() = Some(Instant::now());
     }
 
     /// Records that a peer has called this member.
@@ -115,7 +137,7 @@ impl Address {
     }
 
     /// Says why this process takes no part yet, and what to do. `None` if it does.
-    pub(crate) fn explain(&self, member: u64) -> Option<String> {
+    pub(crate) fn explain(&self, member: u64, is_sole_voter: bool) -> Option<String> {
         let facts = self.facts();
         let (listed, advertised) = (joined(&self.listed.lock()), joined(&self.advertised));
         let remedy = if facts.is_listed {
@@ -125,10 +147,16 @@ impl Address {
                  cannot, delete {} and restart this member",
                 file.display()
             )
+        } else if is_sole_voter && !facts.is_pod {
+            format!(
+                "If the member has moved, stop its learners, restart it, and run `holdfast member \
+                 update {member:x} --peer-urls {advertised}` here"
+            )
         } else {
             format!(
                 "If the member has moved, run `holdfast member update {member:x} --peer-urls \
-                 {advertised}`; if the others are no majority, start it at its old address first"
+                 {advertised}` with --endpoints of another member; if the others are no majority, \
+                 start it at its old address first"
             )
         };
         (!facts.is_member()).then(|| {

@@ -27,6 +27,7 @@ use tracing::{debug, error, info, warn};
 
 use crate::absence::AbsenceLog;
 use crate::batcher::Batcher;
+use crate::consistency::{Consistency, ConsistencyLog};
 use crate::counters::Metrics;
 use crate::handle::Shared;
 use crate::jobs;
@@ -98,6 +99,7 @@ pub struct Driver {
     /// Whether this process is known to be the member, and not a copy.
     is_member: bool,
     absence: AbsenceLog,
+    consistency: ConsistencyLog,
     recorder: Recorder,
 }
 
@@ -135,6 +137,7 @@ impl Driver {
             removed: false,
             is_member: false,
             absence: AbsenceLog::new(),
+            consistency: ConsistencyLog::default(),
         })
     }
 
@@ -186,7 +189,7 @@ impl Driver {
             .voters()
             .all(|voter| voter == MemberId(self.shared.identity.member_id))
         {
-            // This member is the only voter, so it campaigns at once.
+            // This member is the only voter, so it campaigns as soon as the replica lets it.
             self.shared.inbox.push(Event::LeaderGone);
         }
         let mut rest = COMPACTION_REST;
@@ -275,6 +278,7 @@ impl Driver {
             self.metrics.mvcc.compaction_total.observe(since.elapsed());
             self.metrics.mvcc.compacted_at.set_to_now();
         }
+        self.consistency.update(&Consistency::of(&self.published, &status));
         self.shared.publish_status(status);
         self.absence.update(self.shared.absence(), self.is_member);
     }
@@ -404,6 +408,7 @@ impl Driver {
         if before.leader != published.leader
             || before.follow.stage() != published.follow.stage()
             || before.alarms != published.alarms
+            || before.quarantine != published.quarantine
         {
             self.shared.publish_status(self.replica.status());
         }

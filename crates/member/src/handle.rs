@@ -1,6 +1,7 @@
 //! The interface through which services use this member.
 
 mod compaction;
+mod leases;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -11,10 +12,9 @@ use parking_lot::Mutex;
 use raft::membership::Change;
 use raft::{EntryId, MemberId};
 use replica::{
-    Event, LeaseTtl, MembershipRefusal, Published, Replica, Reply, Status, TransferRefusal,
-    Unavailable,
+    Event, MembershipRefusal, Published, Replica, Reply, Status, TransferRefusal, Unavailable,
 };
-use store::{Applied, Attached, Command, LeaseKeys, LeaseTable, MembershipContext};
+use store::{Applied, Command, MembershipContext};
 use tokio::sync::{oneshot, watch};
 use versions::Capability;
 
@@ -22,6 +22,7 @@ use crate::absence::describe_rollback;
 use crate::address::Address;
 use crate::bulk::Bulk;
 use crate::clocks::{Clocks, unix_millis};
+use crate::consistency::Consistency;
 use crate::counters::RequestMetrics;
 use crate::inbox::Inbox;
 use crate::peer_faults::PeerFaults;
@@ -34,9 +35,6 @@ use crate::support::{PeerLevels, await_support};
 use crate::tick_clock;
 use crate::token_uses::TokenUses;
 use crate::weight::weight;
-
-/// Number of leases that the driver lists before it processes other events.
-const LEASES_LISTED_AT_ONCE: usize = 5_000;
 
 /// A handle to the running member. Cheap to clone, and usable from every thread.
 #[derive(Clone, Debug)]
@@ -86,6 +84,8 @@ pub struct Shared {
     changes: watch::Sender<u64>,
     /// Whether streams must end.
     closing: watch::Sender<bool>,
+    /// Whether the published state is in quarantine.
+    quarantined: watch::Sender<bool>,
 }
 
 /// The outcome of an executed command.
@@ -122,6 +122,7 @@ impl Shared {
             leader_lost_at: AtomicI64::new(0),
             changes: watch::Sender::new(0),
             closing: watch::Sender::new(false),
+            quarantined: watch::Sender::new(replica.published().quarantine.is_some()),
         }
     }
 
@@ -132,7 +133,10 @@ impl Shared {
 
     /// Publishes a newer state.
     pub(crate) fn publish(&self, published: Arc<Published>) {
-        self.published.store(published);
+        let is_quarantined = published.quarantine.is_some();
+        if self.published.swap(published).quarantine.is_some() != is_quarantined {
+            self.quarantined.send_replace(is_quarantined);
+        }
         self.changes.send_modify(|count| *count += 1);
     }
 
@@ -145,7 +149,9 @@ impl Shared {
     /// Says why this member takes no part in its cluster; `None` if it does.
     pub(crate) fn absence(&self) -> Option<String> {
         let rollback = || self.status.load().behind.as_ref().map(describe_rollback);
-        self.address.explain(self.identity.member_id).or_else(rollback)
+        let id = self.identity.member_id;
+        let is_sole_voter = self.published().membership.voters().eq([raft::MemberId(id)]);
+        self.address.explain(id, is_sole_voter).or_else(rollback)
     }
 
     /// Publishes a newer status.
@@ -181,6 +187,18 @@ impl Handle {
     #[must_use]
     pub fn status(&self) -> Arc<Status> {
         self.shared.status.load()
+    }
+
+    /// Returns whether this member agrees with the others.
+    #[must_use]
+    pub fn consistency(&self) -> Consistency {
+        Consistency::of(&self.published(), &self.status())
+    }
+
+    /// Returns a channel that tells whether this member is in quarantine.
+    #[must_use]
+    pub fn quarantined(&self) -> watch::Receiver<bool> {
+        self.shared.quarantined.subscribe()
     }
 
     /// Returns when this member last heard from a leader, in milliseconds since 1970. 0 if it has
@@ -354,80 +372,6 @@ impl Handle {
         let reply = self.ask(0, |ticket| Event::Transfer { ticket, to }).await?;
         let Reply::Transferred(outcome) = reply else { return unexpected(&reply) };
         Ok(outcome)
-    }
-
-    /// Renews a lease at the leader.
-    ///
-    /// # Errors
-    ///
-    /// If no leader answers in time.
-    pub async fn lease_renew(&self, id: i64) -> Result<LeaseTtl, Unavailable> {
-        let reply = self.ask(0, |ticket| Event::LeaseRenew { ticket, id }).await?;
-        let Reply::LeaseRenewed(ttl) = reply else { return unexpected(&reply) };
-        self.request_metrics().on_renewed(&ttl);
-        Ok(ttl)
-    }
-
-    /// Asks the leader for a lease's time to live. [`Handle::lease_keys`] returns its keys.
-    ///
-    /// # Errors
-    ///
-    /// If no leader answers in time.
-    pub async fn lease_time_to_live(&self, id: i64) -> Result<LeaseTtl, Unavailable> {
-        let reply = self.ask(0, |ticket| Event::LeaseTimeToLive { ticket, id }).await?;
-        let Reply::LeaseTimeToLive(ttl) = reply else { return unexpected(&reply) };
-        Ok(ttl)
-    }
-
-    /// Returns all leases that this member knows and, if it leads, their IDs in the order in which
-    /// they expire.
-    ///
-    /// # Errors
-    ///
-    /// Only if the member stops.
-    pub async fn leases(&self) -> Result<(LeaseTable, Vec<i64>), Unavailable> {
-        let leases = self.inspect(Replica::leases).await?;
-        let mut order = Vec::new();
-        let mut after = None;
-        loop {
-            // The driver processes other events between two parts.
-            let part = self
-                .inspect(move |replica| replica.leases_by_deadline(after, LEASES_LISTED_AT_ONCE));
-            let part = part.await?;
-            order.extend(part.iter().map(|(_, id)| *id));
-            if part.len() < LEASES_LISTED_AT_ONCE {
-                return Ok((leases, order));
-            }
-            after = part.last().copied();
-        }
-    }
-
-    /// Returns all leases that this member knows.
-    ///
-    /// # Errors
-    ///
-    /// Only if the member stops.
-    pub async fn lease_table(&self) -> Result<LeaseTable, Unavailable> {
-        self.inspect(Replica::leases).await
-    }
-
-    /// Returns the keys that are attached to a lease, as this member knows them. Empty if there is
-    /// no such lease.
-    ///
-    /// # Errors
-    ///
-    /// Only if the member stops.
-    pub async fn lease_keys(&self, id: i64) -> Result<LeaseKeys, Unavailable> {
-        self.inspect(move |replica| replica.lease_keys(id)).await
-    }
-
-    /// Returns the keys of all leases, as this member knows them.
-    ///
-    /// # Errors
-    ///
-    /// Only if the member stops.
-    pub async fn attached(&self) -> Result<Attached, Unavailable> {
-        self.inspect(|replica| replica.attached().clone()).await
     }
 
     /// Returns a snapshot of everything that this member stores.

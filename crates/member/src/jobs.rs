@@ -21,6 +21,7 @@ pub(crate) fn start(job: Job, shared: Arc<Shared>, metrics: Arc<Metrics>) {
             Job::Segment(_) | Job::Execution(_) | Job::Records(..) => true,
             Job::Snapshot(job) => job.is_urgent(),
             Job::Hash(_)
+            | Job::Check(..)
             | Job::Discard(_)
             | Job::Removal(_)
             | Job::Verification(_)
@@ -60,6 +61,7 @@ fn run_job(job: Job, metrics: &Metrics, rest: &dyn Fn()) -> Finished {
         | Finished::Places { .. }
         | Finished::Execution(_)
         | Finished::Hash
+        | Finished::Check(..)
         | Finished::Discard
         | Finished::Verification
         | Finished::Warming(_)

@@ -423,6 +423,7 @@ fn refusal_of(to: MemberId, message: PeerMessage) -> Option<Event> {
         }
         PeerMessage::Raft(_)
         | PeerMessage::Report(_)
+        | PeerMessage::CheckResults(_)
         | PeerMessage::RecordsWanted(_)
         | PeerMessage::Records(_)
         | PeerMessage::ShortOfSpace

@@ -112,6 +112,7 @@ impl IntoRefusal for Unavailable {
             Unavailable::TimeoutLeaderLost => Refusal::TimeoutLeaderLost,
             Unavailable::TimeoutConnectionLost => Refusal::TimeoutConnectionLost,
             Unavailable::TooLarge => Refusal::RequestTooLarge,
+            Unavailable::Quarantined => Refusal::Quarantined,
             Unavailable::Stopped => Refusal::Stopped,
         }
     }

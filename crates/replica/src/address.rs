@@ -14,6 +14,10 @@ pub struct AddressFacts {
     pub is_called: bool,
     /// Whether a peer has called an earlier process with this data.
     pub was_called: bool,
+    /// Whether a peer answers this process's requests to be called.
+    pub is_answered: bool,
+    /// Whether a peer has answered one since this process started.
+    pub was_answered: bool,
     /// Whether it advertises the URLs that the member list has for it.
     pub is_listed: bool,
     /// Whether the member list has no other member.
@@ -34,11 +38,12 @@ impl AddressFacts {
     }
 
     /// Returns whether the process may campaign. A sole voter must not wait for a call, because its
-    /// learners may be down. But the copy of a pod would then grow with the address of the
-    /// original.
+    /// learners may be down. But a peer that answers and does not call shows that this is a copy.
+    /// So does another name for a pod, whose copy would grow with the address of the original.
     #[must_use]
     pub fn may_campaign(self) -> bool {
-        self.is_member() || !self.is_pod
+        let is_copy = self.is_pod || self.is_answered || (self.was_answered && !self.is_listed);
+        self.is_member() || !is_copy
     }
 }
 
@@ -57,6 +62,9 @@ mod tests {
             (AddressFacts { is_called: true, ..elsewhere }, true, true),
             (AddressFacts { is_alone: true, ..elsewhere }, true, true),
             (AddressFacts { is_alone: true, is_pod: true, ..elsewhere }, false, false),
+            (AddressFacts { was_answered: true, ..elsewhere }, false, false),
+            (AddressFacts { was_answered: true, ..listed }, false, true),
+            (AddressFacts { is_answered: true, ..listed }, false, false),
             (listed, false, true),
             (AddressFacts { was_called: false, ..listed }, true, true),
             (AddressFacts { is_unresolved: true, ..listed }, true, true),

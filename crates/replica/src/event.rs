@@ -74,6 +74,9 @@ pub enum Event {
         /// The ID of the lease.
         id: i64,
     },
+    /// Gives leases their full time again, if this member leads. Nobody is told so, and it needs no
+    /// quorum.
+    LeasesExtended(Vec<i64>),
     /// Asks for the remaining time of a lease. The reply is [`crate::Reply::LeaseTimeToLive`].
     LeaseTimeToLive {
         /// The ID of the request.

@@ -24,6 +24,8 @@ pub enum Job {
     Execution(ExecutionJob),
     /// Computes the hash of a compaction: see [`CompactionHash`].
     Hash(CompactionHash),
+    /// Hashes the stored versions for the full check at an entry.
+    Check(EntryId, Box<View>),
     /// Frees the memory of a state that is no longer needed.
     Discard(Box<dyn Debug + Send>),
     /// Deletes old files, which takes long if they are large.
@@ -49,6 +51,8 @@ pub enum Finished {
     Execution(ExecutionOutcome),
     /// A [`Job::Hash`] has ended.
     Hash,
+    /// The result of a [`Job::Check`].
+    Check(EntryId, u32),
     /// A [`Job::Discard`] has ended.
     Discard,
     /// The result of a [`Job::Removal`].
@@ -107,6 +111,7 @@ impl Job {
                 hash.compute_resting(rest);
                 Finished::Hash
             }
+            Job::Check(at, view) => Finished::Check(at, view.hash_resting(rest)),
             Job::Discard(state) => {
                 drop(state);
                 Finished::Discard

@@ -77,6 +77,7 @@
 //!   kept names it, and nothing can read it any more.
 //! - The log reaches back to the oldest snapshot that is kept, unless the disk is full.
 //! - The revision never decreases, whatever snapshot arrives.
+//! - A member in [`Quarantine`] answers no request from its data, and does not lead.
 //! - The same events lead to the same outputs.
 //!
 //! # Decisions
@@ -138,6 +139,7 @@
 mod address;
 mod block_file;
 mod clients;
+mod comparison;
 mod event;
 mod fault;
 mod job;
@@ -148,6 +150,7 @@ mod options;
 mod output;
 mod promise;
 mod proposals;
+mod quarantine;
 mod replica;
 mod rollback;
 mod segment_files;
@@ -157,14 +160,16 @@ mod status;
 mod verify;
 
 pub use address::AddressFacts;
+pub use comparison::{CheckResult, CheckResults, Checked, Comparison, Judged, Verdict};
 pub use event::{Event, Ticket};
 pub use fault::{DamagedSnapshot, Fault};
 pub use job::{ExecutionJob, ExecutionOutcome, Finished, Job, RemovalJob};
 pub use journal::has_log;
 pub use message::{ForwardRefusal, LeaseRequestKind, LeaseTtl, MembershipRefusal, PeerMessage};
-pub use options::{Bootstrap, EXECUTED_KEYS_MAX, Options, Storage, StorageFormat};
+pub use options::{Bootstrap, CheckOptions, EXECUTED_KEYS_MAX, Options, Storage, StorageFormat};
 pub use output::{Outgoing, Output, Published, Reply, TransferRefusal, Unavailable};
-pub use replica::{Capture, Identity, Replica, SoleMember};
+pub use quarantine::Quarantine;
+pub use replica::{CALL_WAIT_MILLIS, Capture, Identity, Replica, SoleMember};
 pub use rollback::{Mark, Report, SaveMarks};
 pub use snapshot_file::{SnapshotJob, SnapshotOutcome, SnapshotReader, Stock};
 pub use snapshot_store::{Loading, SnapshotReceiver, SnapshotStore};

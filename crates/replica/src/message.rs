@@ -6,6 +6,7 @@ use raft::{Message, Term};
 use store::{MembershipContext, RequestId};
 use thiserror::Error;
 
+use crate::comparison::CheckResults;
 use crate::rollback::Report;
 
 /// A message between members. The driver sends each once over an ordered connection, so messages
@@ -75,6 +76,8 @@ pub enum PeerMessage {
     Records(Vec<(mvcc::Change, Bytes)>),
     /// Tells the leader that the sender's disk is nearly full. Only for peers that send reports.
     ShortOfSpace,
+    /// Tells the hashes of the sender's state. The driver drops it for peers that do not know it.
+    CheckResults(Box<CheckResults>),
 }
 
 /// Why a forwarded command was not proposed.

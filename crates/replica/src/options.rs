@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use raft::{Config, Membership};
 use store::MemberAttributes;
@@ -46,6 +47,35 @@ pub struct Options {
     pub strict_reconfiguration: bool,
     /// The maximum number of learners.
     pub learners_max: usize,
+    /// How members compare their data.
+    pub checks: CheckOptions,
+}
+
+/// How members compare their data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CheckOptions {
+    /// The time between two quick checks, if anything else was applied.
+    pub quick: Duration,
+    /// The time between two full checks.
+    pub full: Duration,
+    /// The shortest time before a full check that a member asks for.
+    pub full_pause: Duration,
+    /// Whether a member that has diverged stops serving. If not, it only reports that.
+    pub enforces: bool,
+    /// Whether the leader raises the alarm `CORRUPT` in a dispute.
+    pub raises_alarm: bool,
+}
+
+impl Default for CheckOptions {
+    fn default() -> CheckOptions {
+        CheckOptions {
+            quick: Duration::from_secs(10),
+            full: Duration::from_secs(3600),
+            full_pause: Duration::from_secs(60),
+            enforces: true,
+            raises_alarm: false,
+        }
+    }
 }
 
 /// How the keys are stored on the disk and in memory.

@@ -12,6 +12,7 @@ use thiserror::Error;
 use crate::event::Ticket;
 use crate::job::Job;
 use crate::message::{LeaseTtl, MembershipRefusal, PeerMessage};
+use crate::quarantine::Quarantine;
 
 /// The effects that are due. The driver first publishes, then sends, then replies, then starts
 /// jobs.
@@ -71,6 +72,8 @@ pub struct Published {
     pub auth: Auth,
     /// Whether this member may have known later users and roles before it restarted.
     pub has_old_rights: bool,
+    /// Why this state must not be served; `None` if it may.
+    pub quarantine: Option<Quarantine>,
     /// Whether and how the cluster follows another one.
     pub follow: Follow,
     /// The identity of the history.
@@ -152,6 +155,9 @@ pub enum Unavailable {
     /// The command is larger than a log entry may be. Nothing was proposed.
     #[error("the command is larger than a log entry may be")]
     TooLarge,
+    /// The member is in [`Quarantine`]. Nothing was proposed.
+    #[error("the data of this member differs from that of its cluster")]
+    Quarantined,
     /// The member is stopping. The command may still be executed.
     #[error("the member is stopping")]
     Stopped,

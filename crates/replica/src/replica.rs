@@ -3,6 +3,8 @@
 mod apply;
 mod capture;
 mod change;
+mod checks;
+mod isolation;
 mod lead;
 mod leases;
 mod pace;
@@ -15,6 +17,7 @@ mod rights;
 mod snapshots;
 mod sole_member;
 mod startup;
+mod status;
 mod transfers;
 mod turn;
 mod upkeep;
@@ -34,11 +37,14 @@ use self::apply::Backlog;
 pub use self::capture::Capture;
 use self::capture::Uncompacted;
 use self::change::Changes;
+use self::checks::Checks;
+use self::isolation::Isolation;
 use self::lead::Lead;
 use self::pace::{Load, Pace};
 use self::publish::Publication;
 use self::reads::Reads;
 use self::repair::Repair;
+pub use self::reports::CALL_WAIT_MILLIS;
 use self::reports::Reports;
 use self::snapshots::Snapshots;
 pub use self::sole_member::SoleMember;
@@ -58,7 +64,7 @@ use crate::proposals::Proposals;
 use crate::rollback::SaveMarks;
 use crate::snapshot_file::SnapshotReader;
 use crate::snapshot_store::{SnapshotReceiver, SnapshotStore};
-use crate::status::{Status, Unsynced};
+use crate::status::Unsynced;
 
 /// The cluster and the member that a directory belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,6 +119,8 @@ pub struct Replica {
     campaign: Option<Campaign>,
     earlier_promises: EarlierPromises,
     reports: Reports,
+    checks: Checks,
+    isolation: Isolation,
     /// The compacted revision, and the tick from which the history below it is dropped.
     compacted: (Option<Revision>, u64),
     pace: Pace,
@@ -192,6 +200,9 @@ impl Replica {
     /// Handles one event. The next [`Replica::flush`] returns its effects.
     pub fn feed(&mut self, event: Event) {
         self.run_state.mark_dirty();
+        if self.turns_away(&event) {
+            return;
+        }
         match event {
             Event::Tick => self.on_tick(),
             Event::Paused => self.on_paused(),
@@ -213,6 +224,7 @@ impl Replica {
             Event::LeaseTimeToLive { ticket, id } => {
                 self.on_lease(ticket, id, LeaseRequestKind::Query);
             }
+            Event::LeasesExtended(ids) => self.extend_leases(&ids),
             Event::Forget(ticket) => self.on_forget(ticket),
             Event::Written(written) => {
                 if let Err(fault) = self.end_write(written) {
@@ -260,7 +272,7 @@ impl Replica {
     }
 
     /// Returns whether data waits for a sync that may be tried now: never while a write is in
-    /// progress, and only once for each tick while the disk is full (see [`Status::disk_full`]).
+    /// progress, and only once for each tick while the disk is full (see `Status::disk_full`).
     #[must_use]
     pub fn needs_sync(&self) -> bool {
         self.journal.needs_sync()
@@ -353,41 +365,6 @@ impl Replica {
         Unsynced { entries, bytes: self.journal.queued_bytes() }
     }
 
-    /// Returns the status of the replica.
-    #[must_use]
-    pub fn status(&self) -> Status {
-        Status {
-            core: self.core.status(),
-            cluster_id: self.identity.cluster_id,
-            applied: self.applied.index,
-            durable: self.journal.durable(),
-            snapshot: self.snapshots.durable_index(),
-            snapshot_bytes: self.snapshots.durable_bytes(),
-            snapshot_under_way: self.snapshots.is_under_way(),
-            log_bytes: self.snapshots.log_bytes(),
-            sizes: self.state_machine.view_now().sizes(),
-            storage_format: self.snapshots.format,
-            footprint: self.state_machine.store().footprint(),
-            index_bytes_max: self.options.storage.index_bytes_max,
-            segment_damage: self.repair.damage.clone(),
-            replaced: self.repair.replaced.clone(),
-            lost_len: self.repair.lost_len,
-            live_bytes: self.state_machine.live_bytes(),
-            leases_len: self.state_machine.leases().len(),
-            waiting_len: self.clients.len(),
-            proposals_len: self.proposals.len(),
-            proposals_bytes: self.proposals.bytes(),
-            disk_full: self.journal.is_full(),
-            shortage: self.shortage().or(self.upkeep.receiving_shortage()).cloned(),
-            full: self.cause_of_space_alarm(),
-            compacting: self.state_machine.is_compacting(),
-            dropped: self.dropped,
-            violations: self.violations,
-            retries: self.proposals.retries(),
-            behind: self.behind(),
-        }
-    }
-
     /// Returns the state that reads are served from.
     #[must_use]
     pub fn published(&self) -> Arc<Published> {
@@ -469,7 +446,9 @@ impl Replica {
 
     fn send(&mut self, to: MemberId, message: PeerMessage) {
         assert!(to != self.id, "a message to this member itself");
-        self.out.messages.push(Outgoing { to, message });
+        if !self.has_forked() {
+            self.out.messages.push(Outgoing { to, message });
+        }
     }
 
     /// Sends messages of the core.

@@ -16,9 +16,14 @@
 //!   vote up to that term. It votes only for logs that reach the floor, and campaigns only with
 //!   one.
 //!
+//! A **sole voter** needs no peer to commit, and its old disk may know no peer. So after a start it
+//! waits a moment for calls, and tells a peer nothing about its log before it has that peer's
+//! report. If the report comes too late, the member has **forked**: see the module `quarantine`.
+//!
 //! Nobody can notice a rollback if the member meets only peers that have not seen its later state.
 
 mod files;
+mod finding;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,6 +31,7 @@ use raft::{AppendOutcome, Ballot, Body, EntryId, Index, MemberId, Message, Term}
 
 pub use self::files::SaveMarks;
 pub(crate) use self::files::{Files, Stored};
+pub(crate) use self::finding::{Finding, Own};
 
 /// How far a member's disk has been, by its own word. A sound disk never has less.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -81,6 +87,8 @@ pub(crate) struct Rollback {
     reports: BTreeMap<MemberId, Option<Report>>,
     /// All peers that have connected. One that sends no reports may do so after an upgrade.
     connected: BTreeSet<MemberId>,
+    /// The peers that have reported since this member started, or cannot.
+    heard: BTreeSet<MemberId>,
 }
 
 impl Mark {
@@ -99,6 +107,7 @@ impl Rollback {
             is_unsaved: false,
             reports: BTreeMap::new(),
             connected: BTreeSet::new(),
+            heard: BTreeSet::new(),
         }
     }
 
@@ -107,6 +116,7 @@ impl Rollback {
         self.connected.insert(peer);
         if !sends_reports {
             self.reports.remove(&peer);
+            self.heard.insert(peer);
         } else if let Some(report) = self.reports.entry(peer).or_default() {
             // It may have been put back once more.
             report.is_behind = false;
@@ -115,6 +125,7 @@ impl Rollback {
 
     /// Records a report. Returns whether it is the first since the peer has fallen behind.
     pub(crate) fn on_report(&mut self, peer: MemberId, report: Report) -> bool {
+        self.heard.insert(peer);
         let mark = self.marks.entry(peer).or_default();
         if !mark.kept.is_up_to_date_with(report.kept) {
             mark.kept = report.kept;
@@ -183,8 +194,12 @@ impl Rollback {
         voters.filter(|voter| *voter != id && !has_reported(voter)).collect()
     }
 
-    /// Returns the floor, once all voters have reported.
+    /// Returns the floor, once all voters have reported. A sole voter has none: nobody else need
+    /// have what it has committed.
     pub(crate) fn floor(&self, id: MemberId, own: &Report) -> Option<Floor> {
+        if self.is_alone(id, own) {
+            return None;
+        }
         let term =
             self.reports.values().flatten().map(|report| report.term).fold(own.term, Term::max);
         let floor = Floor { term, last: self.newest(own).last };
@@ -196,6 +211,16 @@ impl Rollback {
         self.reports.values().flatten().fold(own, |newest, report| {
             if newest.last.is_up_to_date_with(report.last) { newest } else { report }
         })
+    }
+
+    /// Returns whether a peer has reported since this member started, or cannot.
+    pub(crate) fn has_heard(&self, peer: MemberId) -> bool {
+        self.heard.contains(&peer)
+    }
+
+    /// Returns whether the newest log has no other voter, who could send what this member lacks.
+    pub(crate) fn is_alone(&self, id: MemberId, own: &Report) -> bool {
+        self.newest(own).voters.iter().all(|voter| *voter == id)
     }
 
     /// Returns the peers that take reports.

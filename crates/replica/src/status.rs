@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use raft::{Index, MemberId, Status as CoreStatus};
 
+use crate::comparison::Comparison;
 use crate::fault::{Fault, chain_of};
 use crate::options::StorageFormat;
 
@@ -72,6 +73,10 @@ pub struct Status {
     pub retries: u64,
     /// What this member does because its disk was put back to an earlier state.
     pub behind: Option<Behind>,
+    /// The peer that has lately shown evidence of a second leader.
+    pub rival: Option<MemberId>,
+    /// What the comparison with the other members says.
+    pub comparison: Comparison,
 }
 
 /// A cause of the alarm about space.
@@ -101,6 +106,8 @@ pub enum Behind {
     Awaits(BTreeSet<MemberId>),
     /// It receives what it has lost.
     CatchesUp,
+    /// It knows no other voter, so no leader can send it what it has lost.
+    Alone,
 }
 
 /// A call to the disk that failed although the disk is sound. It is retried.

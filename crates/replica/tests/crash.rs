@@ -97,6 +97,11 @@ impl Run {
         let mut waiting = BTreeMap::new();
         self.replica.feed(Event::LeaderGone);
         self.turn(&mut waiting)?;
+        // After a restart, it first waits for calls of peers.
+        while self.replica.published().leader.is_none() {
+            self.replica.feed(Event::Tick);
+            self.turn(&mut waiting)?;
+        }
         for number in first..first + writes {
             let (key, value) = (format!("key{}", number % 7), number);
             let ticket = Ticket(self.next_ticket);

@@ -38,6 +38,7 @@ pub(crate) fn message(message: &PeerMessage) -> String {
         }
         PeerMessage::LeaseRefused { .. } => "LeaseRefused".to_owned(),
         PeerMessage::ShortOfSpace => "ShortOfSpace".to_owned(),
+        PeerMessage::CheckResults(results) => format!("{results:?}"),
         PeerMessage::Report(report) => format!("{report:?}"),
         PeerMessage::RecordsWanted(changes) => format!("wants {} records", changes.len()),
         PeerMessage::Records(records) => format!("{} records", records.len()),

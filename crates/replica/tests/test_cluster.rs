@@ -117,6 +117,7 @@ impl Settings {
             quota_bytes: self.quota_bytes,
             strict_reconfiguration: true,
             learners_max: 1,
+            checks: replica::CheckOptions::default(),
         }
     }
 }

@@ -56,6 +56,14 @@ impl Health for MemberHealth {
         self.handle().map(Handle::peer_faults).unwrap_or_default()
     }
 
+    fn quarantine(&self) -> Option<String> {
+        self.handle()?.consistency().quarantine()
+    }
+
+    fn second_leader(&self) -> Option<String> {
+        self.handle()?.consistency().second_leader()
+    }
+
     fn is_learner(&self) -> bool {
         let Some(handle) = self.handle() else { return false };
         !handle.published().membership.is_voter(raft::MemberId(handle.identity().member_id))

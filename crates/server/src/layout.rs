@@ -28,6 +28,23 @@ pub(crate) fn member_dir(data_dir: &Path) -> PathBuf {
     data_dir.join("member")
 }
 
+/// Returns whether a recovery has kept the data of an earlier cluster in a data directory.
+pub(crate) fn has_earlier_data(data_dir: &Path) -> bool {
+    let mut entries = fs::read_dir(data_dir).into_iter().flatten().flatten();
+    entries.any(|entry| entry.file_name().as_encoded_bytes().starts_with(OLD.as_bytes()))
+}
+
+/// Returns the flags with which a restore or import creates this member, quoted for a shell.
+pub(crate) fn member_flags(config: &Config) -> String {
+    let flags = [
+        ("name", config.name.clone()),
+        ("initial-cluster", config.cluster.initial.to_string()),
+        ("initial-cluster-token", config.cluster.token.clone()),
+        ("initial-advertise-peer-urls", settings::joined(&config.urls.advertise_peer)),
+    ];
+    flags.map(|(flag, value)| format!("--{flag}={}", ctl::shell_word(&value))).join(" ")
+}
+
 /// Refuses to create a new member in a directory with other data, or with an unfinished restore.
 ///
 /// # Errors
@@ -56,7 +73,9 @@ pub(crate) fn refuse_foreign_data(config: &Config) -> Result<()> {
     let found = foreign::find(data_dir, &is_named)
         .with_context(|| format!("--data-dir {} cannot be read", data_dir.display()))?;
     match found {
-        Some(foreign) => Err(foreign).context("--data-dir cannot be used for a new member"),
+        Some(foreign) => {
+            Err(foreign.for_member(config)).context("--data-dir cannot be used for a new member")
+        }
         None => Ok(()),
     }
 }

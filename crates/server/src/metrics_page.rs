@@ -73,6 +73,7 @@ impl Metrics {
         self.describe_version(&mut page);
         reading.describe(&mut page);
         self.member.describe(&mut page, reading.member_id);
+        parts.map(|parts| parts.handle.consistency()).unwrap_or_default().describe(&mut page);
         let no_requests = RequestMetrics::default();
         parts.map_or(&no_requests, |parts| parts.handle.request_metrics()).describe(&mut page);
         let no_reads = ColdMetrics::default();

@@ -248,6 +248,7 @@ async fn announce(
     let Some(auth) = background::catch_up(&handle).await.map(|now| now.auth.clone()) else {
         return;
     };
+    crate::start::warn_of_absent_members(&config, &handle.published());
     info!("ready to serve client requests");
     systemd::notify(systemd::State::Ready);
     authenticator.warn_of_empty_passwords(&auth).await;

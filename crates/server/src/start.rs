@@ -1,5 +1,6 @@
 //! Opens the data of a member, or creates it on the first start.
 
+mod contradictions;
 mod join;
 pub(crate) mod restoration;
 mod restored;
@@ -17,7 +18,7 @@ use etcd_api::holdfast::admission_server::AdmissionServer;
 use member::peer::{Host, Incarnations};
 use member::{Address, random};
 use raft::ReadConfirmation;
-use replica::{EXECUTED_KEYS_MAX, Options, Replica, Storage, StorageFormat};
+use replica::{CheckOptions, EXECUTED_KEYS_MAX, Options, Replica, Storage, StorageFormat};
 use settings::{CATCH_UP_ENTRIES_DEFAULT, ClusterStart, Config, Durability, StorageConfig, Url};
 use tls::TlsFactory;
 use tokio::sync::watch;
@@ -32,6 +33,7 @@ use crate::recovery::{self, force_new_cluster};
 use crate::{admission, layout};
 use join::{NewMember, new_member};
 
+pub(crate) use contradictions::warn_of_absent_members;
 pub(crate) use join::known_peers;
 
 /// Time that calls in progress have to finish when a listener closes.
@@ -77,6 +79,7 @@ pub(crate) async fn open(
         let disk = own_disk(config)?;
         let incarnations = Incarnations::resume(disk.clone(), &dir)?;
         let replica = Replica::open(disk.clone(), options)?;
+        let replica = contradictions::check(config, replica)?;
         layout::restoring::end(&dir)?;
         layout::log_place::claim(&dir);
         if let Some(damage) = replica.damage() {
@@ -97,12 +100,15 @@ pub(crate) async fn open(
     info!(member = format!("{member_id:x}"), ?bootstrap, "created new member");
     let disk = own_disk(config)?;
     let incarnations = Incarnations::begin(disk.clone(), &dir)?;
-    let replica = Replica::create(disk.clone(), options(config, &dir, member_id), bootstrap)?;
+    let mut replica = Replica::create(disk.clone(), options(config, &dir, member_id), bootstrap)?;
     layout::log_place::claim(&dir);
     if let Some(order) = order {
         let cluster_id = replica.status().cluster_id;
         // The caller may be gone.
         drop(order.send(Ok(FormResponse { cluster_id, member_id })));
+    } else {
+        // The founder of a cluster that has grown may have lost its disk, and kept its flags.
+        replica.await_calls();
     }
     Ok(Opened { replica, incarnations, disk })
 }
@@ -193,6 +199,12 @@ fn options(config: &Config, dir: &Path, member_id: u64) -> Options {
         quota_bytes: Some(config.limits.quota_bytes).filter(|bytes| *bytes > 0),
         strict_reconfiguration: config.cluster.strict_reconfiguration,
         learners_max: config.cluster.learners_max,
+        checks: CheckOptions {
+            full: config.comparison.interval.unwrap_or(CheckOptions::default().full),
+            enforces: config.comparison.enforces,
+            raises_alarm: config.comparison.interval.is_some(),
+            ..CheckOptions::default()
+        },
     }
 }
 

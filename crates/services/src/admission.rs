@@ -59,7 +59,10 @@ pub struct Admission {
     authenticator: Arc<Authenticator>,
     /// The task that follows another cluster, with `--follow`.
     mirror: Option<Arc<Mirror>>,
+    /// Ends the streams whose clients require a leader.
     leader_lost: Arc<Notify>,
+    /// Ends the other streams.
+    quarantined: Arc<Notify>,
     /// `--max-request-bytes`.
     request_bytes_max: usize,
 }
@@ -73,7 +76,14 @@ impl Admission {
         mirror: Option<Arc<Mirror>>,
         request_bytes_max: usize,
     ) -> Admission {
-        Admission { handle, authenticator, mirror, leader_lost: Arc::default(), request_bytes_max }
+        Admission {
+            handle,
+            authenticator,
+            mirror,
+            leader_lost: Arc::default(),
+            quarantined: Arc::default(),
+            request_bytes_max,
+        }
     }
 
     /// Returns the handle of the member.
@@ -95,12 +105,16 @@ impl Admission {
         learner: Learner,
     ) -> Result<Arc<Published>, Status> {
         let published = self.admit_own(metadata, learner).await?;
-        self.check_copy(&published)?;
+        self.check_data(&published)?;
         Ok(published)
     }
 
-    /// Refuses a call about keys, leases or users while those of the followed cluster are unknown.
-    pub(crate) fn check_copy(&self, published: &Published) -> Result<(), Status> {
+    /// Refuses a call about keys, leases or users while this member's are in quarantine, or those
+    /// of the followed cluster are unknown.
+    pub(crate) fn check_data(&self, published: &Published) -> Result<(), Status> {
+        if published.quarantine.is_some() {
+            return Err(Refusal::Quarantined.into());
+        }
         let follows = self.mirror.is_some() || published.follow.is_active();
         if follows && follow::awaits_first_copy(published) {
             return Err(Status::unavailable(
@@ -266,6 +280,7 @@ impl Admission {
             None => published.removed.contains(&member),
         };
         let is_operator = || self.authenticator.is_operator(&Sender::with_token(metadata));
+        let has_state = has_state || published.quarantine.is_some();
         has_state && (!published.has_old_rights || is_operator())
     }
 
@@ -291,29 +306,33 @@ impl Admission {
         {
             return Err(Refusal::InvalidClientVersion.into());
         }
-        if published.leader.is_none() && wants_leader(metadata) {
+        if published.leader.is_none() && published.quarantine.is_none() && wants_leader(metadata) {
             return Err(Refusal::NoLeader.into());
         }
         Ok(published)
     }
 
-    /// Makes a stream end if its client requires a leader and there has been none for some time.
-    /// Call this when the call begins.
-    pub fn until_leader_lost<S>(&self, metadata: &impl Metadata, answers: S) -> UntilLeaderLost<S> {
-        let lost = wants_leader(metadata)
-            .then(|| Box::pin(Arc::clone(&self.leader_lost).notified_owned()));
-        UntilLeaderLost { answers: Some(Box::pin(answers)), lost }
+    /// Makes a stream end in a quarantine, or if its client requires a leader and there has been
+    /// none for some time. Call this when the call begins.
+    pub fn while_serving<S>(&self, metadata: &impl Metadata, answers: S) -> WhileServing<S> {
+        let end = if wants_leader(metadata) { &self.leader_lost } else { &self.quarantined };
+        let lost = Some(Box::pin(Arc::clone(end).notified_owned()));
+        WhileServing { answers: Some(Box::pin(answers)), lost, handle: self.handle.clone() }
     }
 
-    /// Watches for the loss of the leader, on behalf of all streams. Runs as long as the member.
-    /// One task is enough for all clones.
-    pub async fn watch_leader(&self) {
-        let mut leaderless = 0;
+    /// Watches for both on behalf of all streams. Runs as long as the member. One task is enough
+    /// for all clones.
+    pub async fn watch_service(&self) {
+        let (mut leaderless, mut quarantined) = (0, self.handle.quarantined());
         loop {
-            tokio::time::sleep(self.handle.identity().election_timeout).await;
-            let is_led = self.handle.published().leader.is_some();
-            leaderless = if is_led { 0 } else { leaderless + 1 };
-            if leaderless >= LEADERLESS_MAX {
+            let _changed =
+                timeout(self.handle.identity().election_timeout, quarantined.changed()).await;
+            let published = self.handle.published();
+            leaderless = if published.leader.is_some() { 0 } else { leaderless + 1 };
+            if published.quarantine.is_some() {
+                self.quarantined.notify_waiters();
+            }
+            if leaderless >= LEADERLESS_MAX || published.quarantine.is_some() {
                 self.leader_lost.notify_waiters();
             }
         }
@@ -366,23 +385,32 @@ pub(crate) fn unexpected() -> ! {
     panic!("the response does not match the command")
 }
 
-/// A stream of responses that ends when the member has had no leader for some time.
+/// A stream of responses that ends when the member can no longer serve it.
 #[derive(Debug)]
-pub struct UntilLeaderLost<S> {
+pub struct WhileServing<S> {
     /// `None` once the stream has ended.
     answers: Option<Pin<Box<S>>>,
-    /// `None` if the client does not require a leader.
+    /// `None` if nothing ends it.
     lost: Option<Pin<Box<OwnedNotified>>>,
+    handle: Handle,
 }
 
-impl<S, T> Stream for UntilLeaderLost<S>
+impl<S> WhileServing<S> {
+    /// Lets a stream that begins during a quarantine run to its end.
+    pub(crate) fn despite_quarantine(mut self) -> WhileServing<S> {
+        self.lost.take_if(|_| self.handle.published().quarantine.is_some());
+        self
+    }
+}
+
+impl<S, T> Stream for WhileServing<S>
 where
     S: Stream<Item = Result<T, Status>>,
 {
     type Item = Result<T, Status>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<S::Item>> {
-        let UntilLeaderLost { answers, lost } = &mut *self;
+        let WhileServing { answers, lost, handle } = &mut *self;
         let Some(open) = answers else { return Poll::Ready(None) };
         // Responses first: there may be thousands in a row, and without a leader they soon stop.
         let next = open.as_mut().poll_next(context);
@@ -391,7 +419,9 @@ where
             && lost.as_mut().poll(context).is_ready()
         {
             *answers = None;
-            return Poll::Ready(Some(Err(Refusal::NoLeader.into())));
+            let why =
+                handle.published().quarantine.map_or(Refusal::NoLeader, |_| Refusal::Quarantined);
+            return Poll::Ready(Some(Err(why.into())));
         }
         next
     }

@@ -18,7 +18,7 @@ use store::{DeleteRange, Operation, Put};
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
-use crate::admission::{Admission, UntilLeaderLost};
+use crate::admission::{Admission, WhileServing};
 use crate::call::{Counted, Method};
 use crate::convert::Header;
 use crate::counters::Metrics;
@@ -120,12 +120,12 @@ impl ElectionService {
     async fn follow(
         &self,
         request: Request<api::LeaderRequest>,
-    ) -> Result<UntilLeaderLost<Leaders>, Status> {
+    ) -> Result<WhileServing<Leaders>, Status> {
         let queues = self.queues.admit(&request).await?;
         let (metadata, _, api::LeaderRequest { name }) = request.into_parts();
         let observer = Observer { queues, name, leader: None };
         let leaders = Leaders { next: Some(Box::pin(observer.next())) };
-        Ok(self.queues.admission.until_leader_lost(&metadata, leaders))
+        Ok(self.queues.admission.while_serving(&metadata, leaders))
     }
 }
 
@@ -253,7 +253,7 @@ impl Stream for Leaders {
 
 #[tonic::async_trait]
 impl Election for ElectionService {
-    type ObserveStream = Counted<UntilLeaderLost<Leaders>>;
+    type ObserveStream = Counted<WhileServing<Leaders>>;
 
     async fn campaign(
         &self,

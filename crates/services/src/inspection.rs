@@ -141,7 +141,7 @@ impl InspectionService {
         request: Request<api::KeysRequest>,
     ) -> Result<api::KeysResponse, Status> {
         let (published, viewer) = self.admit(&request).await?;
-        self.admission.check_copy(&published)?;
+        self.admission.check_data(&published)?;
         crate::audit::note_key(&request.get_ref().prefix);
         Ok(keys::list(&published.view, &viewer.spans(), request.get_ref()))
     }

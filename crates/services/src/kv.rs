@@ -230,7 +230,7 @@ impl KvService {
     ) -> Result<Encoded, Status> {
         let sender = Sender::of(&request);
         let admitted = self.admission.admit_admin(&sender, request.metadata(), Learner::Refuses);
-        self.admission.check_copy(&*admitted.await?)?;
+        self.admission.check_data(&*admitted.await?)?;
         if let Some(mirror) = self.admission.forwarder()
             && let Some(done) = forward::compact(mirror, request.get_ref()).await?
         {

@@ -14,7 +14,7 @@ use store::{Access, Caller, Command, LeaseKeys, LeaseTable, Response as Executed
 use tokio_stream::{Stream, StreamExt};
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::admission::{Admission, Learner, UntilLeaderLost, unexpected};
+use crate::admission::{Admission, Learner, WhileServing, unexpected};
 use crate::authentication::Sender;
 use crate::call::{Counted, Method};
 use crate::counters::{Metrics, RequestKind};
@@ -86,7 +86,7 @@ impl LeaseService {
     async fn keep_alive(
         &self,
         request: Request<Streaming<api::LeaseKeepAliveRequest>>,
-    ) -> Result<UntilLeaderLost<KeptAlive>, Status> {
+    ) -> Result<WhileServing<KeptAlive>, Status> {
         let metadata = request.metadata().clone();
         let sender = Sender::of(&request);
         let published = self.admission.admit(&metadata, Learner::Refuses).await?;
@@ -100,7 +100,7 @@ impl LeaseService {
             let (admission, sender) = (admission.clone(), sender.clone());
             async move { renew(&admission, &sender, request?.id).await }
         });
-        Ok(self.admission.until_leader_lost(&metadata, Box::pin(answers)))
+        Ok(self.admission.while_serving(&metadata, Box::pin(answers)))
     }
 
     async fn time_to_live(
@@ -258,7 +258,7 @@ impl Methods {
 
 #[tonic::async_trait]
 impl Lease for LeaseService {
-    type LeaseKeepAliveStream = Counted<UntilLeaderLost<KeptAlive>>;
+    type LeaseKeepAliveStream = Counted<WhileServing<KeptAlive>>;
 
     async fn lease_grant(
         &self,

@@ -130,7 +130,7 @@ pub fn routes(
 ) -> Routes {
     let limits = Limits::of(config);
     let leader = admission.clone();
-    tokio::spawn(async move { leader.watch_leader().await });
+    tokio::spawn(async move { leader.watch_service().await });
     let request_bytes_max = limits.request_bytes_max + GRPC_OVERHEAD_BYTES;
     let watch = WatchService::new(admission.clone(), limits, metrics);
     let auth = AuthServer::new(AuthService::new(admission.clone(), metrics));
@@ -150,11 +150,11 @@ pub fn routes(
         .max_encoding_message_size(ANSWER_BYTES_MAX);
     let cluster = ClusterServer::new(ClusterService::new(admission.clone(), limits, metrics))
         .max_decoding_message_size(request_bytes_max);
+    let health = HealthServer::new(HealthService::new(admission.handle(), metrics));
     let maintenance =
         MaintenanceServer::new(MaintenanceService::new(admission, Arc::clone(metrics)))
             .max_decoding_message_size(request_bytes_max)
             .max_encoding_message_size(ANSWER_BYTES_MAX);
-    let health = HealthServer::new(HealthService::new(metrics));
     routes
         .add_service(kv)
         .add_service(watch.into_server(request_bytes_max))

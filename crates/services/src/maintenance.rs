@@ -16,7 +16,7 @@ use settings::ETCD_VERSION;
 use store::{AlarmAction, AlarmKind, Command, Response as Executed};
 use tonic::{Request, Response, Status};
 
-use crate::admission::{Admission, Learner, UntilLeaderLost, unexpected};
+use crate::admission::{Admission, Learner, WhileServing, unexpected};
 use crate::authentication::Sender;
 use crate::call::{Counted, Method};
 use crate::convert;
@@ -115,7 +115,7 @@ impl MaintenanceService {
             raft_index: status.core.committed.0.max(applied),
             raft_term: published.term.0,
             raft_applied_index: applied,
-            errors: errors(&published, handle.peer_faults(), status.shortage.as_ref()),
+            errors: errors(&published, handle, status.shortage.as_ref()),
             db_size_in_use: bytes,
             is_learner: self.admission.is_learner(&published),
             storage_version: storage_version(&published),
@@ -218,11 +218,11 @@ fn alarm_message((member_id, kind): (u64, AlarmKind)) -> api::AlarmMember {
 /// write its files.
 fn errors(
     published: &Published,
-    peer_faults: Vec<String>,
+    handle: &member::Handle,
     shortage: Option<&Shortage>,
 ) -> Vec<String> {
     let leaderless = published.leader.is_none().then(|| Refusal::NoLeader.text().to_owned());
-    let faults = peer_faults.into_iter().filter(|_| published.leader.is_none());
+    let faults = handle.peer_faults().into_iter().filter(|_| published.leader.is_none());
     let alarms = published.alarms.iter().map(|(member, kind)| {
         let kind = match kind {
             AlarmKind::None => "NONE",
@@ -232,7 +232,10 @@ fn errors(
         format!("memberID:{member} alarm:{kind}")
     });
     let shortage = shortage.map(describe_shortage);
-    leaderless.into_iter().chain(alarms).chain(faults).chain(shortage).collect()
+    let consistency = handle.consistency();
+    let quarantine = published.quarantine.map(|_| Refusal::Quarantined.text().to_owned());
+    let doubts = quarantine.into_iter().chain(consistency.second_leader());
+    leaderless.into_iter().chain(doubts).chain(alarms).chain(faults).chain(shortage).collect()
 }
 
 /// Folds a hash to the 32 bits that the message has room for.
@@ -270,7 +273,7 @@ impl Methods {
 
 #[tonic::async_trait]
 impl Maintenance for MaintenanceService {
-    type SnapshotStream = Counted<UntilLeaderLost<Parts>>;
+    type SnapshotStream = Counted<WhileServing<Parts>>;
 
     async fn alarm(
         &self,

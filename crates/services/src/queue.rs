@@ -77,12 +77,18 @@ impl Queues {
 
     /// Checks that the client may read a range.
     pub(crate) fn check_read(&self, published: &Published, range: &Range) -> Result<(), Status> {
+        self.admission.check_data(published)?;
         self.admission.check_read(published, &self.sender, &range.key, &range.range_end)
     }
 
     /// Waits until keys change, or the client may no longer read them.
     pub(crate) async fn until_changed(&self, keys: &WatchCreateRequest) -> Result<(), Status> {
-        self.watch.changes(keys, self.sender.clone())?.wait().await
+        let mut quarantined = self.admission.handle().quarantined();
+        let changed = async { self.watch.changes(keys, self.sender.clone())?.wait().await };
+        tokio::select! {
+            changed = changed => changed,
+            _ = quarantined.wait_for(|is| *is) => Err(etcd_api::Refusal::Quarantined.into()),
+        }
     }
 
     /// Returns the first version of a range that the client may read.

@@ -58,7 +58,10 @@ impl Clients {
             lease: LeaseClient::new(LeaseServer::new(lease)),
             cluster: ClusterClient::new(ClusterServer::new(cluster)),
             maintenance: MaintenanceClient::new(MaintenanceServer::new(maintenance)),
-            health: HealthClient::new(HealthServer::new(HealthService::new(metrics))),
+            health: HealthClient::new(HealthServer::new(HealthService::new(
+                &member.handle,
+                metrics,
+            ))),
         }
     }
 
@@ -139,14 +142,13 @@ async fn stream_of_a_client_that_wants_a_leader_ends_when_there_is_none_for_long
     let admission = member.admission();
     let wants = with_leader(()).metadata().clone();
     let endless = || tokio_stream::pending::<Result<(), Status>>();
-    let mut ends = std::pin::pin!(admission.until_leader_lost(&wants, endless()));
-    let mut stays = std::pin::pin!(
-        admission.until_leader_lost(&tonic::metadata::MetadataMap::new(), endless())
-    );
+    let mut ends = std::pin::pin!(admission.while_serving(&wants, endless()));
+    let mut stays =
+        std::pin::pin!(admission.while_serving(&tonic::metadata::MetadataMap::new(), endless()));
     tokio::select! {
         next = ends.next() => assert_refused(next.unwrap(), Refusal::NoLeader),
         _ = stays.next() => panic!("the other stream ended"),
-        () = admission.watch_leader() => {}
+        () = admission.watch_service() => {}
     }
     assert!(ends.next().await.is_none(), "the stream continues after its end");
 }

@@ -56,7 +56,7 @@ use etcd_api::etcdserverpb::{WatchCreateRequest, WatchRequest};
 use tonic::{Request, Response, Status, Streaming};
 use transport::Replies;
 
-use crate::admission::{Admission, Learner, UntilLeaderLost};
+use crate::admission::{Admission, Learner, WhileServing};
 use crate::authentication::Sender;
 use crate::call::Method;
 use crate::counters::Metrics;
@@ -107,14 +107,14 @@ impl WatchService {
     async fn open(
         &self,
         request: Request<Streaming<WatchRequest>>,
-    ) -> Result<UntilLeaderLost<Answers>, Status> {
+    ) -> Result<WhileServing<Answers>, Status> {
         let sender = Sender::of(&request);
         let published = self.admission.admit(request.metadata(), Learner::Refuses).await?;
         let sender = self.admission.authenticator().prove(&published.auth, sender);
         self.admission.note_sender(&published.auth, &sender);
         let (metadata, _, requests) = request.into_parts();
         let answers = Answers::open(&self.shard, sender, requests, self.method.clone())?;
-        Ok(self.admission.until_leader_lost(&metadata, answers))
+        Ok(self.admission.while_serving(&metadata, answers))
     }
 }
 

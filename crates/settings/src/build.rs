@@ -63,6 +63,7 @@ pub(crate) fn config(
         limits: limits(settings),
         client_threads: ClientThreads::of(settings)?,
         storage: StorageConfig::of(settings),
+        comparison: crate::ComparisonConfig::of(settings),
         client_tls: without_unverifiable_client_auth("", client_tls(settings)?, notices),
         peer_tls: without_unverifiable_client_auth("peer-", peer_tls(settings)?, notices),
         tls_policy: tls_policy(settings),

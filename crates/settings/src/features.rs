@@ -21,11 +21,7 @@ const BETA: &str = "BETA";
 /// Feature gates of etcd 3.7. None has an effect: each feature is either always on or does not
 /// exist.
 const GATES: [Gate; 9] = [
-    gate(
-        "CompactHashCheck",
-        ALPHA,
-        "members do not compare their data; use `holdfast endpoint hashkv`",
-    ),
+    gate("CompactHashCheck", ALPHA, "members always compare their data; see --compare-members"),
     gate("FastLeaseKeepAlive", BETA, "keeping a lease alive never waits for the log"),
     gate("InitialCorruptCheck", ALPHA, "checksums of all data are verified at every start"),
     gate("LeaseCheckpoint", ALPHA, "a new leader gives each lease its full time"),

@@ -18,6 +18,7 @@ mod auth;
 mod backup;
 mod build;
 mod checks;
+mod comparison;
 mod document;
 mod duration;
 mod environment;
@@ -49,6 +50,7 @@ pub use auth::{AuthConfig, JWT_ALGORITHMS, JwtOptions, TokenKind};
 pub use backup::{
     BackupConfig, BucketLookup, CredentialSource, RepositoryConfig, Retention, S3Options,
 };
+pub use comparison::ComparisonConfig;
 pub use environment::Environment;
 pub use error::ConfigError;
 pub use features::FeatureGates;
@@ -93,6 +95,8 @@ pub struct Config {
     pub client_threads: ClientThreads,
     /// Settings of log and snapshot files.
     pub storage: StorageConfig,
+    /// How members compare their data.
+    pub comparison: ComparisonConfig,
     /// TLS for clients.
     pub client_tls: TlsConfig,
     /// TLS for other members.

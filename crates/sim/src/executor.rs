@@ -30,6 +30,10 @@ impl Timers {
 
     pub(crate) fn advance(&self, now: Millis) {
         let mut timers = lock(&self.0);
+        if timers.1.keys().next().is_none_or(|next| now < *next) {
+            timers.0 = now;
+            return;
+        }
         let later = timers.1.split_off(&(now + 1));
         let (_, due) = std::mem::replace(&mut *timers, (now, later));
         drop(timers);
@@ -43,7 +47,10 @@ impl Timers {
             if end <= timers.0 {
                 return Poll::Ready(());
             }
-            timers.1.entry(end).or_default().push(context.waker().clone());
+            let wakers = timers.1.entry(end).or_default();
+            if !wakers.iter().any(|one| one.will_wake(context.waker())) {
+                wakers.push(context.waker().clone());
+            }
             Poll::Pending
         })
         .await;
@@ -59,6 +66,11 @@ impl<T> Slot<T> {
     pub(crate) fn pair() -> (Slot<T>, Slot<T>) {
         let shared = Arc::new(Mutex::new((None, None)));
         (Slot(Arc::clone(&shared)), Slot(shared))
+    }
+
+    /// Returns whether the other handle still exists.
+    pub(crate) fn is_awaited(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
     }
 
     pub(crate) fn fill(self, value: T) {

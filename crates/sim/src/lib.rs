@@ -44,7 +44,7 @@
 //! - *Corrupt or full disks*: bit rot, misdirected writes, no space. The simulation of whole
 //!   members ([`replica`]) covers errors of the log on disk.
 //! - *Byzantine members.* Raft does not tolerate them.
-//! - *Two processes of one member at one address.* The operator must prevent this. [`disks`] has
+//! - *Two processes of one member at one address.* The operator must prevent this. [`replica`] has
 //!   clones at other addresses, and disks that are put back.
 //! - *Thread scheduling.* The simulated code has no threads.
 //!
@@ -57,10 +57,8 @@ mod checker;
 mod clock;
 mod cluster;
 mod disk;
-pub mod disks;
 mod event;
 mod executor;
-pub mod follower;
 pub mod html;
 pub mod linearizability;
 mod member;

@@ -12,6 +12,10 @@
 //!            snapshots: in pieces, beside the messages
 //! ```
 //!
+//! Each seed draws its own faults and features: members that come and go, users, disks that are
+//! cloned or put back, a member with other data, backups, and a source to follow. All oracles judge
+//! every run. The only excuses are those in [`limits`].
+//!
 //! # Three phases
 //!
 //! First faults strike. Then a quorum is healed, while the other members keep their faults or are
@@ -30,6 +34,7 @@
 mod clients;
 mod cluster;
 mod event;
+pub mod limits;
 mod member;
 pub mod options;
 mod oracle;

@@ -98,6 +98,7 @@ mod cluster;
 mod codec;
 mod command;
 mod deleted;
+mod digests;
 mod etcd_db;
 mod follow;
 mod import_export;
@@ -128,6 +129,7 @@ pub use command::{
     CompareWith, DeleteRange, FollowChange, MembershipContext, Operation, Order, Permission,
     PermissionKind, Put, Range, RequestId, Target, Txn,
 };
+pub use digests::{DIGEST_PARTS, DIGESTS_VERSION};
 pub use etcd_db::{DatabaseError, EtcdDatabase, EtcdFile, ReadAt};
 pub use follow::{Follow, FollowStage};
 pub use import_export::Imported;

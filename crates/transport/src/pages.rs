@@ -63,6 +63,12 @@ pub trait Health: Send + Sync + 'static {
     /// Explains why there may be no leader: one line for each unreachable peer.
     fn peer_faults(&self) -> Vec<String>;
 
+    /// Explains why the member's data must not be served; `None` if it may.
+    fn quarantine(&self) -> Option<String>;
+
+    /// Describes the evidence of a second leader; `None` if there is none.
+    fn second_leader(&self) -> Option<String>;
+
     /// Returns whether the member is a learner.
     fn is_learner(&self) -> bool;
 

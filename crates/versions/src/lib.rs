@@ -46,6 +46,8 @@ pub enum Capability {
     DefaultImage,
     /// Announcing a [`Level`] to peers.
     LevelAnnouncement,
+    /// Comparing the data of members.
+    Comparison,
 }
 
 impl Capability {
@@ -69,6 +71,7 @@ impl Capability {
             | Self::AcceptLoss
             | Self::DefaultImage => (4, [0, 2, 0]),
             Self::LevelAnnouncement => (5, [0, 3, 0]),
+            Self::Comparison => (6, [0, 3, 0]),
         }
     }
 
@@ -96,7 +99,7 @@ pub struct Level(pub u8);
 
 impl Level {
     /// The level of this build.
-    pub const CURRENT: Level = Capability::LevelAnnouncement.level();
+    pub const CURRENT: Level = Capability::Comparison.level();
 
     /// Returns whether a build of this level has a capability.
     pub fn supports(self, capability: Capability) -> bool {

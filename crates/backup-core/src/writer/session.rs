@@ -80,6 +80,8 @@ pub(super) struct Session {
     base: Option<File>,
     /// Whether a snapshot is needed before its interval is over.
     needs_snapshot: bool,
+    /// The index of the last divergence of another member after which a snapshot was requested.
+    peer_diverged_at: u64,
     /// Monotonic time at which the interval is over.
     snapshot_due: Millis,
     /// The observation of which a snapshot is to be taken. It is the state at the tip.
@@ -128,6 +130,7 @@ impl Session {
             tip: None,
             base: None,
             needs_snapshot: false,
+            peer_diverged_at: 0,
             snapshot_due: 0,
             snapshot_of: None,
             generation: 0,
@@ -206,6 +209,10 @@ impl Session {
                         self.reopen(at);
                     }
                     return jobs;
+                }
+                if self.peer_diverged_at < latest.capture.peer_diverged_at.0 {
+                    self.peer_diverged_at = latest.capture.peer_diverged_at.0;
+                    self.needs_snapshot = true;
                 }
                 jobs.extend(self.next_upload(history, now, marks, &latest));
                 jobs.extend(self.next_snapshot(history, now, &latest));

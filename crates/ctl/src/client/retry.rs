@@ -52,7 +52,10 @@ pub(crate) fn next(effect: Effect, status: &Status) -> Next {
             .contains(&status.code());
     if is_about_token(status.message()) {
         Next::LogIn
-    } else if is(Refusal::NoLeader) || is(Refusal::NotSupportedForLearner) {
+    } else if [Refusal::NoLeader, Refusal::NotSupportedForLearner, Refusal::Quarantined]
+        .into_iter()
+        .any(is)
+    {
         // A member says these before it proposes anything.
         Next::Retry
     } else if !is_lost || is(Refusal::Unhealthy) {
@@ -87,6 +90,7 @@ mod tests {
             (Refusal::Stopped.into(), Next::Unknown, Next::Retry),
             (Refusal::NoLeader.into(), Next::Retry, Next::Retry),
             (Refusal::NotSupportedForLearner.into(), Next::Retry, Next::Retry),
+            (Refusal::Quarantined.into(), Next::Retry, Next::Retry),
             (Refusal::InvalidAuthToken.into(), Next::LogIn, Next::LogIn),
             (Refusal::Unhealthy.into(), Next::Fail, Next::Fail),
             (Refusal::PasswordTooLong.into(), Next::Fail, Next::Fail),

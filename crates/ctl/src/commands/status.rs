@@ -8,7 +8,7 @@ use clap::{ArgAction, Args};
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::{Member, StatusRequest, StatusResponse};
 use etcd_api::holdfast::admission_client::AdmissionClient;
-use etcd_api::holdfast::{StateRequest, StateResponse};
+use etcd_api::holdfast::{Comparison, StateRequest, StateResponse};
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 
@@ -98,6 +98,13 @@ impl Status {
         rows.extend(join_all(others.map(|(_, member)| ask_other(client, member))).await);
         print(&rows, out)?;
         warn_of_several_clusters(&rows);
+        match find_split(&rows) {
+            Some(split) => note(&format!(
+                "warning: these endpoints are not one cluster, although they have one cluster ID: \
+                 {split}. Stop the clients, keep one side, and add the other members to it again"
+            )),
+            None => note_comparison(&rows, out.chosen.unwrap_or(Format::Table)),
+        }
         if rows.iter().any(|row| row.answer.as_ref().is_err_and(|error| error == NO_LOGIN)) {
             note(
                 "A login with a password needs a leader, so this is only what the members in \
@@ -152,6 +159,39 @@ fn warn_of_several_clusters(rows: &[Row]) {
             Vec::from_iter(each).join("; ")
         ));
     }
+}
+
+/// Looks for two processes that cannot belong to one cluster, although their cluster ID says so.
+fn find_split(rows: &[Row]) -> Option<String> {
+    let pairs =
+        rows.iter().enumerate().flat_map(|(at, a)| rows[at + 1..].iter().map(move |b| [a, b]));
+    pairs.into_iter().find_map(|[a, b]| {
+        let (first, second) = (a.answer.as_ref().ok()?, b.answer.as_ref().ok()?);
+        let both = format!("{} and {}", a.endpoint, b.endpoint);
+        if cluster_of(first) != cluster_of(second) {
+            return None;
+        }
+        let have_two_leaders = first.leader != second.leader && first.leader.min(second.leader) > 0;
+        if have_two_leaders && first.raft_term == second.raft_term {
+            return Some(format!("{both} have different leaders in term {}", first.raft_term));
+        }
+        let (a, b) = (a.state.as_ref()?, b.state.as_ref()?);
+        if a.member_id == b.member_id && a.process_id != b.process_id {
+            return Some(format!("{both} are two processes of member {:x}", a.member_id));
+        }
+        let leads_alone = |it: &&StateResponse| it.has_leader && it.voters == [it.member_id];
+        let alone = [a, b].into_iter().find(leads_alone).filter(|_| have_two_leaders)?;
+        Some(format!("{both} have different leaders, and {:x} votes alone", alone.member_id))
+    })
+}
+
+/// Says when the data was last found equal. Formats for scripts get only the differences.
+fn note_comparison(rows: &[Row], format: Format) {
+    let told = rows
+        .iter()
+        .filter_map(|row| Some((row.endpoint.as_str(), row.state.as_ref()?.comparison.as_ref()?)));
+    let shown = told.filter(|(_, it)| format == Format::Table || it.differs());
+    Comparison::lines(shown).iter().for_each(|line| note(line));
 }
 
 /// Returns the members of a cluster by name, as the endpoint with the most of its log knows them.

@@ -86,6 +86,7 @@ const ROWS: &[(Code, &[&str])] = &[
 /// Errors that etcd returns without a row in `rpctypes`.
 const WITHOUT_ROW: &[Refusal] = &[
     Refusal::NeverProposed,
+    Refusal::Quarantined,
     Refusal::TimeoutTransfer,
     Refusal::UnknownMethod,
     Refusal::NoPasswordUser,

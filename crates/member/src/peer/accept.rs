@@ -201,9 +201,11 @@ async fn judge(local: &Arc<Local>, hello: &Hello) -> Verdict {
     }
     local.shared.address.on_called();
     if hello.purpose == Purpose::CallBack {
+        // A member without a snapshot knows nobody. The URLs are the listed ones, also from a copy.
+        local.introduce(hello.from, &hello.urls);
         local.call_wanted.notify_waiters();
         let is_removed = local.shared.published().removed.contains(&hello.from);
-        return if is_removed { Verdict::Removed } else { Verdict::NotReady };
+        return if is_removed { Verdict::Removed } else { Verdict::Welcome };
     }
     check_peer(local, hello.from, hello.incarnation).await
 }

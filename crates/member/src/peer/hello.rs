@@ -47,7 +47,8 @@ pub enum Purpose {
     /// only to members that asked for it.
     Fetch,
     /// The caller has started, and asks to be called at its listed address. 0.1.0 closes the
-    /// connection, and calls within a second anyway.
+    /// connection, and calls within a second anyway. 0.2.0 answers `NotReady`, like a process
+    /// that has no data yet; later releases answer `Welcome`.
     CallBack,
 }
 

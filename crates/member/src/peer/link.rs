@@ -29,8 +29,10 @@ use crate::clocks::{SKEW_MILLIS_MIN, unix_millis};
 use crate::counters::PeerMetrics;
 use crate::random::jitter;
 
-/// Shortest and longest pause between two attempts to connect.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
+/// Shortest and longest pause between two attempts to connect. A peer that restarts as a sole voter
+/// must get a call while it waits for one, also after a pause with the most jitter.
+const PAUSES: (Duration, Duration) =
+    (Duration::from_millis(10), Duration::from_millis(replica::CALL_WAIT_MILLIS as u64 * 2 / 5));
 
 /// Pause after a peer has refused the connection. A wrong cluster ID or member ID takes time to
 /// correct.
@@ -115,7 +117,8 @@ impl Link {
         if posted == Posted::Dropped && !self.outbox.is_connected() {
             posted = self.local.reverse.post(self.id.0, message);
         }
-        if posted == Posted::Dropped && !matches!(message, PeerMessage::Report(_)) {
+        let is_regular = matches!(message, PeerMessage::Report(_) | PeerMessage::CheckResults(_));
+        if posted == Posted::Dropped && !is_regular {
             self.metrics.sent_failures.increment();
         }
         posted
@@ -187,9 +190,15 @@ impl Link {
     /// Asks the peer to call this member, and pauses.
     async fn ask_for_call(&self, known: &[Url], pause: Duration) {
         let hello = self.local.hello(Purpose::CallBack, self.id.0);
+        let address = &self.local.shared.address;
         match self.local.dialer.call(known, &hello).await {
             Ok(Answer { verdict: Verdict::Removed, .. }) => {
                 self.local.dismiss(self.id, Dismissal::Removed);
+            }
+            Ok(Answer { verdict: Verdict::Welcome, .. }) => address.on_answered(),
+            // 0.2.0 always answers so. It may not call back, which matters only at the listed URL.
+            Ok(Answer { verdict: Verdict::NotReady, .. }) if !address.facts().is_listed => {
+                address.on_answered();
             }
             Ok(Answer { verdict, url, .. }) => self.report_refusal(&url, &verdict),
             Err(error) => self.report(&joined(known), &error.to_string()),

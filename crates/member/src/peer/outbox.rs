@@ -61,12 +61,7 @@ impl Outbox {
         if state.sink.is_none() || state.broken || state.waiting.len() > WAITING_BYTES_MAX {
             return Posted::Dropped;
         }
-        if !state.level.supports(Capability::Reports)
-            && matches!(
-                message,
-                PeerMessage::Report(_) | PeerMessage::RecordsWanted(_) | PeerMessage::ShortOfSpace
-            )
-        {
+        if needed_for(message).is_some_and(|capability| !state.level.supports(capability)) {
             return Posted::Dropped;
         }
         put_message(&mut state.waiting, message);
@@ -135,6 +130,25 @@ impl Outbox {
                 return;
             }
         }
+    }
+}
+
+/// Returns what a peer must support for a message. Peers close the connection after an unknown one.
+fn needed_for(message: &PeerMessage) -> Option<Capability> {
+    match message {
+        PeerMessage::CheckResults(_) => Some(Capability::Comparison),
+        PeerMessage::Report(_) | PeerMessage::RecordsWanted(_) | PeerMessage::ShortOfSpace => {
+            Some(Capability::Reports)
+        }
+        PeerMessage::Raft(_)
+        | PeerMessage::Forward { .. }
+        | PeerMessage::ForwardChange { .. }
+        | PeerMessage::ForwardRefused { .. }
+        | PeerMessage::LeaseRequest { .. }
+        | PeerMessage::LeaseResponse { .. }
+        | PeerMessage::LeaseRefused { .. }
+        // Only a peer that has asked for them gets them.
+        | PeerMessage::Records(_) => None,
     }
 }
 

@@ -50,6 +50,7 @@ fn member(id: u64, urls: [&str; 2], host: &Host) -> Member {
         quota_bytes: None,
         strict_reconfiguration: true,
         learners_max: 1,
+        checks: replica::CheckOptions::default(),
     };
     let incarnations = Incarnations::begin(disk.clone(), &options.dir).unwrap();
     let advertised = vec![Url::parse(urls[usize::from(id == 2)]).unwrap()];

@@ -10,6 +10,8 @@
 //!
 //! The numbers of kinds are part of the protocol between releases, and never change.
 
+mod reports;
+
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
@@ -18,11 +20,10 @@ use raft::{
     AppendOutcome, Ballot, Body, Campaign, Entry, EntryId, Index, MemberId, Membership,
     MembershipChange, Message, Payload, Round, Snapshot, SnapshotMeta, Term,
 };
-use replica::{
-    ForwardRefusal, LeaseRequestKind, LeaseTtl, Mark, MembershipRefusal, PeerMessage, Report,
-};
+use replica::{ForwardRefusal, LeaseRequestKind, LeaseTtl, MembershipRefusal, PeerMessage};
 use store::{MembershipContext, RequestId};
 
+use self::reports::{check_results, put_check_results, put_report, report};
 use super::bytes::{Reader, WireError, put_bytes, put_i64, put_list, put_u8, put_u64};
 use super::stock::{put_revision_and_sub, revision_and_sub};
 
@@ -114,10 +115,7 @@ pub(crate) fn put_message(out: &mut Vec<u8>, message: &PeerMessage) {
             put_u8(out, 7);
             put_u64(out, *nonce);
         }
-        PeerMessage::Report(report) => {
-            put_u8(out, 8);
-            put_report(out, report);
-        }
+        PeerMessage::Report(report) => put_report(out, report),
         PeerMessage::RecordsWanted(changes) => {
             put_u8(out, 9);
             put_list(out, changes.iter(), |out, change| put_revision_and_sub(out, *change));
@@ -130,6 +128,7 @@ pub(crate) fn put_message(out: &mut Vec<u8>, message: &PeerMessage) {
             });
         }
         PeerMessage::ShortOfSpace => put_u8(out, 11),
+        PeerMessage::CheckResults(results) => put_check_results(out, results),
     });
 }
 
@@ -174,6 +173,7 @@ pub(crate) fn message(body: Bytes) -> Result<PeerMessage, WireError> {
         9 => PeerMessage::RecordsWanted(from.list(revision_and_sub)?),
         10 => PeerMessage::Records(from.list(|from| Ok((revision_and_sub(from)?, from.bytes()?)))?),
         11 => PeerMessage::ShortOfSpace,
+        12 => PeerMessage::CheckResults(Box::new(check_results(&mut from)?)),
         found => return Err(unknown("a kind of message", found)),
     };
     from.finish()?;
@@ -182,31 +182,6 @@ pub(crate) fn message(body: Bytes) -> Result<PeerMessage, WireError> {
 
 pub(super) fn unknown(what: &'static str, found: u8) -> WireError {
     WireError::Unknown { what, found: u64::from(found) }
-}
-
-// === Reports ===
-
-fn put_report(out: &mut Vec<u8>, report: &Report) {
-    let Report { term, last, kept, voters, is_behind, mark } = report;
-    put_u64(out, term.0);
-    put_id(out, *last);
-    put_id(out, *kept);
-    put_list(out, voters.iter(), |out, voter| put_u64(out, voter.0));
-    put_u8(out, u8::from(*is_behind));
-    put_u64(out, mark.term.0);
-    put_u64(out, mark.accepted.0);
-    put_id(out, mark.kept);
-}
-
-fn report(from: &mut Reader) -> Result<Report, WireError> {
-    Ok(Report {
-        term: Term(from.u64()?),
-        last: id(from)?,
-        kept: id(from)?,
-        voters: from.list(|from| from.u64().map(MemberId))?,
-        is_behind: from.u8()? != 0,
-        mark: Mark { term: Term(from.u64()?), accepted: Index(from.u64()?), kept: id(from)? },
-    })
 }
 
 // === Forwarded requests ===

@@ -93,6 +93,12 @@ impl View {
         Ok(self.hash_at(revision, &self.itself(), Reason::Request, &|| {}))
     }
 
+    /// Hashes the current contents, and calls `rest` every thousand keys and changes. It never uses
+    /// the remembered hashes of compactions, so the result does not depend on restarts.
+    pub fn hash_resting(&self, rest: &dyn Fn()) -> u32 {
+        self.hash_at(self.revision, &self.itself(), Reason::Request, &now_and_then(rest)).hash
+    }
+
     /// Hashes the contents up to a revision as another store does, to compare this store with it.
     ///
     /// # Errors
@@ -194,6 +200,17 @@ impl View {
     }
 }
 
+/// Returns a function to call at each step, which calls `rest` when a rest is due.
+fn now_and_then(rest: impl Fn()) -> impl Fn() {
+    let steps = Cell::new(0);
+    move || {
+        steps.set((steps.get() + 1) % STEPS_PER_REST);
+        if steps.get() == 0 {
+            rest();
+        }
+    }
+}
+
 /// Sorts by change in small parts, and calls `step` in between so that the job can rest.
 fn sort_in_steps<T>(items: &mut [(Change, T)], step: &dyn Fn()) {
     if items.len() <= 4 * STEPS_PER_REST {
@@ -235,13 +252,11 @@ impl CompactionHash {
     /// until somebody waits for the hash.
     pub fn compute_resting(&self, rest: &dyn Fn()) -> HashKv {
         let Remembered { revision, before, hash, is_awaited } = &*self.0;
-        let steps = Cell::new(0);
-        let step = || {
-            steps.set((steps.get() + 1) % STEPS_PER_REST);
-            if steps.get() == 0 && !is_awaited.load(Ordering::Relaxed) {
+        let step = now_and_then(|| {
+            if !is_awaited.load(Ordering::Relaxed) {
                 rest();
             }
-        };
+        });
         *hash.get_or_init(|| {
             let before = before.lock().expect("no thread panics while it holds the lock").take();
             let before = before.expect("the view is kept until the hash is computed");

@@ -76,6 +76,12 @@ impl Raft {
         self.core.log.snapshot_meta(index)
     }
 
+    /// Returns the term of an entry; `None` if the log does not have it in memory.
+    #[must_use]
+    pub fn term_at(&self, index: Index) -> Option<Term> {
+        self.core.log.term_at(index)
+    }
+
     /// Returns this member's status.
     #[must_use]
     pub fn status(&self) -> Status {

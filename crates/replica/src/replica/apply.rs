@@ -133,6 +133,7 @@ impl Replica {
             // Called before the entry is executed: its own command was sent in its term, and is not
             // lost.
             self.proposals.on_term_applied(id.term);
+            self.reports.on_new_term(before, self.state_machine.view_now().revision());
         }
         let wrong = |found: String| Fault::Entry { at: id, found };
         match &entry.payload {
@@ -160,6 +161,7 @@ impl Replica {
         self.applied = entry.id();
         self.snapshots.on_applied(entry);
         self.transfers.applied_bytes += entry.size() as u64;
+        self.take_check(entry);
     }
 
     /// Tries a command again whose value was lost.
@@ -290,6 +292,8 @@ impl Replica {
         self.snapshots.format.get_or_insert(StorageFormat::of(store));
         self.snapshot_store.release_spare();
         self.upkeep.on_loaded();
+        self.checks.on_installed(meta.id.index);
+        self.save_copy_state();
         self.on_store_changed();
         self.proposals.on_skipped(meta.id.term);
         // If a change of a client here was skipped, its result is unknown. Clients whose change is

@@ -25,6 +25,9 @@ pub struct Capture {
     pub index: Index,
     /// Earlier views that still have the changes which recent compactions drop, oldest first.
     pub uncompacted: Vec<View>,
+    /// The latest check at which another member has diverged; zero if none has. That member may
+    /// have led, so backups from before are in doubt.
+    pub peer_diverged_at: Index,
 }
 
 /// States from before recent compactions.
@@ -46,7 +49,12 @@ impl Replica {
     #[must_use]
     pub fn capture(&self) -> Capture {
         let uncompacted = self.uncompacted.states.iter().map(|(_, view)| view.clone()).collect();
-        Capture { snapshot: self.state_machine.snapshot(), index: self.applied.index, uncompacted }
+        Capture {
+            snapshot: self.state_machine.snapshot(),
+            index: self.applied.index,
+            uncompacted,
+            peer_diverged_at: self.checks.peer_diverged_at(),
+        }
     }
 
     /// Keeps the present state. Must be called before a new compaction drops its first change.

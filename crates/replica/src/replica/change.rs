@@ -246,13 +246,14 @@ impl Replica {
         Ok(stay.len())
     }
 
-    /// Checks that the learners to be promoted have caught up.
+    /// Checks that the learners to be promoted have caught up, and do not differ.
     fn check_promoted(&self, changes: &[Change]) -> Result<(), MembershipRefusal> {
         let status = self.core.status();
         let is_ready = |id: MemberId| {
             status.members.iter().any(|member| {
                 member.id == id
                     && member.last_contact_ticks < self.core.patience_ticks()
+                    && !self.checks.differs(id)
                     && status.last.index.0 * READY_PERCENT <= member.matched.0 * 100
             })
         };
@@ -286,6 +287,10 @@ impl Replica {
             });
             Some(id == self.id || heard && !self.unreachable.contains(&id))
         };
+        // A member that has diverged still votes, but another one must lead.
+        if voters.iter().all(|id| self.checks.has_diverged(*id) || answers(*id) == Some(false)) {
+            return Err(MembershipRefusal::Unhealthy);
+        }
         match after.quorum().vote_result(answers) {
             raft::quorum::VoteResult::Won => Ok(()),
             raft::quorum::VoteResult::Lost | raft::quorum::VoteResult::Pending => {
@@ -312,9 +317,27 @@ impl Replica {
 
     // === The leader ===
 
+    /// Transfers leadership to this voter or the best one, but to none that has diverged.
+    pub(super) fn hand_over(&mut self, to: Option<MemberId>) -> Result<MemberId, TransferError> {
+        let (core, has_diverged) = (&self.core, |id| self.checks.has_diverged(id));
+        let to = match to {
+            Some(to) if has_diverged(to) => return Err(TransferError::NotVoter(to)),
+            None if self.lead.is_some() && core.membership().voters().any(has_diverged) => {
+                let others = core.status().members.into_iter().filter(|it| {
+                    let answers = it.last_contact_ticks < core.patience_ticks();
+                    let may_lead = core.membership().is_voter(it.id) && !has_diverged(it.id);
+                    it.id != self.id && answers && may_lead
+                });
+                Some(others.max_by_key(|it| it.matched).ok_or(TransferError::NoCandidate)?.id)
+            }
+            Some(_) | None => to,
+        };
+        self.core.transfer(to)
+    }
+
     /// Starts a transfer of leadership.
     pub(super) fn on_transfer(&mut self, ticket: Ticket, to: Option<MemberId>) {
-        let outcome = match self.core.transfer(to) {
+        let outcome = match self.hand_over(to) {
             Ok(successor) if successor == self.id => Ok(()),
             Ok(_) => {
                 self.clients.insert(ticket, Waiting::Transfer, self.deadline());

@@ -79,6 +79,7 @@ impl Replica {
             self.return_lease_requests(lead.postponed.requests, lead.postponed.remote);
         }
         if leads && self.lead.is_none() {
+            self.reports.on_elected();
             let tick_millis = self.options.tick_millis;
             self.lead = Some(Lead {
                 term,
@@ -221,7 +222,7 @@ impl Replica {
             return self.core.status().transferring_to.is_some();
         }
         self.has_yielded_leadership = true;
-        self.core.transfer(None).is_ok_and(|successor| successor != self.id)
+        self.hand_over(None).is_ok_and(|successor| successor != self.id)
     }
 
     /// Expires the leases that have run out.

@@ -29,6 +29,13 @@ impl Replica {
         self.lease_requests.push(ClientRequest { ticket, id, kind });
     }
 
+    pub(super) fn extend_leases(&mut self, ids: &[i64]) {
+        let Some(lead) = &mut self.lead else { return };
+        for lease in ids.iter().filter_map(|id| self.state_machine.lease(*id)) {
+            lead.clock.renew(self.now, lease);
+        }
+    }
+
     /// Handles a request from another member.
     pub(super) fn on_lease_request(
         &mut self,

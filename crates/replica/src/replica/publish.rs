@@ -16,7 +16,7 @@ use crate::output::Published;
 pub(super) struct Publication {
     pub(super) published: Arc<Published>,
     /// Whether the state must be published although the log and the role are as before: it takes
-    /// less memory, or a rollback has begun or ended.
+    /// less memory, or a rollback or a quarantine has begun or ended.
     pub(super) is_stale: bool,
     rights: LastChange,
 }
@@ -70,6 +70,7 @@ impl Replica {
             auth: state_machine.auth().clone(),
             has_old_rights: self.publication.rights.is_after(self.applied)
                 || self.behind().is_some(),
+            quarantine: self.quarantine(),
             follow: state_machine.follow().clone(),
             lineage: state_machine.lineage(),
             tally: state_machine.tally(),
@@ -78,7 +79,7 @@ impl Replica {
 
     /// Returns the names and addresses of the members. Includes a member whose addition is not
     /// committed yet, because its vote may be needed to commit it.
-    fn members_now(&self) -> Arc<BTreeMap<u64, MemberAttributes>> {
+    pub(super) fn members_now(&self) -> Arc<BTreeMap<u64, MemberAttributes>> {
         let mut members = self.state_machine.members().clone();
         if *self.core.membership() == self.applied_membership {
             return members;
@@ -125,6 +126,7 @@ impl Publication {
             downgrade: state_machine.downgrade().cloned(),
             auth: state_machine.auth().clone(),
             has_old_rights: rights.is_after(applied),
+            quarantine: None,
             follow: state_machine.follow().clone(),
             lineage: state_machine.lineage(),
             tally: state_machine.tally(),

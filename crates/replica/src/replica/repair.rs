@@ -4,7 +4,7 @@
 //! answer does no harm. Once all its records can be read, the next checkpoint replaces the damaged
 //! file.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -39,6 +39,23 @@ pub(super) struct Repair {
     led_ticks: u32,
     /// Whether a job reads records for another member.
     is_answering: bool,
+    /// The last change that each member was asked for. The next request continues after it, because
+    /// a member may lack the first ones.
+    asked: BTreeMap<MemberId, Change>,
+}
+
+impl Repair {
+    /// Chooses the lost records to ask a member for.
+    fn next_request(&mut self, peer: MemberId, mut lost: Vec<Change>) -> Vec<Change> {
+        lost.sort_unstable();
+        let asked = self.asked.get(&peer);
+        let first = lost.partition_point(|change| Some(change) <= asked);
+        lost.rotate_left(first);
+        lost.truncate(WANTED_MAX);
+        self.asked.extend(lost.last().map(|last| (peer, *last)));
+        lost.sort_unstable();
+        lost
+    }
 }
 
 impl Replica {
@@ -62,7 +79,7 @@ impl Replica {
         if self.lead.is_some() && self.repair.led_ticks == 2 * self.options.core.election_ticks {
             // The repair takes long, and until then this member can neither feed others nor make
             // backups. It tries only once, because the others may be damaged too.
-            let _no_successor = self.core.transfer(None);
+            let _no_successor = self.hand_over(None);
         }
         let members = self.core.membership().members();
         let peers: Vec<MemberId> = members.iter().copied().filter(|id| *id != self.id).collect();
@@ -102,10 +119,10 @@ impl Replica {
         Fault::Unrepaired { at, lost, place: place.unwrap_or_default() }
     }
 
-    fn ask_for_records(&mut self, peer: MemberId, mut lost: Vec<Change>) {
-        lost.truncate(WANTED_MAX);
-        if !lost.is_empty() {
-            self.send(peer, PeerMessage::RecordsWanted(lost));
+    fn ask_for_records(&mut self, peer: MemberId, lost: Vec<Change>) {
+        let wanted = self.repair.next_request(peer, lost);
+        if !wanted.is_empty() {
+            self.send(peer, PeerMessage::RecordsWanted(wanted));
         }
     }
 
@@ -131,5 +148,22 @@ impl Replica {
         if repaired.count() > 0 {
             self.ask_for_records(from, self.state_machine.store().lost());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_member_is_asked_for_all_lost_records_although_none_answers() {
+        let lost = Vec::from_iter((0..2500).map(|sub| Change { revision: mvcc::Revision(7), sub }));
+        let (mut repair, mut asked) = (Repair::default(), BTreeSet::new());
+        for peer in [1, 2, 3].repeat(3) {
+            let wanted = repair.next_request(MemberId(peer), lost.clone());
+            assert_eq!(wanted.len(), WANTED_MAX);
+            asked.extend(wanted.into_iter().map(|change| (peer, change)));
+        }
+        assert_eq!(asked.len(), 3 * lost.len());
     }
 }

@@ -180,17 +180,20 @@ impl Snapshots {
 impl Replica {
     /// Starts the background jobs that are due.
     pub(super) fn start_jobs(&mut self) {
+        // Small entries on large sectors must not make the log many times as large.
+        self.snapshots.log_bytes += self.journal.take_padding_bytes();
         if self.snapshots.segment.may_begin(self.now)
             && let Some(preparation) = self.journal.prepare_next()
         {
             self.snapshots.segment = BackgroundJob::UnderWay;
             self.out.jobs.push(Job::Segment(preparation));
         }
+        let compaction = || self.state_machine.view_now().unhashed_compaction().cloned();
         if self.snapshots.hash.may_begin(self.now)
-            && let Some(hash) = self.state_machine.view_now().unhashed_compaction()
+            && let Some(job) = self.checks.take_job().or_else(|| compaction().map(Job::Hash))
         {
             self.snapshots.hash = BackgroundJob::UnderWay;
-            self.out.jobs.push(Job::Hash(hash.clone()));
+            self.out.jobs.push(job);
         }
         self.start_snapshot();
     }
@@ -328,6 +331,11 @@ impl Replica {
             Finished::Execution(outcome) => self.on_execution(outcome),
             Finished::Hash => {
                 self.snapshots.hash = BackgroundJob::READY;
+                Ok(())
+            }
+            Finished::Check(at, hash) => {
+                self.snapshots.hash = BackgroundJob::READY;
+                self.on_hashed(at, hash);
                 Ok(())
             }
             Finished::Verification => {

@@ -24,6 +24,8 @@ pub struct SoleMember {
     pub history: Option<HistoryId>,
     /// The state after that entry, without members.
     pub snapshot: Snapshot,
+    /// Whether a rollback or a quarantine keeps the member from leading, even alone.
+    pub is_stuck: bool,
 }
 
 impl Replica {
@@ -50,6 +52,7 @@ impl Replica {
             membership: self.applied_membership.clone(),
             members,
             history,
+            is_stuck: self.behind().is_some() || self.isolation.cause.is_some(),
             snapshot: self.state_machine.snapshot(),
         })
     }

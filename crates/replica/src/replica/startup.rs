@@ -40,6 +40,7 @@ use crate::options::{Bootstrap, Options, StorageFormat};
 use crate::output::Output;
 use crate::promise::EarlierPromises;
 use crate::proposals::{Proposals, spread};
+use crate::quarantine::Quarantine;
 use crate::rollback::Files;
 use crate::segment_files::{PREFIX, SegmentDir, files_of};
 use crate::snapshot_file::{
@@ -217,10 +218,18 @@ pub(super) fn open(disk: Arc<dyn Disk>, options: Options) -> Result<Replica, Fau
     let snapshots = snapshots.replacing(damage.as_ref().map(|_| mark.id.index));
     // The log names only snapshots of committed entries, so everything up to there is committed and
     // can be executed again.
-    let hard_state = HardState { commit: hard_state.commit.max(mark.id.index), ..hard_state };
+    let mut hard_state = HardState { commit: hard_state.commit.max(mark.id.index), ..hard_state };
+    if let Some(last) = entries.last()
+        && Quarantine::is_forked(&disk.list(&dir)?)
+    {
+        // No leader will tell it, and its owner needs to see all writes that it has acknowledged.
+        hard_state.commit = last.index;
+    }
     let durable = DurableState { hard_state, snapshot, base, entries };
     let parts = Parts { disk, segments, options, identity, wal, state_machine, durable, snapshots };
-    Ok(Replica { damage, ..assemble(parts)? })
+    let mut replica = Replica { damage, ..assemble(parts)? };
+    replica.await_calls();
+    Ok(replica)
 }
 
 fn check_member(dir: &Path, found: Identity, options: &Options) -> Result<(), Fault> {
@@ -276,7 +285,7 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         identity.cluster_id,
         identity.member_id,
     );
-    let mut replica = Replica {
+    let replica = Replica {
         id,
         identity,
         now: 0,
@@ -305,6 +314,8 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         busy_leader: None,
         campaign: None,
         earlier_promises,
+        checks: super::Checks::new(status.last.index, &names),
+        isolation: super::Isolation::new(Quarantine::read(&reports.files, &names)),
         reports,
         compacted: (None, 0),
         pace: super::Pace::default(),
@@ -316,8 +327,19 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         violations: 0,
         options,
     };
-    replica.on_store_changed();
-    replica.set_campaigning(true);
-    replica.run_state.mark_dirty();
-    Ok(replica)
+    Ok(replica.started())
+}
+
+impl Replica {
+    fn started(mut self) -> Replica {
+        self.on_store_changed();
+        self.set_campaigning(true);
+        // Whether this process is alone must not be decided by the members of the snapshot.
+        let (members, quarantine) = (self.members_now(), self.quarantine());
+        let first = Arc::make_mut(&mut self.publication.published);
+        first.members = members;
+        first.quarantine = quarantine;
+        self.run_state.mark_dirty();
+        self
+    }
 }

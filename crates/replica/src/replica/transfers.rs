@@ -96,7 +96,7 @@ impl Replica {
         match self.snapshot_store.take(&snapshot.data) {
             Some(received) => {
                 self.transfers.incoming.push(received);
-                if self.reports.rollback.admit(&message) {
+                if !self.has_forked() && self.reports.rollback.admit(&message) {
                     self.core.feed(Input::Message(message));
                 }
             }

@@ -3,7 +3,7 @@
 use std::num::NonZeroUsize;
 
 use mvcc::Progress;
-use raft::{Body, DropReason, Effects, Input, MemberId, Message, RoleKind};
+use raft::{Body, DropReason, Dropped, Effects, Input, MemberId, Message, RoleKind};
 use store::AlarmKind;
 use wal::Written;
 
@@ -111,7 +111,7 @@ impl Replica {
     /// Carries out the effects of the core. Data to persist is only queued here.
     fn carry_out(&mut self, effects: Effects) -> Result<(), Fault> {
         for dropped in effects.dropped {
-            self.count_dropped(dropped.reason);
+            self.on_dropped(dropped);
         }
         self.send_all(effects.send_now);
         match effects.persist {
@@ -176,15 +176,15 @@ impl Replica {
         }
         self.follow_role();
         self.maybe_campaign();
-        for (ticket, waiting) in self.clients.expire(self.now) {
-            let reply = self.give_up(waiting);
-            self.out.replies.push((ticket, reply));
-        }
+        self.campaign_alone();
+        self.give_up_until(self.now);
         let (leader, term) = (self.core.leader(), self.core.term());
         self.lease_requests.follow(leader, term, self.now);
         self.expire_leases();
         self.promote_ready();
         self.send_reports();
+        self.propose_check();
+        self.save_quarantine();
         self.watch_damage();
         if let Err(fault) = self.keep_up().and_then(|()| self.retry_unreadable()) {
             self.run_state.record_fault(fault);
@@ -195,6 +195,14 @@ impl Replica {
         self.core.feed(Input::Paused);
         if let Some(lead) = &mut self.lead {
             lead.clock.hold(self.now, self.core.patience_ticks());
+        }
+    }
+
+    /// Replies to the clients whose requests time out up to a tick.
+    pub(super) fn give_up_until(&mut self, tick: u64) {
+        for (ticket, waiting) in self.clients.expire(tick) {
+            let reply = self.give_up(waiting);
+            self.out.replies.push((ticket, reply));
         }
     }
 
@@ -282,6 +290,7 @@ impl Replica {
         match message {
             PeerMessage::Raft(message) => self.on_raft(from, message),
             PeerMessage::Report(report) => self.on_report(from, *report),
+            PeerMessage::CheckResults(results) => self.on_check_results(from, *results),
             PeerMessage::RecordsWanted(changes) => self.on_records_wanted(from, changes),
             PeerMessage::Records(records) => self.on_records(from, &records),
             PeerMessage::ShortOfSpace => self.on_short_of_space(from),
@@ -337,7 +346,10 @@ impl Replica {
         self.lease_requests.unreachable(member);
     }
 
-    fn count_dropped(&mut self, reason: DropReason) {
+    fn on_dropped(&mut self, Dropped { from, reason }: Dropped) {
+        if matches!(reason, DropReason::SecondLeader | DropReason::ContradictsCommitted) {
+            self.on_rival(from);
+        }
         if reason.is_violation() {
             self.violations += 1;
         } else {

@@ -66,11 +66,16 @@ impl Files {
 
     /// Records whether this member is behind.
     pub(crate) fn set_behind(&self, is_behind: bool) -> Result<(), DiskError> {
-        let path = self.dir.join(BEHIND);
-        if is_behind {
-            self.disk.open(&path, OpenMode::CreateNew)?;
-        } else {
-            self.disk.remove(&path)?;
+        self.set(BEHIND, is_behind)
+    }
+
+    /// Creates or removes an empty file. After a failure, it can be repeated.
+    pub(crate) fn set(&self, name: &str, exists: bool) -> Result<(), DiskError> {
+        let path = self.dir.join(name);
+        match (self.disk.list(&self.dir)?.iter().any(|it| it == name), exists) {
+            (false, true) => drop(self.disk.open(&path, OpenMode::CreateNew)?),
+            (true, false) => self.disk.remove(&path)?,
+            (false, false) | (true, true) => {}
         }
         self.disk.sync_dir(&self.dir)
     }

@@ -92,16 +92,21 @@ fn refusal(text: &str) -> Status {
 }
 
 /// Returns `StateResponse::summary`. Only hashes from one process are compared.
-fn summary(published: &Published, core: &raft::Status) -> u64 {
+fn summary(published: &Published, status: &replica::Status) -> u64 {
+    let (core, check) = (&status.core, status.comparison.decisive());
     let follows = |member: &raft::MemberStatus| {
         member.last_contact_ticks <= core.election_timeout_ticks
             && core.committed.0.saturating_sub(member.matched.0) <= LAG_ENTRIES_MAX
     };
-    if published.role != RoleKind::Leader || !core.members.iter().all(follows) {
+    if published.role != RoleKind::Leader
+        || !core.members.iter().all(follows)
+        || !check.differing.is_empty()
+    {
         return 0;
     }
     let Published { term, membership, members, alarms, auth, .. } = published;
-    let facts = (term, membership, members, alarms, auth.is_enabled(), auth.revision());
+    let facts =
+        (term, membership, members, alarms, auth.is_enabled(), auth.revision(), check.verdict);
     mvcc::hash(format!("{facts:?}").as_bytes(), 0).max(1)
 }
 
@@ -135,6 +140,9 @@ impl Admitted {
     }
 }
 
+/// Tells this process from others that have the same member ID.
+static PROCESS_ID: std::sync::LazyLock<u64> = std::sync::LazyLock::new(member::random::random);
+
 #[tonic::async_trait]
 impl Admission for Admitted {
     async fn state(
@@ -156,9 +164,17 @@ impl Admission for Admitted {
             is_restoring: false,
             history: published.lineage.id.map_or(0, |history| history.0),
             copy_of: handle.copy_of().unwrap_or_default(),
-            is_rolled_back: matches!(handle.status().behind, Some(Behind::Awaits(_))),
-            summary: summary(&published, &handle.status().core),
+            is_rolled_back: matches!(
+                handle.status().behind,
+                Some(Behind::Awaits(_) | Behind::Alone)
+            ) || matches!(
+                published.quarantine,
+                Some(replica::Quarantine::Forked { .. })
+            ),
+            summary: summary(&published, &handle.status()),
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            comparison: Some(handle.consistency().message()),
+            process_id: *PROCESS_ID,
         }))
     }
 

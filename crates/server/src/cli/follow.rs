@@ -49,6 +49,10 @@ const PROMOTION_CONTINUES: &str = "the promotion goes on if the member has recei
                                    `holdfast follow status`, or stop it with `holdfast follow \
                                    cancel`";
 
+const STOP_THE_SOURCE: &str = "The move is not finished until the other cluster is stopped. Its \
+                               clients read old data, and it takes writes again if its alarm is \
+                               disarmed. Keep --follow until then: it protects their leases.";
+
 impl Follow {
     pub(super) fn run(self, out: &mut Printer<'_>) -> Result<u8> {
         match self {
@@ -64,6 +68,9 @@ impl Follow {
                     "pauseMilliseconds": done.pause_milliseconds,
                 });
                 out.either(describe(request, &done), json)?;
+                if !dry_run && !source_lost {
+                    ctl::failure::note(STOP_THE_SOURCE);
+                }
             }
             Follow::Cancel(calling) => {
                 let request = CancelPromotionRequest {};

@@ -88,6 +88,7 @@ fn open(data_dir: &Path) -> Replica {
         quota_bytes: None,
         strict_reconfiguration: true,
         learners_max: 1,
+        checks: replica::CheckOptions::default(),
     };
     Replica::open(Arc::new(RealDisk::new()), options).unwrap()
 }

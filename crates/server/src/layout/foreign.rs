@@ -6,14 +6,18 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::layout::OLD;
+use settings::{Config, escaped};
+
+use crate::layout::{OLD, member_flags};
 
 /// Description of etcd's data.
 const ETCD: &str = "the data of an etcd member";
 
 /// Advice for etcd's data.
-const IMPORT: &str = "stop etcd, create a new data directory from this one with `holdfast import`, \
-                      and start Holdfast with that";
+const IMPORT: &str = "stop all members of etcd, because Holdfast cannot join them. On each \
+                      machine, create a new data directory with `holdfast import`, from the data \
+                      of the same etcd member, and start Holdfast with that. Give `import` the \
+                      flags that name the members";
 
 /// Advice for unknown data.
 const MOVE: &str = "use another directory, or move the data away";
@@ -25,6 +29,16 @@ pub(crate) struct Foreign {
     path: PathBuf,
     kind: &'static str,
     advice: String,
+}
+
+impl Foreign {
+    /// Completes the advice with the flags of the member that has found the data.
+    pub(crate) fn for_member(mut self, config: &Config) -> Foreign {
+        if self.kind == ETCD {
+            self.advice += &format!(", here: {}", escaped(&member_flags(config)));
+        }
+        self
+    }
 }
 
 /// Purpose of a directory.

@@ -30,7 +30,7 @@ use crate::layout::OLD;
 const NEW: &str = "member.new";
 
 /// Turns the member in `dir` into a new cluster with the data it has and with these peer URLs. Does
-/// nothing if it is already the only member, so that the flag may stay set.
+/// nothing if it is already the only member and may lead, so that the flag may stay set.
 ///
 /// # Errors
 ///
@@ -43,7 +43,8 @@ pub(crate) fn force(
 ) -> Result<()> {
     let (sole_member, options) = read(options)?;
     let member_id = sole_member.identity.member_id;
-    if sole_member.membership == Membership::of_voters([MemberId(member_id)]) {
+    let is_alone = sole_member.membership == Membership::of_voters([MemberId(member_id)]);
+    if is_alone && !sole_member.is_stuck {
         tracing::info!("--force-new-cluster has no effect: this is already the only member");
         return Ok(());
     }
@@ -246,6 +247,7 @@ mod tests {
             quota_bytes: None,
             strict_reconfiguration: false,
             learners_max: 1,
+            checks: replica::CheckOptions::default(),
         }
     }
 

@@ -184,6 +184,7 @@ fn options(dir: &Path, member_id: u64, format: StorageFormat) -> replica::Option
         quota_bytes: None,
         strict_reconfiguration: true,
         learners_max: 1,
+        checks: replica::CheckOptions::default(),
     }
 }
 

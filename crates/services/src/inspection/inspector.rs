@@ -178,6 +178,7 @@ impl Parts {
             watchers: self.metrics.watch.watchers.value(),
             backup: self.backup.as_deref().map(backup_age),
             recorded,
+            comparison: Some(self.handle.consistency().message()),
         }
     }
 

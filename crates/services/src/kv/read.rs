@@ -14,7 +14,7 @@ use super::fetch::Fetch;
 use super::pages::{self, Pages, Parts};
 use super::unary::Origin;
 use super::{Consistency, KvService};
-use crate::admission::{Learner, UntilLeaderLost};
+use crate::admission::{Learner, WhileServing};
 use crate::answer::{
     self, Ahead, Long, VERSIONS_AT_ONCE, WHOLE_BYTES_MAX, is_in_key_order, outgrown, past_revision,
     range_effort, range_reuse, sorts_cold,
@@ -24,7 +24,7 @@ use crate::call::Metadata;
 use crate::convert::{self, Header, KeyForm, Loaded, RangeAnswer};
 
 /// The stream of responses of `RangeStream`.
-pub(super) type PageStream = UntilLeaderLost<Parts>;
+pub(super) type PageStream = WhileServing<Parts>;
 
 impl KvService {
     /// Returns the state for a read with the given consistency.
@@ -140,7 +140,7 @@ impl KvService {
         drop(published);
         let pools = (handle.bulk(), handle.readers());
         let (versions, end) = Ahead::open(pools, source, None, end).await?;
-        Ok(self.admission.until_leader_lost(&metadata, Parts::new(pages, versions, end)))
+        Ok(self.admission.while_serving(&metadata, Parts::new(pages, versions, end)))
     }
 }
 

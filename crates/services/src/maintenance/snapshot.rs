@@ -21,7 +21,7 @@ use transport::expiring::{UNUSED_MAX, drop_in_background};
 
 use super::MaintenanceService;
 use super::downgrade::storage_version;
-use crate::admission::{Learner, UntilLeaderLost};
+use crate::admission::{Learner, WhileServing};
 use crate::answer::outgrown;
 use crate::authentication::Sender;
 
@@ -38,7 +38,7 @@ impl MaintenanceService {
     pub(super) async fn send_snapshot(
         &self,
         request: Request<api::SnapshotRequest>,
-    ) -> Result<UntilLeaderLost<Parts>, Status> {
+    ) -> Result<WhileServing<Parts>, Status> {
         let (admission, client) = (self.admission.clone(), Sender::of(&request));
         let published = admission.admit_admin(&client, request.metadata(), Learner::Serves).await?;
         let client = admission.authenticator().prove(&published.auth, client);
@@ -65,7 +65,7 @@ impl MaintenanceService {
             drop_in_background(snapshot);
         });
         let parts = ReceiverStream::new(parts);
-        Ok(self.admission.until_leader_lost(request.metadata(), parts))
+        Ok(self.admission.while_serving(request.metadata(), parts).despite_quarantine())
     }
 }
 

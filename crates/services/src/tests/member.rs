@@ -161,5 +161,6 @@ fn options(quota_bytes: u64) -> Options {
         quota_bytes: (quota_bytes != 0).then_some(quota_bytes),
         strict_reconfiguration: true,
         learners_max: 1,
+        checks: replica::CheckOptions::default(),
     }
 }

@@ -93,7 +93,7 @@ pub(super) const REMOVED: &[Flag] = &[
     flag("proxy-refresh-interval", Kind::Number(0, u64::MAX), "30000", "").without_effect(NO_PROXY),
     flag("proxy-write-timeout", Kind::Number(0, u64::MAX), "5000", "").without_effect(NO_PROXY),
     switch("experimental-compact-hash-check-enabled", "")
-        .without_effect("members do not compare their data; use `holdfast endpoint hashkv`"),
+        .without_effect("members always compare their data; see --compare-members"),
     switch("experimental-enable-lease-checkpoint", "").without_effect(LEASES),
     switch("experimental-enable-lease-checkpoint-persist", "").without_effect(LEASES),
     switch("experimental-initial-corrupt-check", "")

@@ -218,16 +218,23 @@ pub(super) const MAINTENANCE: &[Flag] = &[
         "corrupt-check-time",
         Kind::Duration,
         "0s",
-        "Interval at which members compare their data.",
-    )
-    .without_effect("members do not compare their data; use `holdfast endpoint hashkv`"),
+        "Interval at which members compare all their data; 0 means one hour. If it is set, a \
+         difference without a majority also raises the alarm CORRUPT.",
+    ),
+    flag(
+        "compare-members",
+        Kind::Choice(&["enforce", "report"]),
+        "enforce",
+        "What a member does whose data differs from the majority's: stop serving clients, or only \
+         report it. Holdfast only.",
+    ),
     flag(
         "compact-hash-check-time",
         Kind::Duration,
         "1m",
         "Interval at which hashes from compactions are compared.",
     )
-    .without_effect("members do not compare their data; use `holdfast endpoint hashkv`"),
+    .without_effect("members always compare their data; see --compare-members"),
     flag(
         "compaction-batch-limit",
         Kind::Integer,

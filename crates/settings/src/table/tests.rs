@@ -159,6 +159,7 @@ const OTHERS: &[&str] = &[
     "backup-url",
     "client-cert-allowed-cn",
     "client-threads",
+    "compare-members",
     "discovery",
     "discovery-proxy",
     "follow",

@@ -152,7 +152,7 @@ impl Clients {
     ) -> (u64, u64) {
         let [get, put, swap, lease, compact] = self.options.mix;
         let choices = [(get, 0), (put, 1), (swap, 2), (lease, 3), (compact, 4)];
-        let key = self.random.below(self.options.keys);
+        let key = self.options.first + self.random.below(self.options.keys);
         let question = match self.random.weighted(&choices) {
             0 => Question::Get { key },
             1 => Question::Put { key },
@@ -176,8 +176,8 @@ impl Clients {
 
     /// Returns the next request about a client's lease.
     fn ask_about_lease(&mut self, client: usize) -> Question {
-        let number =
-            i64::try_from(self.next_number()).expect("the number of operations fits into memory");
+        let number = i64::try_from(self.options.first + self.next_number())
+            .expect("the number of operations fits into memory");
         let Some(held) = &mut self.clients[client].lease else {
             let seconds = self.random.between(1, self.options.ttl_max);
             let seconds = i64::try_from(seconds).expect("a time to live is short");
@@ -235,7 +235,8 @@ impl Clients {
                 Command::Compact { revision: i64::try_from(revision).expect("revisions are few") }
             }
         };
-        Event::Propose { ticket, command }
+        let caller = self.options.logs_in.then_some(store::Caller::Operator);
+        Event::Propose { ticket, command: command.by(caller) }
     }
 
     fn put(&self, operation: u64, key: String, lease: i64) -> Put {

@@ -3,14 +3,19 @@
 
 mod ask;
 pub mod backups;
+mod clones;
+mod connections;
+mod divergence;
 mod faults;
 mod following;
 mod lifecycle;
 mod messages;
 mod rescue;
+mod rollbacks;
 mod slow_disks;
 mod snapshots;
 mod turn;
+mod users;
 
 use std::collections::BTreeMap;
 
@@ -19,11 +24,16 @@ use replica::Bootstrap;
 use store::MemberAttributes;
 
 use self::ask::Operator;
+use self::clones::Cloned;
+use self::divergence::{Divergence, Witnesses};
 use self::following::Following;
+pub(crate) use self::following::SOURCE_FAULTS;
 use self::rescue::Rescue;
+use self::rollbacks::Rollback;
 use self::snapshots::Transfer;
 use super::clients::Clients;
 use super::event::SimEvent;
+use super::limits::Limits;
 use super::member::{Member, Running, Standing};
 use super::options::{Fault, Options};
 use super::oracle::history::History;
@@ -51,7 +61,6 @@ const CREATION_CALLS: u64 = 60;
 const CLUSTER_ID: u64 = 0xc1;
 
 /// A simulated cluster of whole members.
-#[derive(Debug)]
 pub(crate) struct Cluster {
     pub(crate) options: Options,
     pub(crate) now: u64,
@@ -71,13 +80,18 @@ pub(crate) struct Cluster {
     nemesis: Nemesis,
     rescue: Option<Rescue>,
     following: Option<Following>,
+    clone: Option<Cloned>,
+    rollback: Option<Rollback>,
+    divergence: Option<Divergence>,
+    witnesses: Witnesses,
     /// Number of ticks for which members keep compacted changes for backups.
     compacted_kept: u64,
     /// Fixed duration of each sync; `None` to draw it.
     sync_time: Option<u64>,
     pub(crate) probes: Probes,
+    pub(crate) limits: Limits,
     /// Number of times that each class of faults has struck.
-    pub(crate) struck: BTreeMap<Fault, u64>,
+    pub(crate) struck: BTreeMap<&'static str, u64>,
     pub(crate) trace: Option<Trace>,
     /// Number of the latest message in the trace.
     messages: u64,
@@ -111,9 +125,14 @@ impl Cluster {
             nemesis: Nemesis::new(random("nemesis")),
             rescue: None,
             following: None,
+            clone: None,
+            rollback: None,
+            divergence: None,
+            witnesses: Witnesses::default(),
             compacted_kept: 0,
             sync_time: None,
             probes: Probes::default(),
+            limits: Limits::default(),
             struck: BTreeMap::new(),
             trace,
             messages: 0,
@@ -124,23 +143,32 @@ impl Cluster {
 
     /// Runs all phases: faults, recovery, slow disks.
     pub(crate) fn run(&mut self) -> Verdict {
-        self.bootstrap()?;
+        self.bootstrap(None)?;
         self.run_until(self.options.duration)?;
+        self.finish()
+    }
+
+    /// Runs the phases after the faults.
+    fn finish(&mut self) -> Verdict {
         self.begin_rescue()?;
         self.run_rescue()?;
         if self.is_over() {
+            self.finish_following()?;
             self.run_slow_disks()?;
         }
         self.check_history()
     }
 
-    fn bootstrap(&mut self) -> Verdict {
-        let count = self.options.members;
-        let bootstrap = Bootstrap::NewCluster {
-            cluster_id: CLUSTER_ID,
-            membership: Membership::of_voters((1..=count).map(MemberId)),
-            members: (1..=count).map(|id| (id, attributes(id))).collect(),
+    /// Starts the first members, empty or with a restored state.
+    fn bootstrap(&mut self, restored: Option<store::Snapshot>) -> Verdict {
+        let (count, cluster_id) = (self.options.members, CLUSTER_ID);
+        let membership = Membership::of_voters((1..=count).map(MemberId));
+        let members = (1..=count).map(|id| (id, attributes(id))).collect();
+        let bootstrap = match restored {
+            Some(snapshot) => Bootstrap::Restored { cluster_id, membership, members, snapshot },
+            None => Bootstrap::NewCluster { cluster_id, membership, members },
         };
+        self.following = self.options.follows.then(|| Following::new(&self.options));
         for _ in 0..count {
             let at = self.add_member(bootstrap.clone());
             self.start(at)?;
@@ -151,7 +179,7 @@ impl Cluster {
         }
         let at = self.nemesis.next_fault(&self.options.nemesis);
         self.queue.push(at, SimEvent::Fault);
-        if self.options.follows { self.begin_to_follow() } else { Ok(()) }
+        Ok(())
     }
 
     /// Adds a member with an empty disk, and returns its index.
@@ -179,6 +207,9 @@ impl Cluster {
             has_errors: false,
             is_rotten: false,
             since: 0,
+            was_called: false,
+            saved_proofs: Default::default(),
+            image: None,
         });
         at
     }
@@ -192,6 +223,7 @@ impl Cluster {
                 return violation("liveness", format!("the run exceeds {EVENTS_MAX} events"));
             }
             self.on_event(event)?;
+            self.drive_following()?;
         }
         self.now = end;
         Ok(())
@@ -232,7 +264,8 @@ impl Cluster {
                 Ok(())
             }
             SimEvent::Look => self.on_look(),
-            SimEvent::Follow => self.on_follow(),
+            SimEvent::CloneTick => self.on_clone_tick(),
+            SimEvent::Follow => Ok(()),
         }
     }
 
@@ -247,7 +280,8 @@ impl Cluster {
     fn leader(&self) -> Option<usize> {
         let leads = |at: &usize| {
             let process = self.members[*at].process.as_ref();
-            process.is_some_and(|process| process.published.role == raft::RoleKind::Leader)
+            !self.may_fork(*at)
+                && process.is_some_and(|process| process.published.role == raft::RoleKind::Leader)
         };
         (0..self.members.len()).filter(leads).max_by_key(|at| {
             self.members[*at].process.as_ref().map(|process| process.published.term)
@@ -262,6 +296,20 @@ impl Cluster {
     fn is_running(&self, at: usize) -> bool {
         let process = self.members[at].process.as_ref();
         process.is_some_and(|process| process.running == Running::Yes)
+    }
+
+    /// Returns whether a member may have other data than its cluster. Only the oracle of that fault
+    /// judges its state, and nobody else relies on it.
+    fn is_astray(&self, at: usize) -> bool {
+        self.may_fork(at) || self.divergence.as_ref().is_some_and(|it| it.at == at)
+    }
+
+    /// Returns whether a sound member considers itself the leader.
+    fn leads(&self, at: usize) -> bool {
+        let process = self.members[at].process.as_ref();
+        self.is_running(at)
+            && !self.is_astray(at)
+            && process.is_some_and(|process| process.published.role == raft::RoleKind::Leader)
     }
 
     // === Recording ===
@@ -282,15 +330,11 @@ impl Cluster {
 
     /// Counts a fault.
     fn strike(&mut self, fault: Fault) {
-        *self.struck.entry(fault).or_default() += 1;
+        *self.struck.entry(fault.word()).or_default() += 1;
     }
 
     /// Checks that the history of the clients is linearizable, and that all answers were true.
     fn check_history(&mut self) -> Verdict {
-        if let Some(following) = &mut self.following {
-            // Only the followed cluster has clients.
-            return following.check_history(&self.history);
-        }
         let say = |text| Violation { oracle: "answers", text };
         let history = self.clients.history(&self.history, &self.shown).map_err(say)?;
         let unknown = self.clients.has_unknown_written(&self.history);

@@ -40,6 +40,8 @@ pub(crate) enum SimEvent {
     Heal { parting: u64 },
     /// The progress of the healed quorum is checked.
     Look,
-    /// A cluster that follows another one continues with that.
+    /// A tick of the clone ends.
+    CloneTick,
+    /// A timer of following may be due.
     Follow,
 }

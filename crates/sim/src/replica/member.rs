@@ -1,12 +1,13 @@
 //! A member: a disk that outlives the process, and a process that drives a replica like the
 //! server's driver.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use disk::SimDisk;
-use replica::{Bootstrap, Event, Job, Published, Replica, UnitWrite};
+use replica::{AddressFacts, Bootstrap, Event, Job, Published, Replica, UnitWrite};
 
+use super::oracle::proofs::Proofs;
 use crate::clock::Clock;
 use crate::rng::Random;
 
@@ -33,13 +34,19 @@ pub(crate) struct Member {
     pub(crate) is_rotten: bool,
     /// Time of the last start or death of the process.
     pub(crate) since: u64,
+    /// Whether a peer has ever called it.
+    pub(crate) was_called: bool,
+    /// What it knew about the disks of its peers when it last saved that.
+    pub(crate) saved_proofs: Proofs,
+    /// A copy of its disk from some time ago, with the proofs on it.
+    pub(crate) image: Option<(SimDisk, Proofs)>,
 }
 
 /// Whether a member can ever run again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Standing {
     Sound,
-    /// Its files are damaged, and it refuses to start.
+    /// Its data is damaged or wrong, and it waits for its replacement.
     Broken,
     /// It was removed, and knows it.
     Removed,
@@ -67,6 +74,10 @@ pub(crate) struct Process {
     pub(crate) published: Arc<Published>,
     /// Last revision that this process has shown to the oracles.
     pub(crate) shown: u64,
+    pub(crate) facts: AddressFacts,
+    /// The peers to which it is connected.
+    pub(crate) connected: BTreeSet<u64>,
+    pub(crate) proofs: Proofs,
 }
 
 /// Whether a process is running or paused.
@@ -77,7 +88,7 @@ pub(crate) enum Running {
 }
 
 impl Process {
-    pub(crate) fn new(replica: Replica) -> Process {
+    pub(crate) fn new(replica: Replica, facts: AddressFacts, proofs: Proofs) -> Process {
         let published = replica.published();
         Process {
             replica,
@@ -91,6 +102,9 @@ impl Process {
             jobs: BTreeMap::new(),
             published,
             shown: 1,
+            facts,
+            connected: BTreeSet::new(),
+            proofs,
         }
     }
 }

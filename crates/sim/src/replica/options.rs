@@ -6,16 +6,19 @@
 mod storage;
 
 pub use self::storage::StorageSettings;
-use raft::ReadConfirmation;
-use replica::Options as MemberOptions;
+use std::time::Duration;
 
+use raft::ReadConfirmation;
+use replica::{CheckOptions, Options as MemberOptions};
+
+use super::backups::Options as BackupOptions;
 use crate::clock::Shape;
 use crate::nemesis::{NemesisOptions, faults};
 use crate::options::{CoreOptions, Delay};
 use crate::rng::Random;
 
 /// All options of a run. Times are in microseconds, probabilities in thousandths.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
     /// The seed.
     pub seed: u64,
@@ -41,6 +44,21 @@ pub struct Options {
     pub workload: WorkloadOptions,
     /// Whether the cluster follows another one, which is simulated too.
     pub follows: bool,
+    /// Options of the backups, if the cluster has some.
+    pub backups: Option<BackupOptions>,
+}
+
+/// The features that every run of a series has. The seed draws the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Subset {
+    /// None.
+    All,
+    /// Backups.
+    Backups,
+    /// Disks that are cloned or put back.
+    Disks,
+    /// A source to follow.
+    Follower,
 }
 
 /// Settings of all members: see [`MemberOptions`].
@@ -107,6 +125,8 @@ pub struct DiskOptions {
     pub stall: u64,
     /// Probability that the death of a process is a power failure.
     pub power: u32,
+    /// Size of the device's sectors.
+    pub block_bytes: usize,
 }
 
 /// Options of the clients.
@@ -128,6 +148,10 @@ pub struct WorkloadOptions {
     pub forgetful: u32,
     /// Longest time to live of a lease, in seconds.
     pub ttl_max: u64,
+    /// The first number of keys and leases. A restored cluster has those of its predecessor too.
+    pub first: u64,
+    /// Whether clients name themselves, as they must while authentication is on.
+    pub logs_in: bool,
 }
 
 faults! {
@@ -153,55 +177,76 @@ faults! {
     Transfer "transfer" 4 "Leadership is handed over.",
     Nudge "nudge" 4 "A member is told that its leader is gone, or that it was paused.",
     Overtake "overtake" 3 "A leader is paused and cut off until another one has led for a while.",
+    Users "users" 4 "Users and roles change, and authentication is turned on or off.",
+    Clone "clone" 2 "A process starts elsewhere on a copy of a member's disk.",
+    Rollback "rollback" 6 "A member's disk is put back to an earlier state.",
+    Divergence "divergence" 1 "One member executes another command than the others.",
 }
 
 /// Probability that a cluster follows another one.
 const FOLLOWERS: u32 = 100;
+
+/// Probability that a cluster has backups.
+const BACKED_UP: u32 = 100;
 
 /// Probability that a run injects a certain class of faults.
 const FAULT_CHANCE: u32 = 400;
 const MILLISECOND: u64 = 1000;
 const SECOND: u64 = 1_000_000;
 
+/// Time between two quick checks.
+pub(crate) const CHECK_INTERVAL: u64 = 2 * SECOND;
+
 impl Options {
     /// Draws all options from a seed.
     #[must_use]
     pub fn draw(seed: u64) -> Options {
-        let mut options = Options::draw_single(seed);
-        options.follows = Random::of(seed, "following").chance(FOLLOWERS);
-        if options.follows {
-            // It takes no writes, and the database file of another cluster is large.
-            options.workload.clients = 0;
+        Options::draw_in(seed, Subset::All)
+    }
+
+    /// Draws the options of a run that has the features of a subset.
+    #[must_use]
+    pub fn draw_in(seed: u64, subset: Subset) -> Options {
+        let mut random = Random::of(seed, "features");
+        let follows = random.chance(FOLLOWERS) || subset == Subset::Follower;
+        let has_backups = random.chance(BACKED_UP) || subset == Subset::Backups;
+        let may_be_calm = !follows && subset != Subset::Disks;
+        let backups = has_backups.then(|| BackupOptions::draw(seed, may_be_calm));
+        // The time limits of following are seconds, which would be many short ticks.
+        let tick = if follows { 100 } else { random.weighted(&[(3, 100), (2, 50), (2, 20)]) };
+        let mut options = match &backups {
+            Some(backups) => backups.cluster(0),
+            None => Options::draw_with_tick(seed, tick * MILLISECOND),
+        };
+        (options.follows, options.backups) = (follows, backups);
+        if follows {
+            // Writes and users come from the source, whose database file is large.
+            (options.workload.clients, options.workload.logs_in) = (0, true);
             options.member.core.uncommitted_bytes_max = 64 << 20;
             options.member.segment_bytes = 128 << 10;
-            options.member.command_bytes_max = 20_000;
+            options.member.command_bytes_max = 512 << 10;
+        }
+        if subset == Subset::Disks {
+            options.nemesis.weights.extend([(20, Fault::Rollback), (4, Fault::Clone)]);
+            options.nemesis.weights.extend(random.chance(300).then_some((5, Fault::Divergence)));
+            options.nemesis.interval /= 2;
+            if random.chance(400) {
+                options.members = 1;
+                options.nemesis.weights.push((15, Fault::Membership));
+            }
         }
         options
     }
 
-    /// Draws the options of the cluster that another one follows.
-    pub(crate) fn draw_source(&self) -> Options {
-        Options::draw_single(Random::of(self.seed, "source").draw())
-    }
-
-    fn draw_single(seed: u64) -> Options {
-        let mut random = Random::of(seed, "whole options");
-        let tick = random.weighted(&[(3, 100), (2, 50), (2, 20)]) * MILLISECOND;
-        Options::draw_rest(seed, tick, random)
-    }
-
     /// Draws the options of a cluster with this duration of a tick.
     pub(crate) fn draw_with_tick(seed: u64, tick: u64) -> Options {
-        Options::draw_rest(seed, tick, Random::of(seed, "whole options"))
-    }
-
-    fn draw_rest(seed: u64, tick: u64, mut random: Random) -> Options {
+        let mut random = Random::of(seed, "whole options");
         let member = MemberSettings::draw(&mut random);
         let election = u64::from(member.core.election_ticks) * tick;
         let skew_max = member.core.skew_bound();
         let mut options = Options {
             seed,
-            members: random.weighted(&[(2, 1), (10, 3), (4, 5)]),
+            members: random.weighted(&[(3, 1), (1, 2), (10, 3), (1, 4), (4, 5)]),
             duration: random.between(40, 80) * SECOND * tick / (100 * MILLISECOND),
             network: NetworkOptions::draw(&mut random, election),
             disk: DiskOptions::draw(&mut random, election),
@@ -212,8 +257,10 @@ impl Options {
             nemesis: NemesisOptions::draw(&mut random, election, FAULT_CHANCE),
             workload: WorkloadOptions::draw(&mut random, election),
             follows: false,
+            backups: None,
             member,
         };
+        options.workload.logs_in = options.nemesis.injects(Fault::Users);
         if options.member.core.read_confirmation != ReadConfirmation::Quorum {
             options.draw_for_leases(&mut Random::of(seed, "leases of whole members"), election);
         }
@@ -237,6 +284,19 @@ impl Options {
     #[must_use]
     pub fn election_timeout_max(&self) -> u64 {
         2 * u64::from(self.member.core.election_ticks) * self.tick
+    }
+
+    /// Returns the names of the features, each with whether this run has it.
+    #[must_use]
+    pub fn features(&self) -> [(&'static str, bool); 6] {
+        [
+            ("backups", self.backups.is_some()),
+            ("following", self.follows),
+            ("one-member", self.members == 1),
+            ("large-sectors", self.disk.block_bytes > 512),
+            ("format-snapshots", self.member.storage.has_snapshots()),
+            ("leader-leases", self.member.core.read_confirmation != ReadConfirmation::Quorum),
+        ]
     }
 
     /// Switches a class of faults off.
@@ -311,6 +371,12 @@ impl MemberSettings {
             quota_bytes: self.quota_bytes,
             strict_reconfiguration: self.strict_reconfiguration,
             learners_max: 2,
+            checks: CheckOptions {
+                quick: Duration::from_micros(CHECK_INTERVAL),
+                full: Duration::from_micros(3 * CHECK_INTERVAL),
+                full_pause: Duration::from_micros(CHECK_INTERVAL),
+                ..CheckOptions::default()
+            },
         }
     }
 }
@@ -341,6 +407,7 @@ impl DiskOptions {
             job_mean: random.between(100, election),
             short: u64::from(random.rarely(1000)) * 100,
             stall: u64::from(random.rarely(1000)),
+            block_bytes: random.weighted(&[(9, 512), (1, 4096)]),
             power: random.weighted(&[(1, 0), (2, 500), (2, 1000)]),
         }
     }
@@ -363,6 +430,8 @@ impl WorkloadOptions {
             pinned: random.weighted(&[(1, 0), (2, 500), (1, 1000)]),
             forgetful: random.rarely(200),
             ttl_max: random.between(2, 6),
+            first: 0,
+            logs_in: false,
         }
     }
 }

@@ -75,11 +75,21 @@ probes! {
     ElectedWithSlowDisks "Members with slow disks elected a leader that committed.",
     CopyLoaded "A cluster loaded a copy of another one.",
     CopyReplaced "A cluster that followed another one copied it again.",
-    ChangeMadeBefore "A change of the followed cluster was refused, because it had been made.",
+    SharedLeaseKept "A lease outlived its time after a promotion, because the source renewed it.",
     Promoted "A cluster that followed another one was promoted.",
     PromotionCanceled "A promotion was called off, and the followed cluster took writes again.",
     RescueWithOutsiders "A quorum was healed while other members kept their faults.",
-    RescueImpossible "Too many members were damaged to heal a quorum.",
+    RollbackNoticed "A member noticed that its disk was put back.",
+    RollbackToSoleVoter "A disk was put back to when its member voted alone.",
+    RollbackOver "A member caught up after a rollback.",
+    Forked "A member that was put back had led alone, and stopped.",
+    CloneStopped "The clone of a sole voter did not lead, because a learner answered.",
+    FoundEqual "A full check found a member equal to the majority.",
+    Disputed "Members differed, and no majority agreed.",
+    LeaderDiverged "A leader found that its data differs, and stopped serving.",
+    FollowerDiverged "A follower found that its data differs, and stopped serving.",
+    LearnerDiverged "A learner found that its data differs, and stopped serving.",
+    AuthenticationOn "Authentication was turned on.",
 }
 
 impl Probes {

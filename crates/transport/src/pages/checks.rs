@@ -30,7 +30,7 @@ pub enum Probe {
 pub enum Check {
     /// All checks of `/health`.
     Whole,
-    /// Passes unless the alarm `CORRUPT` is active.
+    /// Passes unless the alarm `CORRUPT` is active, or the member is in quarantine.
     DataCorruption,
     /// Passes if this member can read its own data.
     SerializableRead,
@@ -136,8 +136,17 @@ impl Answerer {
                 return Err(format!("ALARM {name}"));
             }
         }
-        if consistency == Consistency::Linearizable && !self.health.has_leader() {
-            return Err(self.with_peer_faults("RAFT NO LEADER".to_owned()));
+        // Liveness probes use the serializable form, and a restart would cure none of these.
+        if consistency == Consistency::Linearizable {
+            if let Some(reason) = self.health.quarantine() {
+                return Err(format!("DATA DIFFERS: {reason}"));
+            }
+            if let Some(reason) = self.health.second_leader() {
+                return Err(format!("SECOND LEADER: {reason}"));
+            }
+            if !self.health.has_leader() {
+                return Err(self.with_peer_faults("RAFT NO LEADER".to_owned()));
+            }
         }
         self.read(consistency).await.map_err(|error| format!("RANGE ERROR:{error}"))?;
         match self.health.shortage() {
@@ -202,7 +211,8 @@ impl Answerer {
             Check::NonLearner if self.health.is_learner() => {
                 Err("not supported for learner".to_owned())
             }
-            Check::DataCorruption | Check::NonLearner => Ok(()),
+            Check::DataCorruption => self.health.quarantine().map_or(Ok(()), Err),
+            Check::NonLearner => Ok(()),
         }
     }
 

@@ -11,6 +11,8 @@ use super::*;
 /// A member with a state that the test chooses.
 pub(crate) struct Fake {
     pub(crate) alarms: Vec<Alarm>,
+    pub(crate) quarantine: Option<String>,
+    pub(crate) second_leader: Option<String>,
     pub(crate) has_leader: bool,
     pub(crate) peer_faults: Vec<String>,
     pub(crate) is_learner: bool,
@@ -25,6 +27,8 @@ impl Default for Fake {
     fn default() -> Fake {
         Fake {
             alarms: Vec::new(),
+            quarantine: None,
+            second_leader: None,
             has_leader: true,
             peer_faults: Vec::new(),
             is_learner: false,
@@ -39,6 +43,14 @@ impl Default for Fake {
 impl Health for Fake {
     fn alarms(&self) -> Vec<Alarm> {
         self.alarms.clone()
+    }
+
+    fn quarantine(&self) -> Option<String> {
+        self.quarantine.clone()
+    }
+
+    fn second_leader(&self) -> Option<String> {
+        self.second_leader.clone()
     }
 
     fn has_leader(&self) -> bool {
@@ -140,6 +152,17 @@ async fn health_is_that_of_the_cluster_unless_serializable_is_true() {
     });
     let expected = unhealthy("RANGE ERROR:etcdserver: request timed out");
     assert_eq!(ask(&slow, "/health").await, expected);
+}
+
+#[tokio::test]
+async fn other_data_and_a_second_leader_fail_health_but_no_liveness_probe() {
+    let odd = Fake { quarantine: Some("why".to_owned()), ..Fake::default() };
+    let split = Fake { second_leader: Some("who".to_owned()), ..Fake::default() };
+    for (member, reason) in [(odd, "DATA DIFFERS: why"), (split, "SECOND LEADER: who")] {
+        let member = Arc::new(member);
+        assert_eq!(ask(&member, "/health").await, unhealthy(reason));
+        assert_eq!(ask(&member, "/health?serializable=true").await, healthy());
+    }
 }
 
 #[tokio::test]

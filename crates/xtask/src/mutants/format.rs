@@ -52,13 +52,11 @@ pub(crate) enum Hunter {
     Core,
     /// The simulator of whole members.
     Whole,
-    /// The same, in runs in which a cluster follows another one.
-    Following,
-    /// The simulator of whole members with backups.
+    /// The same, in runs with backups.
     Backups,
-    /// The simulator of disks that are cloned or put back.
+    /// The same, in runs with clones, rollbacks and members that differ.
     Disks,
-    /// The simulator of the code for following.
+    /// The same, in runs in which a cluster follows another one.
     Follower,
 }
 
@@ -191,13 +189,12 @@ fn hunter(field: &Field) -> Result<Hunter> {
     match field.value.join(" ").as_str() {
         "core" => Ok(Hunter::Core),
         "whole" => Ok(Hunter::Whole),
-        "following" => Ok(Hunter::Following),
         "backups" => Ok(Hunter::Backups),
         "disks" => Ok(Hunter::Disks),
         "follower" => Ok(Hunter::Follower),
         other => {
             bail!(
-                "line {}: unknown hunter `{other}`; use core, whole, following, backups, disks or \
+                "line {}: unknown hunter `{other}`; use core, whole, backups, disks or \
                  follower",
                 field.line
             )

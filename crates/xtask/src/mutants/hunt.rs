@@ -140,7 +140,6 @@ impl Hunt {
         let command: &[&str] = match hunter {
             Hunter::Core => &["hunt"],
             Hunter::Whole => &["whole", "hunt"],
-            Hunter::Following => &["whole", "hunt-following"],
             Hunter::Backups => &["backups", "hunt"],
             Hunter::Disks => &["disks", "hunt"],
             Hunter::Follower => &["follower", "hunt"],

@@ -29,9 +29,8 @@ pub(crate) fn render(
     for (hunter, about) in [
         (Hunter::Core, "Bugs in the core, found by simulating cores alone:"),
         (Hunter::Whole, "Bugs in the crates below the server, found by simulating whole members:"),
-        (Hunter::Following, "Bugs in following another cluster, found in the same way:"),
         (Hunter::Backups, "Bugs in backups, found by simulating members with an object store:"),
-        (Hunter::Disks, "Bugs found by cloning disks and putting them back:"),
+        (Hunter::Disks, "Bugs found by clones, rollbacks and members that differ:"),
         (Hunter::Follower, "Bugs in the code for following:"),
     ] {
         let results: Vec<_> =

@@ -101,6 +101,18 @@ fn messages() -> Vec<PeerMessage> {
         PeerMessage::LeaseResponse { nonce: 1, leases: ttls, applied: Index(4) },
         PeerMessage::LeaseRefused { nonce: 1 },
         PeerMessage::ShortOfSpace,
+        PeerMessage::CheckResults(Box::new(replica::CheckResults {
+            quick: Vec::new(),
+            full: vec![replica::CheckResult {
+                at: EntryId::new(Index(1), Term(2)),
+                version: 3,
+                is_copy: true,
+                revision: mvcc::Revision(4),
+                hashes: vec![5, 6],
+            }],
+            wants_full: true,
+            diverged_at: Index(7),
+        })),
         PeerMessage::Report(Box::new(replica::Report {
             term: Term(1),
             last: EntryId::new(Index(2), Term(3)),

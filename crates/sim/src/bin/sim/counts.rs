@@ -1,13 +1,12 @@
 //! What runs of any simulation have in common: a verdict, and counts that can be added up.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use sim::Violation;
 use sim::run::Outcome;
 
 /// The result of one seed.
-#[derive(Default)]
 pub(crate) struct Run {
     pub(crate) violation: Option<Violation>,
     pub(crate) counts: Counts,
@@ -25,6 +24,10 @@ pub(crate) struct Counts {
     on: BTreeMap<String, u64>,
     struck: BTreeMap<String, u64>,
     probes: BTreeMap<&'static str, u64>,
+    /// How often each thing that is not promised excused a run.
+    limits: BTreeMap<&'static str, u64>,
+    /// For each fault, those that have struck in the same run.
+    met: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl Run {
@@ -43,13 +46,24 @@ impl Run {
             on: on.iter().map(|fault| (fault.to_string(), 1)).collect(),
             struck: struck.iter().map(|(fault, count)| (fault.to_string(), *count)).collect(),
             probes: probes.into_iter().collect(),
+            ..Counts::default()
         };
         Run { violation, counts }
+    }
+
+    pub(crate) fn with_limits(mut self, limits: Vec<(&'static str, u64)>) -> Run {
+        self.counts.limits = limits.into_iter().collect();
+        self
     }
 }
 
 impl Counts {
+    /// Adds the counts of one run.
     pub(crate) fn add(&mut self, more: Counts) {
+        for fault in more.struck.keys() {
+            self.met.entry(fault.clone()).or_default().extend(more.struck.keys().cloned());
+        }
+        add_all(&mut self.limits, more.limits);
         self.seeds += more.seeds;
         self.simulated += more.simulated;
         self.events += more.events;
@@ -75,8 +89,28 @@ impl Counts {
             println!("\n{:>10}  probe", "hits");
         }
         self.probes.iter().for_each(|(text, hits)| println!("{hits:>10}  {text}"));
+        if !self.limits.is_empty() {
+            println!("\n{:>10}  not promised", "excused");
+        }
+        self.limits.iter().for_each(|(text, hits)| println!("{hits:>10}  {text}"));
         println!();
         self.missing().for_each(|text| println!("never happened: {text}"));
+    }
+
+    /// Prints the pairs of faults and features that never occurred in one run.
+    pub(crate) fn print_unmet(&self, words: &[String]) {
+        let (mut pairs, mut unmet) = (0, 0);
+        for (at, word) in words.iter().enumerate() {
+            let is_unmet = |it: &&String| self.met.get(word).is_none_or(|met| !met.contains(*it));
+            let others = Vec::from_iter(words[..at].iter().filter(is_unmet).map(String::as_str));
+            (pairs, unmet) = (pairs + at, unmet + others.len());
+            if !others.is_empty() {
+                println!("{word} never met: {}", others.join(", "));
+            }
+        }
+        if pairs > 0 {
+            println!("{unmet} of {pairs} pairs never met");
+        }
     }
 }
 

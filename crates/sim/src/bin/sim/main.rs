@@ -10,14 +10,13 @@ mod simulations;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
+use sim::replica::options::Subset;
 
 use crate::args::Args;
 
 const USAGE: &str = "\
-usage: sim [cores|whole] --seed S [--without FAULT,…] [--milliseconds N] [--html FILE]
+usage: sim [SIMULATION] --seed S [--without FAULT,…] [--milliseconds N] [--html FILE]
            [--trace FILE]
-       sim backups --seed S [--html FILE] [--trace FILE]
-       sim disks|follower --seed S
        sim [SIMULATION] --minutes N [--from SEED] [--threads N]
        sim [SIMULATION] hunt --from SEED --seeds-max N
        sim whole hunt-following --from SEED --seeds-max N
@@ -27,13 +26,12 @@ usage: sim [cores|whole] --seed S [--without FAULT,…] [--milliseconds N] [--ht
 --seed     run one seed; if cores fail, also search for a smaller run that fails in the same way
 --minutes  run many seeds; with cores, fails if a probe is never hit
 smoke      run fixed seeds, and 24 that follow from the sample; by default of all simulations
-hunt       run seeds until one fails; hunt-following: only those with a cluster that follows
-           another one
+hunt       run seeds until one fails; `whole hunt-following` is the same as `follower hunt`
 cores      simulate Raft cores alone (the default)
-whole      simulate whole members instead of cores alone
-backups    simulate whole members that write backups to an object store
-disks      simulate disks that are cloned or put back
-follower   simulate the code for following, with users, quotas and a source whose members hang
+whole      simulate whole members; each seed draws its own faults and features
+backups    the same, but every run has backups
+disks      the same, but in every run disks are cloned or put back
+follower   the same, but every cluster follows another one
 script     run a script and write its timeline";
 
 fn main() -> ExitCode {
@@ -63,7 +61,7 @@ fn run(words: Vec<String>) -> Result<ExitCode> {
         }
         Some("hunt") => Ok(many::hunt(args.take_hunt()?, simulation.run)),
         Some("hunt-following") if simulation.name == "whole" => {
-            Ok(many::hunt(args.take_hunt()?, simulations::following))
+            Ok(many::hunt(args.take_hunt()?, |it| simulations::whole(it, Subset::Follower)))
         }
         Some("script") if named.is_none() => {
             let html = args.take_word("--html")?;

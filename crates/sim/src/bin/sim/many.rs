@@ -31,8 +31,7 @@ struct Plan {
 /// Runs the fixed seeds and those of a sample. Returns whether all pass.
 pub(crate) fn smoke(simulation: &Simulation, sample: u32) -> bool {
     let from = SAMPLED_FROM + u64::from(sample) * SAMPLED_SEEDS;
-    let mut seeds = vec![0..simulation.smoke_seeds, from..from + SAMPLED_SEEDS];
-    seeds.extend(simulation.rare_seeds.iter().map(|seed| *seed..seed + 1));
+    let seeds = vec![0..simulation.smoke_seeds, from..from + SAMPLED_SEEDS];
     println!("{}: seeds {seeds:?}", simulation.name);
     all(simulation, &Plan { seeds, time_max: None, threads: processors() }).violations == 0
 }
@@ -99,6 +98,7 @@ fn all(simulation: &Simulation, plan: &Plan) -> Counts {
     });
     let total = std::mem::take(&mut *lock());
     total.print();
+    total.print_unmet(&(simulation.words)());
     println!(
         "{name}: {} seeds, {:.1} simulated hours, {} events, {} violations",
         total.seeds,

@@ -4,11 +4,11 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 use sim::Violation;
-use sim::replica::{self, backups};
+use sim::replica;
+use sim::replica::options::Subset;
 use sim::run::{Outcome, Record};
 
 use crate::args::Args;
-use crate::counts::Run;
 use crate::report;
 
 /// Runs a seed with cores alone.
@@ -28,30 +28,15 @@ pub(crate) fn cores(seed: u64, mut args: Args) -> Result<ExitCode> {
 }
 
 /// Runs a seed with whole members.
-pub(crate) fn whole(seed: u64, mut args: Args) -> Result<ExitCode> {
+pub(crate) fn whole(seed: u64, subset: Subset, mut args: Args) -> Result<ExitCode> {
     use replica::options::{Fault, Options};
-    let mut options = Options::draw(seed);
+    let mut options = Options::draw_in(seed, subset);
     for fault in without(&mut args, Fault::ALL, Fault::word)? {
         options.switch_off(fault);
     }
     options.duration = duration(&mut args)?.unwrap_or(options.duration);
     println!("{options:#?}");
     Ok(conclude(seed, traced(args, || replica::run::run(&options, Record::Trace))?.as_ref()))
-}
-
-/// Runs a seed with backups.
-pub(crate) fn with_backups(seed: u64, args: Args) -> Result<ExitCode> {
-    let options = backups::Options::draw(seed);
-    println!("{options:?}");
-    Ok(conclude(seed, traced(args, || backups::run(&options))?.as_ref()))
-}
-
-/// Runs a seed of a simulation that has no options and no trace.
-pub(crate) fn counted(seed: u64, args: Args, run: fn(u64) -> Run) -> Result<ExitCode> {
-    args.finish()?;
-    let Run { violation, counts } = run(seed);
-    counts.print();
-    Ok(conclude(seed, violation.as_ref()))
 }
 
 /// Takes the faults of `--without`.

@@ -3,14 +3,15 @@
 use std::process::ExitCode;
 
 use anyhow::Result;
-use sim::replica::{self, backups};
+use sim::replica;
+use sim::replica::options::{Options, Subset};
 use sim::run::Record;
 
 use crate::args::Args;
 use crate::counts::Run;
 use crate::{one, report};
 
-/// A kind of simulated world.
+/// The simulation of cores, or a subset of that of whole members.
 pub(crate) struct Simulation {
     /// Its word on the command line.
     pub(crate) name: &'static str,
@@ -22,10 +23,19 @@ pub(crate) struct Simulation {
     pub(crate) shrink: Option<fn(u64, &str)>,
     /// The smoke test runs all seeds below this one.
     pub(crate) smoke_seeds: u64,
-    /// Seeds of rare cases, which the smoke test runs too.
-    pub(crate) rare_seeds: &'static [u64],
+    /// Returns the faults and features of which each pair should meet in some run.
+    pub(crate) words: fn() -> Vec<String>,
     /// Whether `--minutes` fails if a probe is never hit.
     pub(crate) needs_all_probes: bool,
+}
+
+macro_rules! whole {
+    ($name:literal, $seeds:literal, $subset:expr) => {
+        Simulation {
+            words: replica::run::words,
+            ..row($name, $seeds, |it| whole(it, $subset), |it, args| one::whole(it, $subset, args))
+        }
+    };
 }
 
 /// All simulations. The first is the default.
@@ -35,16 +45,10 @@ pub(crate) const ALL: [Simulation; 5] = [
         needs_all_probes: true,
         ..row("cores", 2000, cores, one::cores)
     },
-    Simulation {
-        // In two, a leader with lost records hands over while a disk stalls. In the third, a leader
-        // is deposed with the first piece of a copy in its log. In the last, the only copy of a
-        // record in the healed quorum is damaged.
-        rare_seeds: &[30_012_519, 40_008_813, 50_006_835, 90_003_503],
-        ..row("whole", 600, whole, one::whole)
-    },
-    row("backups", 300, with_backups, one::with_backups),
-    row("disks", 200, disks, |seed, args| one::counted(seed, args, disks)),
-    row("follower", 200, follower, |seed, args| one::counted(seed, args, follower)),
+    whole!("whole", 600, Subset::All),
+    whole!("backups", 200, Subset::Backups),
+    whole!("disks", 200, Subset::Disks),
+    whole!("follower", 100, Subset::Follower),
 ];
 
 const fn row(
@@ -53,8 +57,15 @@ const fn row(
     run: fn(u64) -> Run,
     show: fn(u64, Args) -> Result<ExitCode>,
 ) -> Simulation {
-    let (shrink, rare_seeds, needs_all_probes) = (None, &[], false);
-    Simulation { name, run, show, shrink, smoke_seeds, rare_seeds, needs_all_probes }
+    Simulation {
+        name,
+        run,
+        show,
+        shrink: None,
+        smoke_seeds,
+        words: Vec::new,
+        needs_all_probes: false,
+    }
 }
 
 fn cores(seed: u64) -> Run {
@@ -63,30 +74,9 @@ fn cores(seed: u64) -> Run {
     Run::new(options.faults(), outcome.probes.hits(), outcome)
 }
 
-fn whole(seed: u64) -> Run {
-    let options = replica::options::Options::draw(seed);
-    let outcome = replica::run::run(&options, Record::Counts);
-    Run::new(options.faults(), outcome.probes.hits(), outcome)
-}
-
-/// Like `whole`, but skips seeds in which no cluster follows another one.
-pub(crate) fn following(seed: u64) -> Run {
-    if replica::options::Options::draw(seed).follows { whole(seed) } else { Run::default() }
-}
-
-fn with_backups(seed: u64) -> Run {
-    let options = backups::Options::draw(seed);
-    let outcome = backups::run(&options);
-    let faults = options.faults.iter().map(|(_, fault)| *fault).collect();
-    Run::new(faults, outcome.probes.hits(), outcome)
-}
-
-fn disks(seed: u64) -> Run {
-    let outcome = sim::disks::run(seed);
-    Run::new(outcome.struck.keys().copied().collect(), Vec::new(), outcome)
-}
-
-fn follower(seed: u64) -> Run {
-    let outcome = sim::follower::run(seed);
-    Run::new(outcome.struck.keys().copied().collect(), Vec::new(), outcome)
+pub(crate) fn whole(seed: u64, subset: Subset) -> Run {
+    let outcome = replica::run::run(&Options::draw_in(seed, subset), Record::Counts);
+    let (tally, on) = (&outcome.probes, outcome.struck.keys().cloned().collect());
+    let (probes, limits) = ([tally.clusters.hits(), tally.backups.hits()], tally.limits.hits());
+    Run::new(on, probes.concat(), outcome).with_limits(limits)
 }

@@ -12,6 +12,7 @@ use super::{CLUSTER_ID, Cluster, attributes, index_of};
 use crate::checker::{Verdict, Violation, violation};
 use crate::replica::clients::{Ending, Question, key_of, lease_key};
 use crate::replica::event::SimEvent;
+use crate::replica::limits::Limit;
 use crate::replica::member::Standing;
 use crate::replica::oracle::history::operation_of;
 use crate::replica::probe::Probe;
@@ -27,7 +28,7 @@ const MEMBERS_MAX: usize = 8;
 pub(super) struct Operator {
     asked: u64,
     waiting: BTreeMap<u64, OperatorRequest>,
-    /// Answers to those who work with two clusters.
+    /// Answers to the other requests.
     answers: BTreeMap<u64, Reply>,
 }
 
@@ -36,7 +37,7 @@ pub(super) struct Operator {
 enum OperatorRequest {
     Change,
     Transfer,
-    /// A request of somebody who works with two clusters.
+    /// A request of backups, of following, or of an administrator.
     Other,
 }
 
@@ -114,6 +115,14 @@ impl Cluster {
     // === Answers ===
 
     pub(super) fn on_reply(&mut self, at: usize, ticket: Ticket, reply: Reply) -> Verdict {
+        let is_answer =
+            !matches!(reply, Reply::Unavailable(_) | Reply::Membership(_) | Reply::Transferred(_));
+        if is_answer && self.members[at].process().published.quarantine.is_some() {
+            return violation(
+                "comparison",
+                format!("m{} answers in quarantine: {reply:?}", at + 1),
+            );
+        }
         if ticket.0 >= OPERATOR {
             return self.on_operator_reply(ticket.0, &reply);
         }
@@ -125,6 +134,14 @@ impl Cluster {
         }
         let record = *self.clients.record(operation);
         let ending = match reply {
+            _ if is_answer && self.is_astray(at) => {
+                self.limits.hit(if self.may_fork(at) {
+                    Limit::LateCall
+                } else {
+                    Limit::BeforeTheCheck
+                });
+                Ending::Unknown
+            }
             Reply::Applied { applied, .. } => {
                 return self.on_applied(at, operation, record.question, &applied);
             }
@@ -154,7 +171,10 @@ impl Cluster {
         probes.hit_if(Probe::CommandBusy, why == Unavailable::Busy);
         probes.hit_if(Probe::ConnectionLostTold, why == Unavailable::TimeoutConnectionLost);
         match why {
-            Unavailable::NoLeader | Unavailable::Busy | Unavailable::TooLarge => Ending::Refused,
+            Unavailable::NoLeader
+            | Unavailable::Busy
+            | Unavailable::TooLarge
+            | Unavailable::Quarantined => Ending::Refused,
             Unavailable::Timeout
             | Unavailable::TimeoutLeaderLost
             | Unavailable::TimeoutConnectionLost
@@ -233,8 +253,7 @@ impl Cluster {
             (Question::Doomed { .. }, Rejection::LeaseNotFound) => {
                 self.probes.hit(Probe::TransactionRefused);
             }
-            // A cluster that follows this one ends its writes with the alarm `CORRUPT`.
-            (_, Rejection::NoSpace | Rejection::Corrupt) => self.clients.lose_lease(operation),
+            (_, Rejection::NoSpace) => self.clients.lose_lease(operation),
             (question, rejection) => {
                 let text = format!("operation {operation}, {question:?}, gets {rejection:?}");
                 return violation("answers", text);
@@ -287,7 +306,7 @@ impl Cluster {
         Ticket(number)
     }
 
-    /// Sends a member a request of somebody who works with two clusters. Returns its number.
+    /// Sends a member a request that is not a client's. Returns its number.
     pub(super) fn request_other(
         &mut self,
         at: usize,
@@ -315,8 +334,9 @@ impl Cluster {
 
     /// Adds, promotes or removes a member.
     pub(super) fn change_members(&mut self) -> Verdict {
-        let running: Vec<usize> =
-            (0..self.members.len()).filter(|at| self.is_running(*at)).collect();
+        let running: Vec<usize> = (0..self.members.len())
+            .filter(|at| self.is_running(*at) && !self.may_fork(*at))
+            .collect();
         let Some(at) = self.nemesis.random.pick(&running) else { return Ok(()) };
         let published = self.members[at].process().published.clone();
         let membership = &published.membership;

@@ -1,4 +1,4 @@
-//! Simulation of backups: clusters of whole members write to one simulated object store.
+//! Runs with backups: clusters of whole members write to one simulated object store.
 //!
 //! ```text
 //!   cluster ─► member ─► backup_core::writer ─┐
@@ -11,8 +11,7 @@
 //! have the same cluster ID. First faults strike the clusters and the store. Then both are left in
 //! peace, and a leader that lasts must have repaired its backups.
 //!
-//! Not simulated: clusters that begin with a restored state, and files of the first format. The
-//! tests of `backup-core` cover those.
+//! Not simulated: files of the first format. The tests of `backup-core` cover those.
 
 mod agent;
 mod bucket;
@@ -33,9 +32,10 @@ pub use self::probe::{Probe, Probes};
 use super::Cluster;
 use crate::checker::Verdict;
 use crate::executor::{Timers, lock};
+use crate::replica::limits::Limits;
+use crate::replica::options::Options as ClusterOptions;
 use crate::rng::Random;
-use crate::run::{Record, violation_of};
-use crate::trace::{Trace, What};
+use crate::run::Record;
 
 /// The true time at which a run begins.
 const EPOCH: Millis = 1_797_000_000_000;
@@ -46,44 +46,16 @@ const STEP_MAX: Millis = 30;
 /// Number of clusters in a run at most.
 const SITES_MAX: usize = 3;
 
-/// Result of a run.
-pub type Outcome = crate::run::Outcome<Fault, Probes>;
-
-/// Runs a simulation with these options.
-#[must_use]
-pub fn run(options: &Options) -> Outcome {
-    let timers = Arc::new(Timers::default());
-    let mut world = World {
-        options: options.clone(),
-        bucket: Arc::new(Bucket::new(options, Arc::clone(&timers))),
-        timers,
-        sites: Vec::new(),
-        random: Random::of(options.seed, "backups"),
-        probes: Probes::default(),
-        struck: BTreeMap::new(),
-        pins: Vec::new(),
-    };
-    let violation = violation_of(|| world.run());
-    let events = world.sites.iter().map(|site| site.cluster.events).sum();
-    let mut trace = Trace::default();
-    // A panic may have left the lock poisoned.
-    let log = world.bucket.state.lock().map(|mut state| std::mem::take(&mut state.log));
-    for (at, text) in log.unwrap_or_default() {
-        trace.push(at * 1000, What::Note { text });
-    }
-    let (simulated, World { probes, struck, .. }) = (world.timers.now() * 1000, world);
-    Outcome { violation, trace: Some(trace), probes, struck, simulated, events }
-}
-
-/// Everything in a run. Times are in milliseconds since its beginning.
-struct World {
+/// The clusters of a run with backups, and their store. Times are milliseconds since it began.
+pub(crate) struct World {
     options: Options,
     timers: Arc<Timers>,
     bucket: Arc<Bucket>,
     sites: Vec<Site>,
     random: Random,
-    probes: Probes,
-    struck: BTreeMap<Fault, u64>,
+    pub(crate) probes: Probes,
+    pub(crate) limits: Limits,
+    pub(crate) struck: BTreeMap<Fault, u64>,
     /// The kept snapshots of which somebody was told.
     pins: Vec<backup_core::pins::Pin>,
 }
@@ -94,14 +66,45 @@ struct Site {
     began: Millis,
     /// Whether its disks are lost.
     is_lost: bool,
+    /// Whether it began with the backups of another one.
+    is_restored: bool,
     agents: BTreeMap<usize, Agent>,
     /// The error of each machine's clock.
     offsets: BTreeMap<usize, i64>,
 }
 
+impl Site {
+    fn new(options: ClusterOptions, record: Record, began: Millis) -> Site {
+        let mut cluster = Cluster::new(options, record);
+        cluster.compacted_kept = COMPACTED_KEPT * 1000 / cluster.options.tick;
+        let (agents, offsets) = (BTreeMap::new(), BTreeMap::new());
+        Site { cluster, began, is_lost: false, is_restored: false, agents, offsets }
+    }
+}
+
 impl World {
-    fn run(&mut self) -> Verdict {
-        self.found()?;
+    /// Returns `None` if the first cluster has no backups.
+    pub(crate) fn new(first: &ClusterOptions, record: Record) -> Option<World> {
+        let (options, timers) = (first.backups.clone()?, Arc::new(Timers::default()));
+        Some(World {
+            bucket: Arc::new(Bucket::new(&options, Arc::clone(&timers))),
+            timers,
+            sites: vec![Site::new(first.clone(), record, 0)],
+            random: Random::of(options.seed, "backups"),
+            probes: Probes::default(),
+            limits: Limits::default(),
+            struck: BTreeMap::new(),
+            pins: Vec::new(),
+            options,
+        })
+    }
+
+    pub(crate) fn into_clusters(self) -> Vec<Cluster> {
+        self.sites.into_iter().map(|site| site.cluster).collect()
+    }
+
+    pub(crate) fn run(&mut self) -> Verdict {
+        self.sites[0].cluster.bootstrap(None)?;
         let (faulty, mut fault_at, mut audit_at) = (self.options.duration, 0, 0);
         while self.timers.now() < faulty + self.options.peace() {
             let now = self.timers.now() + self.random.between(1, STEP_MAX);
@@ -109,6 +112,9 @@ impl World {
             self.bucket.land(now);
             for site in 0..self.sites.len() {
                 self.step(site)?;
+            }
+            for (at, text) in lock(&self.bucket.state).log.drain(..) {
+                self.sites[0].cluster.note(|_| format!("backups at {at} ms: {text}"));
             }
             if faulty <= now {
                 self.make_peace();
@@ -122,18 +128,38 @@ impl World {
             }
         }
         self.audit()?;
-        self.audit_leaders()
+        self.audit_leaders()?;
+        self.sites.iter_mut().try_for_each(|site| match site.is_lost {
+            true => site.cluster.check_history(),
+            false => site.cluster.finish(),
+        })
     }
 
-    /// Starts a cluster with empty disks.
-    fn found(&mut self) -> Verdict {
+    /// Starts another cluster, with empty disks or with the backups of one that was lost.
+    fn found(&mut self, restored: Option<(usize, store::Snapshot)>) -> Verdict {
         let options = self.options.cluster(self.sites.len());
-        let mut cluster = Cluster::new(options, Record::Counts);
-        cluster.compacted_kept = COMPACTED_KEPT * 1000 / cluster.options.tick;
-        cluster.bootstrap()?;
-        let (began, agents, offsets) = (self.timers.now(), BTreeMap::new(), BTreeMap::new());
-        self.sites.push(Site { cluster, began, is_lost: false, agents, offsets });
-        Ok(())
+        let mut site = Site::new(options, Record::Counts, self.timers.now());
+        if let Some((lost, snapshot)) = &restored {
+            let (lost, revision) = (&self.sites[*lost].cluster, snapshot.view().revision().0);
+            site.cluster.history = lost.history.restored_at(revision);
+            site.cluster.shown.insert(revision, 0);
+            site.is_restored = true;
+        }
+        self.sites.push(site);
+        self.sites.last_mut().expect("it was added").cluster.bootstrap(restored.map(|(_, it)| it))
+    }
+
+    /// Adds a second cluster, or replaces one.
+    fn add_site(&mut self, fault: Fault, number: usize) -> Verdict {
+        let restored = (fault == Fault::Restore).then(|| self.restore_latest(number)).flatten();
+        if self.sites.len() == SITES_MAX || (fault == Fault::Restore && restored.is_none()) {
+            return Ok(());
+        }
+        if fault != Fault::SecondCluster {
+            let site = &mut self.sites[number];
+            (site.is_lost, site.agents) = (true, BTreeMap::new());
+        }
+        self.found(restored.map(|snapshot| (number, snapshot)))
     }
 
     /// Lets a cluster and its writers catch up with the time.
@@ -148,13 +174,16 @@ impl World {
             let cluster = &mut site.cluster;
             let agent =
                 site.agents.remove(&at).filter(|agent| cluster.is_current(at, agent.incarnation));
-            if !cluster.members[at].is_up() {
+            if !cluster.members[at].is_up() || cluster.is_astray(at) {
                 continue;
             }
             let mut agent = agent.unwrap_or_else(|| {
                 let store = self.bucket.client(number, self.random.draw());
                 let (incarnation, seed) = (cluster.members[at].incarnation, self.random.draw());
-                Agent::start(self.options.settings, store, &self.timers, incarnation, seed)
+                // A restore gives the cluster a new ID.
+                let mut settings = self.options.settings;
+                settings.cluster_id += if site.is_restored { number as u64 } else { 0 };
+                Agent::start(settings, store, &self.timers, incarnation, seed)
             });
             let knows_all =
                 !self.options.has(Fault::OldMember) || site.began + 10 * SECOND < self.timers.now();
@@ -171,6 +200,7 @@ impl World {
     fn make_peace(&mut self) {
         for site in &mut self.sites {
             site.cluster.options.nemesis.weights.clear();
+            site.cluster.end_faults_of_source();
             site.offsets.clear();
         }
         self.bucket.heal();
@@ -185,7 +215,6 @@ impl World {
         lock(&self.bucket.state).log.push((self.timers.now(), format!("fault: {fault}")));
         let lasting = self.random.exponential(2 * self.options.settings.loss_max);
         let number = self.sites.iter().rposition(|site| !site.is_lost).expect("a cluster runs");
-        let has_room = self.sites.len() < SITES_MAX;
         let site = &mut self.sites[number];
         let leader = site.cluster.leader();
         match fault {
@@ -218,16 +247,13 @@ impl World {
                 let at = leader.unwrap_or_else(|| self.random.index(site.cluster.members.len()));
                 site.offsets.insert(at, offset);
             }
-            Fault::EmptyRestart | Fault::SecondCluster if has_room => {
-                if fault == Fault::EmptyRestart {
-                    (site.is_lost, site.agents) = (true, BTreeMap::new());
-                }
-                self.found()?;
+            Fault::EmptyRestart | Fault::SecondCluster | Fault::Restore => {
+                self.add_site(fault, number)?
             }
             Fault::Flush | Fault::Pin => {
                 let keep = self.random.between(SECOND, self.options.duration * 3);
                 let name = format!("pin-{}", self.timers.now());
-                let revision = site.cluster.history.last();
+                let revision = site.cluster.shown.last_key_value().map_or(1, |(last, _)| *last);
                 if let Some((at, agent)) =
                     leader.and_then(|at| Some((at, site.agents.get_mut(&at)?)))
                 {
@@ -238,7 +264,7 @@ impl World {
                     }
                 }
             }
-            Fault::EmptyRestart | Fault::SecondCluster | Fault::Lock | Fault::OldMember => {}
+            Fault::Lock | Fault::OldMember => {}
         }
         Ok(())
     }

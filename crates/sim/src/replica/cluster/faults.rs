@@ -46,6 +46,10 @@ impl Cluster {
                 }
             }
             Fault::Bounce => return self.bounce(),
+            Fault::Users => return self.change_users(victim),
+            Fault::Clone => return self.start_clone(victim),
+            Fault::Rollback => return self.roll_back(victim),
+            Fault::Divergence => return self.diverge(victim),
             Fault::Pause => self.pause(victim),
             Fault::Overtake => self.overtake(),
             Fault::Stall => self.stall(victim),
@@ -112,6 +116,7 @@ impl Cluster {
     pub(super) fn on_heal(&mut self, parting: u64) {
         if self.rescue.is_none() && parting == self.nemesis.partings {
             self.wire.heal();
+            self.reconnect();
             self.event(|_| What::Links { broken: Vec::new() });
         }
     }
@@ -144,7 +149,7 @@ impl Cluster {
     }
 
     /// Cuts a member off from all others. Returns the number of the partition.
-    fn isolate(&mut self, at: usize) -> u64 {
+    pub(super) fn isolate(&mut self, at: usize) -> u64 {
         let id = self.members[at].id;
         let mut ids = self.ids();
         ids.sort_by_key(|other| *other != id);

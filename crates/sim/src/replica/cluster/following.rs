@@ -1,233 +1,292 @@
-//! A cluster that follows another one: both are simulated, each with its own faults.
+//! A cluster that follows another one. Each process runs the server's `follow_core`.
 //!
 //! ```text
-//!   clients ─► source ──► reader of each leader ──► FollowChange ──► this cluster
-//!                ▲                                                        ▲
-//!                └─ alarm ── people who promote the copy ── Attempt, Promote
+//!   people ─► source ◄── Follower of each process ──► commands ──► this cluster
+//!      └───────────── promote, cancel, forward ──┘
 //! ```
 //!
-//! Reader and people do what the server's module `follow` does, with the same decisions: everything
-//! between them and the state machine is the product's own code.
-//!
-//! Both clusters share one [`History`]. So this cluster may show only what the source has shown,
-//! revision by revision. At the promotion the source's history ends, and its members may not add to
-//! it any more: otherwise both would take writes.
+//! The source stands for etcd: one state machine with users and leases, behind members that hang
+//! and restart. It writes the history, so this cluster may show only what the source has shown.
 
-mod promotion;
-mod reader;
+mod copy;
+mod leases;
+mod oracle;
+mod people;
+mod source;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::future::poll_fn;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::{Poll, Waker};
 
-use raft::RoleKind;
-use store::{AlarmKind, FollowStage};
+use backup_core::clock::Millis;
+use replica::{Event, Published, Reply};
+use store::FollowStage;
 
-use self::promotion::Promotion;
-use self::reader::Reader;
+use self::copy::{Call, CopyCluster, Member};
+use self::oracle::Oracle;
+use self::source::SourceCluster;
 use super::{Cluster, index_of};
-use crate::checker::{Verdict, Violation, violation};
+use crate::checker::{Verdict, violation};
+use crate::executor::{Slot, Task, Timers, lock};
 use crate::replica::event::SimEvent;
-use crate::replica::oracle::history::History;
+use crate::replica::limits::Limit;
+use crate::replica::options::Options;
+use crate::replica::probe::Probe;
 use crate::rng::Random;
-use crate::run::Record;
 
-/// The followed cluster, and all who work with both.
-#[derive(Debug)]
+/// The words of the faults that only a source has.
+pub(crate) const SOURCE_FAULTS: [&str; 3] = ["source/hang", "source/restart", "source/late-alarm"];
+
+/// The longest time for the last phase, in microseconds.
+const ENDING_MAX: u64 = 400_000_000;
+
+/// The source, and all who work with both clusters.
 pub(super) struct Following {
-    source: Box<Cluster>,
-    /// By how much the source's time is ahead of this cluster's.
-    ahead: u64,
-    /// Whether the source has a history of its own, which has ended.
-    has_ended: bool,
-    /// Whether too many members of the source are damaged to heal a quorum.
-    is_lost: bool,
-    random: Random,
-    /// What each member does while it leads.
-    readers: BTreeMap<usize, Reader>,
-    promotions: Vec<Promotion>,
+    run: Arc<Run>,
+    tasks: Vec<Task>,
+    /// Requests to members, each with the place for its answer.
+    asked: Vec<(u64, Slot<Reply>)>,
+    /// The time for which the last event was queued.
+    wakes_at: Option<Millis>,
 }
 
-impl Cluster {
-    /// Starts the source.
-    pub(super) fn begin_to_follow(&mut self) -> Verdict {
-        let mut random = Random::of(self.options.seed, "readers");
-        let mut source = Cluster::new(self.options.draw_source(), Record::Counts);
-        source.bootstrap().map_err(of_source)?;
-        // Its leases may expire here.
-        self.options.workload.ttl_max = source.options.workload.ttl_max;
-        let promotions =
-            (0..random.below(3)).map(|_| Promotion::at(random.below(2 * self.options.duration)));
-        let promotions = promotions.collect();
-        self.following = Some(Following {
-            source: Box::new(source),
-            ahead: 0,
-            has_ended: false,
-            is_lost: false,
-            random,
-            readers: BTreeMap::new(),
-            promotions,
-        });
-        self.queue.push(1, SimEvent::Follow);
-        Ok(())
-    }
+/// What all tasks share.
+struct Run {
+    timers: Timers,
+    state: Mutex<State>,
+}
 
-    /// Lets the source, the readers and the people continue.
-    pub(super) fn on_follow(&mut self) -> Verdict {
-        let Some(mut following) = self.following.take() else { return Ok(()) };
-        let until = self.now + following.ahead;
-        let mut done = self.with_source(&mut following, |source| source.run_until(until));
-        for at in 0..self.members.len() {
-            done = done.and_then(|()| self.read_source(at, &mut following));
-        }
-        let mut promotions = std::mem::take(&mut following.promotions);
-        for promotion in &mut promotions {
-            done = done.and_then(|()| self.promote(promotion, &mut following));
-        }
-        following.promotions = promotions;
-        let pause = 1 + following.random.exponential(self.options.network.delay_mean);
-        self.following = Some(following);
-        if !self.is_over() {
-            self.queue.push(self.now + pause, SimEvent::Follow);
-        }
-        done
-    }
-
-    /// Does something with the source, which continues the common history until it ends.
-    fn with_source(
-        &mut self,
-        following: &mut Following,
-        act: impl FnOnce(&mut Cluster) -> Verdict,
-    ) -> Verdict {
-        following.end_history(&self.history);
-        let source = &mut following.source;
-        if following.has_ended {
-            return act(source).map_err(of_source);
-        }
-        std::mem::swap(&mut self.history, &mut source.history);
-        let done = act(source);
-        std::mem::swap(&mut self.history, &mut source.history);
-        done.map_err(of_source)
-    }
-
-    /// Heals the source before this cluster. From then on it changes only by leases that expire.
-    pub(super) fn rescue_source(&mut self) -> Verdict {
-        let Some(mut following) = self.following.take() else { return Ok(()) };
-        let now = self.now;
-        let done = self.with_source(&mut following, |source| {
-            source.run_until(now)?;
-            source.begin_rescue()?;
-            source.run_rescue()
-        });
-        following.is_lost = !following.source.is_over();
-        following.ahead = following.source.now - self.now;
-        self.following = Some(following);
-        done
-    }
-
-    /// Returns whether the state of both clusters is final.
-    pub(super) fn is_in_step(&self) -> bool {
-        let Some(following) = self.following.as_ref().filter(|following| !following.is_lost) else {
-            return true;
-        };
-        let healed = self.healed();
-        let mut processes =
-            healed.iter().filter_map(|id| self.members[index_of(*id)].process.as_ref());
-        // An alarm may be raised late, after its promotion was canceled.
-        let is_source_settled = following.has_ended || !following.source.has_alarm_corrupt();
-        is_source_settled
-            && following.promotions.iter().all(Promotion::is_over)
-            && processes.all(|process| match process.published.follow.stage() {
-                FollowStage::Promoted(_) => true,
-                FollowStage::Following => {
-                    process.published.view.revision().0 == self.history.last()
-                }
-                FollowStage::Never | FollowStage::Copying | FollowStage::Parted(_) => false,
-            })
-    }
-
-    /// Returns whether leases expire by themselves. They do not if the cluster takes no writes, and
-    /// nobody tells it of those that are gone.
-    pub(super) fn leases_can_expire(&self) -> bool {
-        let is_source_lost = self.following.as_ref().is_some_and(|following| following.is_lost);
-        !is_source_lost && !self.has_alarm_corrupt()
-    }
-
-    fn has_alarm_corrupt(&self) -> bool {
-        let newest = self.members.iter().filter_map(|member| member.process.as_ref());
-        newest
-            .max_by_key(|process| process.published.applied.index)
-            .is_some_and(|process| is_corrupt(&process.published.alarms))
-    }
-
-    /// Returns a random member that has executed everything that any member has: one that answers a
-    /// linearizable read.
-    fn readable_member(&self, random: &mut Random) -> Option<usize> {
-        let is_current = |at: &usize| {
-            let process = self.members[*at].process.as_ref();
-            self.is_running(*at)
-                && process
-                    .is_some_and(|process| self.ledger.highest <= process.published.applied.index)
-        };
-        let current: Vec<usize> = (0..self.members.len()).filter(is_current).collect();
-        random.pick(&current)
-    }
-
-    /// Returns whether a member considers itself the leader.
-    pub(super) fn leads(&self, at: usize) -> bool {
-        let process = self.members[at].process.as_ref();
-        self.is_running(at)
-            && process.is_some_and(|process| process.published.role == RoleKind::Leader)
-    }
-
-    /// Returns after how long somebody gives up a request, because its member may have died.
-    fn patience(&self) -> u64 {
-        (2 * u64::from(self.options.member.request_ticks_max) + 20) * self.options.tick
-    }
-
-    /// Returns how long somebody waits for an answer of the source, which has its own time limits.
-    pub(super) fn patience_with_source(&self) -> u64 {
-        self.following.as_ref().map_or(0, |following| following.source.patience())
-    }
+struct State {
+    random: Random,
+    source: SourceCluster,
+    copy: CopyCluster,
+    oracle: Oracle,
+    has_faults: bool,
+    /// A healed member, once the cluster has recovered.
+    healed: Option<usize>,
+    /// The futures that wait for a change of either cluster.
+    waiting: Vec<Waker>,
+    /// The result, once there is one.
+    verdict: Option<Verdict>,
+    /// What has happened since the cluster last counted it.
+    struck: Vec<&'static str>,
+    probes: Vec<Probe>,
 }
 
 impl Following {
-    /// Gives the source its own history once this cluster is promoted.
-    fn end_history(&mut self, history: &History) {
-        if !self.has_ended
-            && let Some(ended) = history.of_source()
-        {
-            self.source.history = ended;
-            self.has_ended = true;
-        }
-    }
-
-    /// Describes what is still missing.
-    pub(super) fn describe(&self, history: &History) -> String {
-        let (last, readers, promotions) = (history.last(), &self.readers, &self.promotions);
-        format!("the source is at {last}, {readers:?}, {promotions:?}")
-    }
-
-    /// Checks the history of the source's clients, and that exactly one cluster takes writes.
-    pub(super) fn check_history(&mut self, history: &History) -> Verdict {
-        self.end_history(history);
-        if !self.has_ended {
-            self.source.history = history.clone();
-        }
-        let takes_writes = !self.source.has_alarm_corrupt();
-        if !self.is_lost
-            && self.promotions.iter().all(Promotion::is_over)
-            && takes_writes == self.has_ended
-        {
-            let text = format!("promoted: {}, the source writes: {takes_writes}", self.has_ended);
-            return violation("following", text);
-        }
-        self.source.check_history().map_err(of_source)
+    pub(super) fn new(options: &Options) -> Following {
+        let mut random = Random::of(options.seed, "follower");
+        let state = State {
+            source: SourceCluster::new(&mut random),
+            copy: CopyCluster::new(&mut random),
+            random,
+            oracle: Oracle::default(),
+            has_faults: true,
+            healed: None,
+            waiting: Vec::new(),
+            verdict: None,
+            struck: Vec::new(),
+            probes: Vec::new(),
+        };
+        let run = Arc::new(Run { timers: Timers::default(), state: Mutex::new(state) });
+        let tasks = vec![
+            task(people::change_users(run.clone())),
+            task(people::write_to_source(run.clone())),
+            task(people::strike(run.clone())),
+            task(leases::hold(run.clone())),
+            task(people::promote(run.clone(), options.duration / 1000)),
+        ];
+        Following { run, tasks, asked: Vec::new(), wakes_at: None }
     }
 }
 
-fn is_corrupt(alarms: &BTreeSet<(u64, AlarmKind)>) -> bool {
-    alarms.iter().any(|(_, kind)| *kind == AlarmKind::Corrupt)
+impl Drop for Following {
+    /// The followers and the run refer to each other.
+    fn drop(&mut self) {
+        if let Ok(mut state) = self.run.state.lock() {
+            state.copy.hosts.clear();
+        }
+    }
 }
 
-fn of_source(violation: Violation) -> Violation {
-    Violation { text: format!("the source: {}", violation.text), ..violation }
+impl Cluster {
+    /// Returns whether a member's cluster takes its writes from the source.
+    pub(super) fn is_copy(&self, published: &Published) -> bool {
+        self.options.follows && !matches!(published.follow.stage(), FollowStage::Promoted(_))
+    }
+
+    /// Tells the follower of a process what that has published, and starts it if it is new.
+    pub(super) fn show_to_follower(&mut self, at: usize) -> Verdict {
+        let Some(Following { run, tasks, .. }) = &mut self.following else { return Ok(()) };
+        let (member, mut state) = (&mut self.members[at], run.state());
+        let (incarnation, replica) = (member.incarnation, &member.process().replica);
+        if let Some(new) = state.copy.update(run, (at, incarnation), replica) {
+            tasks.push(task(people::use_copy(run.clone(), new.clone())));
+            tasks.push(task(async move { _ = copy::in_process(&new, new.lead()).await }));
+        }
+        state.announce_change();
+        oracle::check_published(&mut state, replica, run.timers.now())
+    }
+
+    /// Lets all tasks run until they wait.
+    pub(super) fn drive_following(&mut self) -> Verdict {
+        let Some(run) = self.following.as_ref().map(|it| it.run.clone()) else { return Ok(()) };
+        run.timers.advance(self.now / 1000);
+        loop {
+            self.show_processes(&mut run.state());
+            let mut following = self.following.take().expect("it follows");
+            for (ticket, slot) in std::mem::take(&mut following.asked) {
+                match self.take_answer(ticket) {
+                    Some(reply) => slot.fill(reply),
+                    None if slot.is_awaited() => following.asked.push((ticket, slot)),
+                    None => {}
+                }
+            }
+            let woken = following.tasks.iter_mut().map(Task::poll).filter(|was| *was).count();
+            if let Some(next) = run.timers.next().filter(|next| following.wakes_at != Some(*next)) {
+                following.wakes_at = Some(next);
+                self.queue.push(next * 1000, SimEvent::Follow);
+            }
+            self.following = Some(following);
+            if woken == 0 {
+                return Ok(());
+            }
+            self.take_effects(&run)?;
+        }
+    }
+
+    /// Tells the tasks which processes are paused or gone.
+    fn show_processes(&self, state: &mut State) {
+        let CopyCluster { hosts, pauses, .. } = &mut state.copy;
+        let before = (hosts.len(), *pauses);
+        hosts.retain(|at, host| self.is_current(*at, host.incarnation) && !self.is_astray(*at));
+        for (at, host) in &mut *hosts {
+            let runs = self.is_running(*at);
+            *pauses += usize::from(std::mem::replace(&mut host.runs, runs) != runs);
+        }
+        state.oracle.had_odd_member |= self.divergence.is_some();
+        if before != (hosts.len(), *pauses) {
+            state.announce_change();
+        }
+    }
+
+    fn take_effects(&mut self, run: &Run) -> Verdict {
+        let mut state = run.state();
+        state.verdict.clone().unwrap_or(Ok(()))?;
+        state.struck.drain(..).for_each(|word| *self.struck.entry(word).or_default() += 1);
+        state.probes.drain(..).for_each(|probe| self.probes.hit(probe));
+        for view in state.source.unshown.drain(..) {
+            self.history.shows(0, &view, self.history.last(), true)?;
+        }
+        let calls = std::mem::take(&mut state.copy.calls);
+        drop(state);
+        for (at, call) in calls {
+            match call {
+                Call::Extend(ids) => self.give(at, Event::LeasesExtended(ids))?,
+                Call::Ask(command, slot) => {
+                    self.note(|_| {
+                        format!(
+                            "the follower of m{} asks for {:.80}",
+                            at + 1,
+                            format!("{command:?}")
+                        )
+                    });
+                    let ticket = self.request_other(at, |ticket| match command {
+                        Some(command) => Event::Propose { ticket, command: *command },
+                        None => Event::Read(ticket),
+                    })?;
+                    self.following.as_mut().expect("it follows").asked.push((ticket, slot));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn end_faults_of_source(&mut self) {
+        if let Some(following) = &self.following {
+            following.run.state().has_faults = false;
+        }
+    }
+
+    /// Lets the healed cluster catch up with the source, and promotes it.
+    pub(super) fn finish_following(&mut self) -> Verdict {
+        let Some(run) = self.following.as_ref().map(|it| it.run.clone()) else { return Ok(()) };
+        let healed = self.nemesis.random.pick(&Vec::from_iter(self.healed())).map(index_of);
+        run.state().healed = healed;
+        run.state().announce_change();
+        let end = self.now + ENDING_MAX;
+        while run.state().verdict.is_none() {
+            if end < self.now {
+                return violation("liveness", "following does not come to an end");
+            }
+            self.run_until(self.now + self.options.tick)?;
+        }
+        if !run.state().oracle.is_promoted() {
+            self.limits.hit(Limit::FullCopyPromoted);
+        }
+        self.following = None;
+        Ok(())
+    }
+}
+
+fn task(work: impl Future<Output = ()> + 'static) -> Task {
+    Task::new(async {
+        work.await;
+        std::future::pending().await
+    })
+}
+
+impl State {
+    /// Returns the follower of a random process.
+    fn any_member(&mut self) -> Option<Member> {
+        let at = self.random.pick(&Vec::from_iter(self.copy.hosts.keys().copied()))?;
+        Some(self.copy.hosts[&at].follower.clone())
+    }
+
+    /// Wakes a task at the next change.
+    fn wake_at_change(&mut self, waker: &Waker) {
+        if !self.waiting.iter().any(|one| one.will_wake(waker)) {
+            self.waiting.push(waker.clone());
+        }
+    }
+
+    /// Ends the run if an oracle objects.
+    fn judge(&mut self, verdict: Verdict) {
+        if verdict.is_err() && self.verdict.is_none() {
+            self.verdict = Some(verdict);
+        }
+    }
+
+    fn announce_change(&mut self) {
+        self.waiting.drain(..).for_each(Waker::wake);
+    }
+}
+
+impl Run {
+    fn state(&self) -> MutexGuard<'_, State> {
+        lock(&self.state)
+    }
+
+    fn has_faults(&self) -> bool {
+        self.state().has_faults
+    }
+
+    /// Sleeps for a random time between two limits.
+    async fn pause(&self, low: Millis, high: Millis) {
+        let millis = self.state().random.between(low, high);
+        self.timers.sleep(millis).await;
+    }
+
+    /// Waits until `look` returns something.
+    async fn until<T>(&self, mut look: impl FnMut(&mut State) -> Option<T>) -> T {
+        poll_fn(|context| {
+            let mut state = self.state();
+            let found = look(&mut state);
+            if found.is_none() {
+                state.wake_at_change(context.waker());
+            }
+            found.map_or(Poll::Pending, Poll::Ready)
+        })
+        .await
+    }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use disk::{Chances, Disk, SimDisk, Survivors};
 use raft::{Index, RoleKind};
-use replica::{Replica, StorageFormat};
+use replica::{AddressFacts, Replica, StorageFormat};
 
 use super::Cluster;
 use crate::checker::Verdict;
@@ -22,6 +22,7 @@ impl Cluster {
         disk.create_dir(Path::new(DIR)).expect("an empty disk has space for a directory");
         disk.sync_dir(Path::new("/")).expect("there are no faults yet");
         disk.set_chances(self.usual_chances());
+        disk.set_block_bytes(self.options.disk.block_bytes);
         disk
     }
 
@@ -87,11 +88,24 @@ impl Cluster {
         let (id, incarnation) = (self.members[at].id, self.members[at].incarnation);
         let status = replica.status();
         let digest = replica.digest();
-        self.members[at].process = Some(Process::new(replica));
+        let member = &mut self.members[at];
+        let facts = AddressFacts {
+            is_listed: true,
+            was_called: member.was_called,
+            ..AddressFacts::default()
+        };
+        member.process = Some(Process::new(replica, facts, member.saved_proofs.clone()));
         self.event(|_| What::Start { member: id });
         self.probes.hit_if(Probe::RestartFromSnapshot, status.snapshot.0 > 1);
         self.promises.started(id, &status)?;
-        self.ledger.reached(id, digest)?;
+        self.see_start(at, &status)?;
+        if !self.is_astray(at) {
+            self.ledger.reached(id, digest)?;
+        }
+        if status.core.membership.voters().eq([status.core.id]) {
+            // The server lets a sole voter campaign at once.
+            self.give(at, replica::Event::LeaderGone)?;
+        }
         let tick = self.members[at].clock.next_tick(self.now);
         let first = 1 + self.members[at].random.below(tick);
         self.queue.push(self.now + first, SimEvent::Tick { at, incarnation });
@@ -161,9 +175,24 @@ impl Cluster {
             self.event(|_| What::Crash { member: id });
             self.break_off_incoming(at);
             self.lose_connections(at);
+            drop(process);
+            self.undo_rollback(at);
         }
         let all_down = self.members.iter().all(|member| !member.is_up());
         self.probes.hit_if(Probe::AllDown, all_down);
+    }
+
+    /// Stops a member that can only be replaced.
+    pub(super) fn give_up(&mut self, at: usize) {
+        self.end_process(at);
+        let member = &mut self.members[at];
+        if member.standing == Standing::Sound {
+            member.standing = Standing::Broken;
+        }
+        if let Some(rescue) = &mut self.rescue {
+            rescue.healed.remove(&member.id);
+        }
+        self.note(|_| format!("m{} is given up", at + 1));
     }
 
     /// Ends a removed member for good.
@@ -185,11 +214,10 @@ impl Cluster {
             let peer = self.members[other].id;
             self.wire.reset((peer, id), self.now);
             self.wire.reset((id, peer), self.now);
-            let Some(process) = &self.members[other].process else { continue };
-            let (incarnation, follows) = (
-                self.members[other].incarnation,
-                process.published.leader == Some(raft::MemberId(id)),
-            );
+            let Some(process) = &mut self.members[other].process else { continue };
+            process.connected.remove(&id);
+            let follows = process.published.leader == Some(raft::MemberId(id));
+            let incarnation = self.members[other].incarnation;
             let heard = self.now + self.wire.delay();
             self.queue.push(heard, SimEvent::Unreachable { at: other, incarnation, to: id });
             if follows && self.wire.hears_of_death() {

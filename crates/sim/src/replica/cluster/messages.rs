@@ -15,8 +15,13 @@ use crate::trace::What;
 impl Cluster {
     /// Sends a message of a member.
     pub(super) fn send(&mut self, at: usize, outgoing: Outgoing) -> Verdict {
-        let Outgoing { to, message } = outgoing;
+        let Outgoing { to, mut message } = outgoing;
         let link = (self.members[at].id, to.0);
+        if !self.may_send(at, index_of(to.0)) {
+            self.members[at].process().refused.extend(refusal_of(to, &message));
+            return Ok(());
+        }
+        self.translate(link, &mut message);
         if let PeerMessage::Raft(message) = &message {
             self.promises.says(message)?;
             if let Body::InstallSnapshot { .. } = &message.body {
@@ -59,6 +64,7 @@ impl Cluster {
             PeerMessage::Records(_) => self.probes.hit(Probe::RecordsSent),
             PeerMessage::Raft(_)
             | PeerMessage::Report(_)
+            | PeerMessage::CheckResults(_)
             | PeerMessage::RecordsWanted(_)
             | PeerMessage::ShortOfSpace
             | PeerMessage::LeaseRequest { .. }
@@ -89,7 +95,11 @@ impl Cluster {
     ) -> Verdict {
         let (from, to) = link;
         let at = index_of(to);
-        if !self.members[at].is_up() || !self.wire.arrives(link, connection, self.now) {
+        let is_outdated = self.predates_rollback([index_of(from), at], number);
+        if is_outdated
+            || !self.members[at].is_up()
+            || !self.wire.arrives(link, connection, self.now)
+        {
             self.event(|_| What::Lost { id: number });
             return Ok(());
         }
@@ -105,6 +115,7 @@ impl Cluster {
         }
         self.probes.hit_if(Probe::LateMessage, self.wire.is_replaced(link, connection));
         self.event(|_| What::Received { id: number });
+        self.connect(at, from);
         self.give(at, Event::Peer { from: MemberId(from), message })
     }
 
@@ -112,6 +123,7 @@ impl Cluster {
         if !self.is_current(at, incarnation) {
             return Ok(());
         }
+        self.members[at].process().connected.remove(&to);
         self.give(at, Event::Unreachable(MemberId(to)))
     }
 
@@ -146,11 +158,15 @@ fn refusal_of(to: MemberId, message: &PeerMessage) -> Option<Event> {
             refused(*term, ids.map(|id| id.sequence).collect())
         }
         PeerMessage::ForwardChange { term, id, .. } => refused(*term, vec![id.sequence]),
+        PeerMessage::Raft(raft::Message { body: Body::InstallSnapshot { .. }, .. }) => {
+            return Some(Event::SnapshotFailed(to));
+        }
         PeerMessage::LeaseRequest { nonce, .. } => {
             Some(PeerMessage::LeaseRefused { nonce: *nonce })
         }
         PeerMessage::Raft(_)
         | PeerMessage::Report(_)
+        | PeerMessage::CheckResults(_)
         | PeerMessage::RecordsWanted(_)
         | PeerMessage::ShortOfSpace
         | PeerMessage::Records(_)

@@ -10,7 +10,9 @@ use super::{Cluster, index_of};
 use crate::checker::{Verdict, violation};
 use crate::replica::clients::Question;
 use crate::replica::event::SimEvent;
+use crate::replica::limits::Limit;
 use crate::replica::member::{Process, Running, Standing};
+use crate::replica::options::CHECK_INTERVAL;
 use crate::replica::probe::Probe;
 use crate::trace::What;
 
@@ -32,6 +34,8 @@ pub(super) struct Rescue {
     done: BTreeSet<(u64, u8)>,
     /// Lease that each member has granted.
     leases: std::collections::BTreeMap<u64, i64>,
+    /// The highest index that any member had executed when the phase began.
+    backlog: Index,
     is_over: bool,
 }
 
@@ -78,7 +82,10 @@ impl Cluster {
         let is_sound = |id: MemberId| {
             let member = self.members.get(index_of(id.0));
             let sound = member.is_some_and(|member| {
-                index_of(id.0) != at && member.standing == Standing::Sound && !member.is_rotten
+                index_of(id.0) != at
+                    && member.standing == Standing::Sound
+                    && !member.is_rotten
+                    && !self.is_astray(index_of(id.0))
             });
             Some(sound)
         };
@@ -91,12 +98,16 @@ impl Cluster {
 
     /// Heals a quorum.
     pub(super) fn begin_rescue(&mut self) -> Verdict {
-        self.rescue_source()?;
-        self.rescue = Some(Rescue::default());
+        self.end_faults_of_source();
+        self.rescue = Some(Rescue { backlog: self.ledger.highest, ..Rescue::default() });
         self.options.disk.sync_mean = 300;
         self.options.disk.job_mean = 300;
         self.options.disk.stall = 0;
         self.wire.mend(Vec::new());
+        // A member that was put back needs all voters, and one that differs a majority beside it.
+        if self.rollback.is_some() || self.has_odd_member() {
+            self.heal_all()?;
+        }
         // Healed members may have configurations that no other member has seen. Each of these must
         // have its quorum.
         loop {
@@ -123,6 +134,13 @@ impl Cluster {
 
     pub(super) fn healed(&self) -> BTreeSet<u64> {
         self.rescue.as_ref().map(|rescue| rescue.healed.clone()).unwrap_or_default()
+    }
+
+    /// Heals every member that can run.
+    fn heal_all(&mut self) -> Verdict {
+        self.ids().into_iter().try_for_each(|id| self.heal_member(id))?;
+        self.cut_off_others(&self.healed());
+        Ok(())
     }
 
     fn heal_any_member(&mut self) -> Verdict {
@@ -208,6 +226,7 @@ impl Cluster {
         }
         broken.sort_unstable();
         self.wire.mend(broken.clone());
+        self.reconnect();
         self.event(|_| What::Links { broken });
     }
 
@@ -221,12 +240,13 @@ impl Cluster {
         let patience = TIMEOUTS * self.options.election_timeout_max()
             + 2 * self.options.workload.ttl_max * 1_000_000
             + 2 * request
-            + self.patience_with_source();
+            + 8 * CHECK_INTERVAL;
         let (mut reached, mut since) = (self.reached(), self.now);
+        let mut has_healed_all = false;
         while !self.is_over() {
             if !self.is_possible() {
                 // Too many disks are damaged, or too few members are left after membership changes.
-                self.probes.hit(Probe::RescueImpossible);
+                self.limits.hit(Limit::MajorityLost);
                 return Ok(());
             }
             let end = self.now + LOOK_INTERVAL;
@@ -237,7 +257,13 @@ impl Cluster {
             }
             if since + patience < self.now {
                 if self.is_only_copy_lost() {
-                    self.probes.hit(Probe::RescueImpossible);
+                    if !std::mem::replace(&mut has_healed_all, true) {
+                        // Another member may have the record.
+                        self.heal_all()?;
+                        since = self.now;
+                        continue;
+                    }
+                    self.limits.hit(Limit::OnlyCopyDamaged);
                     return Ok(());
                 }
                 let text = format!("the healed members make no progress: {}", self.missing());
@@ -298,9 +324,11 @@ impl Cluster {
         self.rescue.as_ref().is_some_and(|rescue| rescue.is_over)
     }
 
-    /// Returns the total progress of the healed members.
+    /// Returns the total progress of the healed members. Checks alone add entries, and are none.
     fn reached(&self) -> (u64, usize) {
-        let applied = self.healed().into_iter().map(|id| self.applied(id).0).sum();
+        let backlog = self.rescue.as_ref().map_or(Index::ZERO, |rescue| rescue.backlog);
+        let applied = self.healed().into_iter().map(|id| self.applied(id).min(backlog).0);
+        let applied = applied.sum::<u64>() + self.history.last();
         (applied, self.rescue.as_ref().map_or(0, |rescue| rescue.done.len()))
     }
 
@@ -332,15 +360,19 @@ impl Cluster {
                 status.core.base,
                 status.core.last,
                 status.leases_len,
-                status.segment_damage
+                (status.segment_damage, status.behind)
             )
         });
-        let following = self.following.as_ref().map(|following| following.describe(&self.history));
-        lines.chain(following).collect::<Vec<_>>().join("; ")
+        lines.collect::<Vec<_>>().join("; ")
     }
 
     /// Checks the progress of the healed members, and sends the next requests.
     pub(super) fn on_look(&mut self) -> Verdict {
+        if self.is_over() {
+            return Ok(());
+        }
+        self.settle_rollback();
+        self.settle_divergence()?;
         self.follow_changes()?;
         let Some(rescue) = &mut self.rescue else { return Ok(()) };
         let clients = &self.clients;
@@ -360,12 +392,15 @@ impl Cluster {
             healed.iter().all(|id| TASKS.iter().all(|task| rescue.done.contains(&(*id, *task))))
         };
         let applied: BTreeSet<Index> = healed.iter().map(|id| self.applied(*id)).collect();
-        let leases_left = self.leases_can_expire()
+        let leases_left = !self.options.follows
             && healed.iter().any(|id| {
                 let process = self.members[index_of(*id)].process.as_ref();
                 process.is_some_and(|process| !process.replica.leases().is_empty())
             });
-        let is_in_step = self.is_in_step() && self.is_repaired();
+        let is_in_step = self.is_possible()
+            && self.rollback.is_none()
+            && !self.has_odd_member()
+            && self.is_repaired();
         if let Some(rescue) = &mut self.rescue {
             rescue.is_over = all_done(rescue) && applied.len() == 1 && !leases_left && is_in_step;
         }
@@ -386,14 +421,14 @@ impl Cluster {
     /// Sends a healed member the request for its first unfinished task.
     fn demand(&mut self, id: u64) -> Verdict {
         let Some(rescue) = &self.rescue else { return Ok(()) };
-        if rescue.asked.iter().any(|(who, ..)| *who == id) {
+        if self.is_astray(index_of(id)) || rescue.asked.iter().any(|(who, ..)| *who == id) {
             return Ok(());
         }
         let task = TASKS.into_iter().find(|task| !rescue.done.contains(&(id, *task)));
         let Some(task) = task else { return Ok(()) };
         let process = self.members[index_of(id)].process.as_ref();
         let takes_no_writes = process.is_some_and(|process| {
-            !process.published.alarms.is_empty() || process.published.follow.is_active()
+            !process.published.alarms.is_empty() || self.is_copy(&process.published)
         });
         let lease = rescue.leases.get(&id).copied();
         if task >= 2 && (takes_no_writes || task == 3 && lease.is_none()) {
@@ -406,7 +441,7 @@ impl Cluster {
         let number = i64::try_from(self.clients.next_number()).expect("operations are few");
         let question = match (task, lease) {
             (0, _) => Question::Nothing,
-            (1, _) => Question::Get { key: 0 },
+            (1, _) => Question::Get { key: self.options.workload.first },
             // Another cluster that this one followed may have used small numbers.
             (2, _) => Question::Grant { id: RESCUE_LEASES + number, seconds: 1 },
             (_, Some(id)) => Question::Renew { id },

@@ -5,6 +5,7 @@ use raft::{RoleKind, Term};
 use super::{Cluster, index_of};
 use crate::checker::{Verdict, violation};
 use crate::replica::clients::Question;
+use crate::replica::limits::Limit;
 use crate::replica::probe::Probe;
 use crate::rng::Random;
 
@@ -61,7 +62,12 @@ impl Cluster {
             self.run_until(end.min(self.now + self.options.tick))?;
         }
         let after = self.healed_leader();
-        if after == Some(before) || may_hand_over {
+        if after == Some(before) {
+            return Ok(());
+        }
+        // That excuses no election which it wins itself.
+        if may_hand_over && after.is_none_or(|(id, _)| id != before.0) {
+            self.limits.hit(Limit::DamagedLeaderStays);
             return Ok(());
         }
         let text =
@@ -75,7 +81,7 @@ impl Cluster {
         let Some((leader, before)) = self.healed_leader() else { return Ok(()) };
         let at = index_of(leader);
         if self.members[at].is_rotten {
-            // The member may refuse to start.
+            self.limits.hit(Limit::DamagedMemberStarts);
             return Ok(());
         }
         self.note(|_| format!("syncs take {sync} us, and m{leader} restarts"));
@@ -83,8 +89,10 @@ impl Cluster {
         self.end_process(at);
         self.members[at].disk.kill();
         self.start(at)?;
-        let limit =
-            self.now + SYNCS * sync + ELECTION_TIMEOUTS * self.options.election_timeout_max();
+        let limit = self.now
+            + 1000 * u64::from(replica::CALL_WAIT_MILLIS)
+            + SYNCS * sync
+            + ELECTION_TIMEOUTS * self.options.election_timeout_max();
         while self.now < limit {
             self.run_until(self.now + self.options.tick)?;
             let committed = self.healed_leader().is_some_and(|(id, term)| {

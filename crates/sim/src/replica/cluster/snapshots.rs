@@ -7,6 +7,7 @@ use super::turn::chain;
 use super::{Cluster, index_of};
 use crate::checker::{Verdict, violation};
 use crate::replica::event::SimEvent;
+use crate::replica::limits::Limit;
 use crate::replica::options::Fault;
 use crate::replica::probe::Probe;
 
@@ -29,7 +30,10 @@ impl Cluster {
         let (from, to) = (self.members[at].id, message.to.0);
         let target = index_of(to);
         let reaches = !self.wire.is_broken((from, to)) && target < self.members.len();
-        if !reaches || !self.members[target].is_up() {
+        if self.is_astray(at) {
+            self.limits.hit(Limit::BeforeTheCheck);
+        }
+        if !reaches || self.is_astray(at) || !self.members[target].is_up() {
             self.members[at].process().refused.push(Event::SnapshotFailed(message.to));
             return Ok(());
         }
@@ -121,6 +125,7 @@ impl Cluster {
             Ok(message) => {
                 self.probes.hit(Probe::SnapshotReceived);
                 let before = self.members[to.0].process().published.applied;
+                self.connect(to.0, message.from.0);
                 self.give(to.0, Event::SnapshotReceived { message })?;
                 let Some(process) = &self.members[to.0].process else { return Ok(()) };
                 let is_news = before != process.published.applied;
@@ -182,7 +187,8 @@ impl Cluster {
             return Ok(());
         }
         // A damaged segment of the receiver may have been taken as the base.
-        if fault.is_full() || member.is_rotten && matches!(fault, ReplicaFault::Snapshot(_)) {
+        let has_wrong_base = member.is_rotten || self.is_astray(at);
+        if fault.is_full() || has_wrong_base && matches!(fault, ReplicaFault::Snapshot(_)) {
             return Ok(());
         }
         if member.is_up() { self.on_fault(at, fault) } else { Ok(()) }

@@ -12,6 +12,7 @@ use super::Cluster;
 use crate::checker::{Verdict, violation};
 use crate::replica::clients::lease_of;
 use crate::replica::event::SimEvent;
+use crate::replica::limits::Limit;
 use crate::replica::member::{Running, Standing};
 use crate::replica::options::Fault;
 use crate::replica::oracle::leases::Leases;
@@ -46,7 +47,9 @@ impl Cluster {
         process.inbox.push(Event::Tick);
         let refused = std::mem::take(&mut process.refused);
         process.inbox.extend(refused);
+        self.call_peers(at);
         self.turn(at)?;
+        self.save_marks(at);
         self.look_at(at)
     }
 
@@ -64,7 +67,8 @@ impl Cluster {
         self.probes.hit_if(Probe::DiskFull, status.disk_full);
         self.probes.hit_if(Probe::LeaderDiskFull, status.disk_full && leads);
         self.probes.hit_if(Probe::LogTrimmed, status.core.base.index.0 > 1);
-        Ok(())
+        self.check_comparison(at, &status)?;
+        self.check_in_step(at, &status)
     }
 
     /// Makes a process handle the waiting events.
@@ -82,6 +86,8 @@ impl Cluster {
         }
         let (events, is_writing) = (std::mem::take(&mut process.inbox), process.write.is_some());
         let is_beside = is_writing && !events.is_empty();
+        self.note_proofs(at, &events);
+        let process = self.members[at].process();
         for event in events {
             process.replica.feed(event);
         }
@@ -92,7 +98,10 @@ impl Cluster {
     /// Executes the output of the replica, up to the next sync.
     fn go_on(&mut self, at: usize) -> Verdict {
         match self.members[at].process().replica.flush() {
-            Ok(output) => self.act(at, output)?,
+            Ok(output) => {
+                self.follow_rollback(at)?;
+                self.act(at, output)?;
+            }
             Err(fault) => return self.on_fault(at, &fault),
         }
         let Some(process) = &mut self.members[at].process else { return Ok(()) };
@@ -245,16 +254,25 @@ impl Cluster {
         let before = std::mem::replace(&mut process.published, published.clone());
         let digest = process.replica.digest();
         let shown = std::mem::replace(&mut process.shown, published.view.revision().0);
+        if self.may_fork(at) {
+            return Ok(());
+        }
         self.ledger.publishes(id, &before, &published)?;
+        self.witnesses.voters.extend(published.membership.voters());
+        self.trace_published(id, &before, &published);
+        if self.is_astray(at) {
+            return self.see_odd_member(at, &before, &published);
+        }
         self.ledger.reached(id, digest)?;
         if let FollowStage::Promoted(revision) = published.follow.stage() {
             self.history.forks_at(revision.0)?;
         }
-        let may_add = !published.follow.is_active();
+        let may_add = !self.is_copy(&published);
         let news = self.history.shows(id, &published.view, shown, may_add)?;
         self.check_segments(at, &before, &published)?;
-        for (revision, change) in news {
-            self.shown.entry(revision).or_insert(self.now);
+        let first = self.shown.last_key_value().map_or(2, |(last, _)| last + 1);
+        self.shown.extend((first..=published.view.revision().0).map(|it| (it, self.now)));
+        for (_, change) in news {
             if change.value.is_none()
                 && let Some(lease) = lease_of(&change.key)
             {
@@ -263,6 +281,10 @@ impl Cluster {
             }
         }
         self.see_published(&before, &published);
+        self.show_to_follower(at)
+    }
+
+    fn trace_published(&mut self, id: u64, before: &Published, published: &Published) {
         let is_news = (before.role, before.term, before.leader)
             != (published.role, published.term, published.leader);
         if is_news {
@@ -273,7 +295,6 @@ impl Cluster {
             let membership = published.membership.to_string();
             self.event(|_| What::Membership { member: id, membership });
         }
-        Ok(())
     }
 
     /// Checks that segments are damaged only by faults, so that the oracles may excuse lost values.
@@ -306,6 +327,8 @@ impl Cluster {
         self.probes.hit_if(Probe::SpaceAlarmRaised, has_alarm(now) && !has_alarm(before));
         self.probes.hit_if(Probe::SpaceAlarmLowered, !has_alarm(now) && has_alarm(before));
         self.probes.hit_if(Probe::Compacted, before.view.compacted() < now.view.compacted());
+        self.probes
+            .hit_if(Probe::AuthenticationOn, now.auth.is_enabled() && !before.auth.is_enabled());
         let (old, new) = (before.follow.stage(), now.follow.stage());
         let is_loaded = *old == FollowStage::Copying && *new == FollowStage::Following;
         let is_promoted = |stage: &FollowStage| matches!(stage, FollowStage::Promoted(_));
@@ -367,11 +390,12 @@ impl Cluster {
         {
             // Nobody could send the value in time.
             self.note(|_| format!("m{id} is damaged: {}", chain(fault)));
-            self.die(at);
-            self.members[at].standing = Standing::Broken;
-            if let Some(rescue) = &mut self.rescue {
-                rescue.healed.remove(&id);
-            }
+            self.give_up(at);
+            return Ok(());
+        }
+        if self.is_astray(at) && matches!(fault, ReplicaFault::Entry { .. }) {
+            // It has more revisions than the leader's snapshot.
+            self.give_up(at);
             return Ok(());
         }
         if !has_errors {
@@ -396,6 +420,7 @@ impl Cluster {
         if is_damage && member.is_rotten {
             member.standing = Standing::Broken;
             self.probes.hit(Probe::DamageFound);
+            self.limits.hit(Limit::DamagedMemberStarts);
             self.note(|_| format!("m{id} is damaged: {}", chain(fault)));
             return Ok(());
         }

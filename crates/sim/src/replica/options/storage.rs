@@ -34,6 +34,11 @@ impl StorageSettings {
         }
     }
 
+    /// Returns whether members may use the format `snapshots`.
+    pub(super) fn has_snapshots(self) -> bool {
+        self.formats != Formats::Segments
+    }
+
     /// Returns the options for one start of a member.
     pub(super) fn options(self, seed: u64, is_new: bool) -> Storage {
         let StorageSettings { formats, memory_bytes, segment_bytes, verify_ticks } = self;

@@ -30,8 +30,6 @@ pub(crate) struct History {
     written: BTreeMap<u64, u64>,
     /// Revision at which a cluster that followed another one was promoted.
     fork: Option<u64>,
-    /// Whether nothing may follow, because another cluster has taken over.
-    has_ended: bool,
 }
 
 /// Limits for reading changes, small so that a revision takes several reads.
@@ -62,14 +60,10 @@ impl History {
         Ok(())
     }
 
-    /// Returns the history of the followed cluster, if another one has taken over from it.
-    pub(crate) fn of_source(&self) -> Option<History> {
-        let fork = self.fork?;
-        let mut history = History { fork: None, has_ended: true, ..self.clone() };
-        let len = usize::try_from(fork - EMPTY).expect("the number of revisions fits into memory");
-        history.revisions.truncate(len);
-        history.written.retain(|_, revision| *revision <= fork);
-        Some(history)
+    /// Returns the history with which a cluster begins that was restored at a revision.
+    pub(crate) fn restored_at(&self, revision: u64) -> History {
+        let len = usize::try_from(revision - EMPTY).expect("the revisions fit into memory");
+        History { revisions: self.revisions[..len].to_vec(), ..History::default() }
     }
 
     /// Compares the view that a member publishes. `shown` is the last revision that it has shown
@@ -109,7 +103,7 @@ impl History {
                 Some(known) => {
                     return Err(say(format!("has {changes:?} at {at}, where {known:?} was shown")));
                 }
-                None if !may_add || self.has_ended => {
+                None if !may_add => {
                     return Err(say(format!(
                         "shows {changes:?} at {at}, where nothing may follow"
                     )));

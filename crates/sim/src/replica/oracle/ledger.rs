@@ -34,6 +34,11 @@ impl Ledger {
         }
     }
 
+    /// Returns whether a state differs from that of the other members; `None` if that is unknown.
+    pub(crate) fn differs(&self, (at, digest): (EntryId, u64)) -> Option<bool> {
+        self.digests.get(&at.index).map(|known| *known != (at.term, digest))
+    }
+
     /// Checks a newly published state against the previous one of the same process.
     pub(crate) fn publishes(&mut self, id: u64, before: &Published, now: &Published) -> Verdict {
         if now.applied.index < before.applied.index || now.term < before.term {

@@ -16,6 +16,8 @@ pub(crate) struct Promises {
     terms: BTreeMap<u64, Term>,
     /// Last entry that each member has acknowledged in that term.
     acknowledged: BTreeMap<u64, (Term, Index)>,
+    /// The term up to which a rollback has taken the votes from each member's disk.
+    forgotten: BTreeMap<u64, Term>,
 }
 
 impl Promises {
@@ -52,6 +54,14 @@ impl Promises {
         }
     }
 
+    /// Records that a member's disk was put back. It must still not vote for two others.
+    pub(crate) fn roll_back(&mut self, id: u64) {
+        self.acknowledged.remove(&id);
+        self.votes.retain(|(voter, _), candidate| (*voter, candidate.0) != (id, id));
+        let forgotten = self.forgotten.entry(id).or_default();
+        *forgotten = self.terms.remove(&id).unwrap_or_default().max(*forgotten);
+    }
+
     fn promise(&mut self, id: u64, term: Term) {
         let last = self.terms.entry(id).or_default();
         *last = (*last).max(term);
@@ -77,6 +87,7 @@ impl Promises {
         }
         if let Some(vote) = self.votes.get(&(id, core.term))
             && core.vote != Some(*vote)
+            && self.forgotten.get(&id).is_none_or(|upto| *upto < core.term)
         {
             let text = format!("m{id} has forgotten its vote for {vote} in term {}", core.term);
             return violation("promises", text);

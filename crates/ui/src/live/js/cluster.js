@@ -79,11 +79,21 @@ function show(root, overview, timeline) {
   );
 }
 
+const differs = ({ state }) =>
+  ["DISPUTED", "DIVERGED", "FORKED"].includes(state?.comparison?.verdict);
+
+function comparison(members) {
+  const told = members.filter((one) => !differs(one)).map(({ state }) => state?.comparison);
+  const best = told.find((one) => one?.verdict === "EQUAL") ?? told.find(Boolean);
+  return best ? ` · ${best.text}` : "";
+}
+
 function headline({ overview, name, members, term, leaderId }, timeline) {
   const answering = members.filter(({ state, reach }) => state || reach === "OLDER_VERSION").length;
   const isWhole =
     answering === members.length &&
     !overview.alarms &&
+    !members.some(differs) &&
     FOLLOWING[overview.follow_state]?.[0] !== "bad";
   const mood = leaderId ? (isWhole ? "good" : "warn") : "bad";
   const title = leaderId ? `${name(leaderId)} leads in term ${term}` : "No leader is known";
@@ -105,7 +115,7 @@ function headline({ overview, name, members, term, leaderId }, timeline) {
       "div",
       "",
       withAttributes(element("h2", "", title), { id: "leader", "aria-live": "polite" }),
-      muted(`${facts} · cluster ${hex(overview.cluster_id)}`),
+      muted(`${facts} · cluster ${hex(overview.cluster_id)}${comparison(members)}`),
     ),
     last,
   );
@@ -122,6 +132,9 @@ function notices({ overview, name, members }) {
   }
   for (const { id } of members.filter(({ state }) => state?.has_shortage)) {
     notice(`${name(id)} lacks disk space or another resource. `, "Its log says which.");
+  }
+  for (const { id, state } of members.filter(differs)) {
+    notice(`${name(id)} has other data. `, `${state.comparison.text}.`);
   }
   if (Object.hasOwn(FOLLOWING, overview.follow_state ?? "")) {
     const [mood, text] = FOLLOWING[overview.follow_state];

@@ -1,4 +1,4 @@
-//! Everything that a seed determines for a simulation of backups.
+//! Everything that a seed determines for backups.
 
 use backup_core::clock::{MINUTE, Millis, SECOND};
 use backup_core::retention::Policy;
@@ -24,6 +24,7 @@ faults! {
     LostKey "lost-key" 2 "All encryption keys but the first are thrown away.",
     Clock "clock" 5 "The clock of a machine jumps.",
     EmptyRestart "empty-restart" 1 "A cluster starts again with empty disks.",
+    Restore "restore" 1 "A cluster is lost, and a new one begins with its backups.",
     SecondCluster "second-cluster" 1 "A second cluster with the same ID writes to the same path.",
     OldMember "old-member" 1 "At first, not all members can replicate the ID of a history.",
     Flush "flush" 3 "A leader is asked to store all changes.",
@@ -59,9 +60,9 @@ pub struct Options {
 impl Options {
     /// Draws all options from a seed.
     #[must_use]
-    pub fn draw(seed: u64) -> Options {
+    pub fn draw(seed: u64, may_be_calm: bool) -> Options {
         let mut random = Random::of(seed, "options of backups");
-        let is_calm = random.chance(CALM);
+        let is_calm = random.chance(CALM) && may_be_calm;
         let is_on = |(fault, weight): &(Fault, u64)| {
             let is_harmless = matches!(fault, Fault::Flush | Fault::Pin | Fault::NewKey);
             let weight = u32::try_from(*weight).expect("weights are small");
@@ -114,7 +115,7 @@ impl Options {
     }
 
     /// Returns the options of a cluster.
-    pub(super) fn cluster(&self, number: usize) -> ClusterOptions {
+    pub(crate) fn cluster(&self, number: usize) -> ClusterOptions {
         let mut random = Random::of(self.seed, &format!("cluster {number} with backups"));
         let mut options = ClusterOptions::draw_with_tick(random.draw(), 50_000);
         // Fewer writes leave room for more seeds, and some clusters are idle for long.
@@ -122,6 +123,9 @@ impl Options {
         options.workload.mix[4] = random.weighted(&[(1, 0), (2, 2)]);
         // Clusters with the same writes cannot be told apart before their histories have IDs.
         options.workload.padding = options.workload.padding.min(100) + number;
+        // A restored cluster has the keys, leases and users of an earlier one.
+        options.workload.first = 1_000_000 * number as u64;
+        options.workload.logs_in |= number > 0;
         options.nemesis.interval *= 4;
         if self.is_calm {
             options.faults().into_iter().for_each(|fault| options.switch_off(fault));

@@ -85,12 +85,32 @@ impl World {
         }
     }
 
+    /// Returns the state with which the successor of a cluster begins, if one can be restored.
+    pub(super) fn restore_latest(&mut self, site: usize) -> Option<store::Snapshot> {
+        let Evidence { files, listing } = self.evidence();
+        let history = listing.histories.iter().rfind(|it| self.owner(it) == Ok(site))?;
+        let selector = Selector { history: Some(history.id), cluster_id: None };
+        let request = Request {
+            selector,
+            wanted: Wanted::Latest,
+            accepts_loss: true,
+            past: Past::Kept,
+            spill: None,
+        };
+        let mut state = complete(restore(&files, &listing, &request)).ok()?.into_state_machine();
+        state.forget_source();
+        state.reset_for_new_cluster(0, Past::Kept);
+        self.probes.hit(Probe::ClusterRestored);
+        Some(state.snapshot())
+    }
+
     pub(super) fn audit(&mut self) -> Verdict {
         let evidence = self.evidence();
         let mut owners = Vec::new();
         for history in &evidence.listing.histories {
             let site = self.owner(history)?;
-            owners.extend((!history.is_blank()).then_some(site));
+            // A restored cluster continues its predecessor, so a restore may choose it.
+            owners.extend((!history.is_blank() && !self.sites[site].is_restored).then_some(site));
             self.audit_claims(&evidence, history, site)?;
             self.audit_any_moment(&evidence, history, site)?;
         }
@@ -179,6 +199,11 @@ impl World {
         time: Option<Millis>,
         is_whole: bool,
     ) -> Verdict {
+        // Moments from before a restore come from the backups of the predecessor.
+        let site = match evidence.listing.get(restored.history) {
+            Some(history) if self.sites[site].is_restored => self.owner(history)?,
+            Some(_) | None => site,
+        };
         let (site, point, tolerance) =
             (&self.sites[site], restored.point, self.options.tolerance());
         let view = restored.state_machine.view();

@@ -17,7 +17,7 @@ probes! {
     ClockOffset "A leader reported that its clock is wrong.",
     Repaired "A leader had repaired its backups after files or keys were lost.",
     BoundHeld "In a calm run, no more than the permitted loss was missing.",
-    NoLastingLeader "No leader lasted through the second phase.",
+    ClusterRestored "A new cluster began with the backups of a lost one.",
 }
 
 impl Probes {

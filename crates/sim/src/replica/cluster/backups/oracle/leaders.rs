@@ -11,6 +11,7 @@ use super::super::{EPOCH, Fault, Probe, STEP_MAX, Site, World};
 use super::Evidence;
 use crate::checker::{Verdict, violation};
 use crate::executor::lock;
+use crate::replica::limits::Limit;
 
 /// Number of files that a leader's checks have certainly read during the second phase.
 const FILES_READ: usize = 32;
@@ -99,7 +100,7 @@ impl World {
                 }
                 // A new leader that lists the repository while the first snapshot is still on its
                 // way begins with a snapshot too, and nobody stores the changes between the two.
-                let first = lock(&self.bucket.state).first_stored.map(|at| EPOCH + at + loss_max);
+                let first = lock(&self.bucket.state).first_stored.map(|at| EPOCH + at);
                 let keep = self.options.settings.retention.every_moment;
                 let promised = keep.map_or(0, |keep| now - keep).max(first.unwrap_or(now));
                 let is_promised = |revision: &u64| site.shown_at(*revision) > Some(promised);
@@ -108,7 +109,12 @@ impl World {
                     && let Err(error) =
                         evidence.restore(None, Wanted::Revision(Revision(revision)), false)
                 {
-                    return violation("loss", format!("nothing fails, but {error}"));
+                    let is_early = site.shown_at(revision) <= first.map(|first| first + loss_max);
+                    let has_gap = evidence.listing.histories.iter().any(|it| it.ranges().len() > 1);
+                    if !(is_early && has_gap) {
+                        return violation("loss", format!("nothing fails, but {error}"));
+                    }
+                    self.limits.hit(Limit::FirstSnapshotRace);
                 }
                 self.probes.hit(Probe::BoundHeld);
             }
@@ -120,6 +126,9 @@ impl World {
     pub(in super::super) fn audit_leaders(&mut self) -> Verdict {
         let settled = self.options.duration + self.options.settings.loss_max;
         let mut probes = Vec::new();
+        if lock(&self.bucket.state).harmed_at.is_some() {
+            self.limits.hit(Limit::BackupsHarmed);
+        }
         for site in self.sites.iter().filter(|site| !site.is_lost) {
             let lasts = |since| since <= settled;
             let agent = site.agents.values().find(|agent| agent.leads_since.is_some_and(lasts));
@@ -127,7 +136,7 @@ impl World {
                 Some(status) => {
                     probes.extend(self.audit_leader(site, &status)?.then_some(Probe::Repaired))
                 }
-                None => probes.push(Probe::NoLastingLeader),
+                None => self.limits.hit(Limit::NoLastingLeader),
             }
         }
         probes.into_iter().for_each(|probe| self.probes.hit(probe));
@@ -190,16 +199,18 @@ impl World {
         }
         let keep = settings.retention.every_moment.filter(|_| settings.snapshot_every < LOCKED);
         // Changes are deleted only after a newer snapshot, which a slow repository delays.
-        let has_snapshots = self.has_quick_store() && !self.options.has(Fault::SnapshotRefusal);
+        let has_snapshots = !self.options.has(Fault::SnapshotRefusal);
         if let Some(keep) = keep.filter(|_| !is_harmed && has_snapshots) {
-            let age_max = keep.max(LOCKED) + self.options.peace() / 2;
+            let age_max = keep.max(LOCKED) + self.options.peace() / 2 + 100 * self.options.latency;
             let is_stale = |path: &&String| {
                 let object = &evidence.files.objects[*path];
                 path.starts_with(&format!("{}/changes", history.id))
                     && !object.is_held
                     && object.stored_at + age_max < now
             };
-            if let Some(path) = evidence.files.objects.keys().find(is_stale) {
+            // One file stays to show when a restored cluster began.
+            let mut stale = evidence.files.objects.keys().filter(is_stale);
+            if let Some(path) = stale.nth(site.is_restored.into()) {
                 return fail("retention", format!("{path} is still there at {}", EPOCH + now));
             }
         }

@@ -1,19 +1,18 @@
 //! The rules for a cluster that follows another one.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use backup_core::clock::Millis;
 use follow_core::{CallError, Error, Space, awaits_first_copy};
-use store::{Auth, Command, FollowChange, FollowStage, StateMachine};
+use replica::{Published, Replica};
+use store::{Auth, Command, FollowChange, FollowStage, LeaseTable, StateMachine};
 
 use super::State;
 use super::source::DENIED;
 use crate::checker::{Verdict, violation};
-
-/// The users apart from root.
-pub(super) const USERS: [&str; 2] = ["alice", "bob"];
-
-/// The key about which permissions are.
-pub(super) const KEY: &[u8] = b"key-0";
+use crate::replica::cluster::users::USERS;
+use crate::replica::probe::Probe;
 
 /// Stands for clients without a user.
 const ANYBODY: &str = "anybody";
@@ -25,9 +24,24 @@ pub(super) struct Oracle {
     readers: Vec<(u64, BTreeSet<&'static str>)>,
     /// Whether the user was told that the promotion in progress is canceled.
     pub(super) is_canceled: bool,
+    /// Whether a member without a follower may have led, because its data differed.
+    pub(super) had_odd_member: bool,
+    /// The latest state of the copy, and its leases.
+    copy: Option<Arc<Published>>,
+    pub(super) leases: LeaseTable,
+    /// When its first copy was loaded.
+    loaded_at: Option<Millis>,
 }
 
 impl Oracle {
+    fn copy(&self) -> &Published {
+        self.copy.as_ref().expect("a member has started")
+    }
+
+    pub(super) fn is_promoted(&self) -> bool {
+        self.copy.as_ref().is_some_and(|it| matches!(it.follow.stage(), FollowStage::Promoted(_)))
+    }
+
     pub(super) fn note_users(&mut self, source: &StateMachine) {
         self.readers.push((source.view_now().revision().0, readers(source.auth())));
     }
@@ -49,17 +63,38 @@ fn readers(auth: &Auth) -> BTreeSet<&'static str> {
     USERS.into_iter().chain([ANYBODY]).filter(may_read).collect()
 }
 
-/// Checks a command that the copy has executed. `before` is its state before that.
-pub(super) fn check_command(state: &State, before: &StateMachine, command: &Command) -> Verdict {
-    let (copy, source) = (&state.copy.machine, &state.source);
-    if let FollowStage::Promoted(_) = before.follow().stage() {
+/// Checks what a follower proposes. A copy may still be under way shortly after another was loaded.
+pub(super) fn check_proposal(state: &mut State, command: &Command, now: Millis) {
+    let is_load =
+        matches!(command, Command::Follow(FollowChange::Load { .. } | FollowChange::Reload { .. }));
+    if is_load && state.oracle.loaded_at.is_some_and(|at| at + 20_000 < now) {
+        state.probes.push(Probe::CopyReplaced);
+        if state.source.machine.view_now().compacted().is_none() && state.copy.pauses == 0 {
+            let text = "the source is copied again without need";
+            state.judge(violation("others are not disturbed", text));
+        }
+    }
+}
+
+/// Checks the state of a member, if it is the first to reach it.
+pub(super) fn check_published(state: &mut State, replica: &Replica, now: Millis) -> Verdict {
+    let copy = replica.published();
+    let before = state.oracle.copy.get_or_insert_with(|| copy.clone()).clone();
+    if copy.applied.index <= before.applied.index {
         return Ok(());
     }
-    let revision = copy.view_now().revision().0;
-    if !awaits_first_copy(copy.view_now(), copy.auth(), copy.follow()) {
+    (state.oracle.copy, state.oracle.leases) = (Some(copy.clone()), replica.leases());
+    if *copy.follow.stage() == FollowStage::Following {
+        state.oracle.loaded_at.get_or_insert(now);
+    }
+    if let FollowStage::Promoted(_) = before.follow.stage() {
+        return Ok(());
+    }
+    let (revision, source) = (copy.view.revision().0, &state.source);
+    if !awaits_first_copy(&copy.view, &copy.auth, &copy.follow) {
         // The users of etcd 3.4 are only polled.
         let mut readers =
-            readers(copy.auth()).into_iter().filter(|name| !source.is_old || *name == ANYBODY);
+            readers(&copy.auth).into_iter().filter(|name| !source.is_old || *name == ANYBODY);
         if let Some(name) = readers.find(|name| !state.oracle.could_read(name, revision)) {
             let text = format!(
                 "{name} can read revision {revision} at the copy, and never could at the source"
@@ -67,25 +102,17 @@ pub(super) fn check_command(state: &State, before: &StateMachine, command: &Comm
             return violation("rights", text);
         }
     }
-    let is_following = *before.follow().stage() == FollowStage::Following;
+    let is_following = *before.follow.stage() == FollowStage::Following;
     let is_disturbed = |name: &&str| {
-        let users = before.auth().user(name).zip(copy.auth().user(name));
+        let users = before.auth.user(name).zip(copy.auth.user(name));
         users.is_some_and(|(old, new)| {
             old.password_hash == new.password_hash && old.since != new.since
         })
     };
-    if is_following && before.auth().is_enabled() && USERS.iter().any(is_disturbed) {
+    if is_following && before.auth.is_enabled() && USERS.iter().any(is_disturbed) {
         return violation("others are not disturbed", "a user's tokens end without need");
     }
-    let is_load =
-        matches!(command, Command::Follow(FollowChange::Load { .. } | FollowChange::Reload { .. }));
-    if is_load && is_following && source.machine.view_now().compacted().is_none() {
-        return violation("others are not disturbed", "the source is copied again without need");
-    }
-    if let Command::Put(_) = command {
-        return violation("one writer", "the copy takes a write before its promotion");
-    }
-    match copy.follow().stage() {
+    match copy.follow.stage() {
         FollowStage::Promoted(_) => check_promoted(state),
         FollowStage::Parted(why) => violation("following", format!("it parted: {why}")),
         FollowStage::Never | FollowStage::Copying | FollowStage::Following => Ok(()),
@@ -93,7 +120,7 @@ pub(super) fn check_command(state: &State, before: &StateMachine, command: &Comm
 }
 
 pub(super) fn check_canceled(state: &State) -> Verdict {
-    if state.oracle.is_canceled && state.copy.is_promoted() {
+    if state.oracle.is_canceled && state.oracle.is_promoted() {
         return violation("cancel", "a promotion completes although it was canceled with success");
     }
     Ok(())
@@ -101,7 +128,7 @@ pub(super) fn check_canceled(state: &State) -> Verdict {
 
 fn check_promoted(state: &State) -> Verdict {
     check_canceled(state)?;
-    let Space { counted, quota, .. } = state.copy.space();
+    let Space { counted, quota, .. } = state.copy.space(state.oracle.copy());
     if quota.is_some_and(|quota| quota <= counted) {
         return violation("one writer", "a copy over its quota is promoted, so nobody can write");
     }
@@ -115,14 +142,20 @@ pub(super) fn check_caught_up(state: &State) -> Verdict {
 }
 
 fn check_equal(state: &State, oracle: &'static str, with_passwords: bool) -> Verdict {
-    let summary = |machine: &StateMachine| {
-        let auth = machine.auth();
+    let summary = |revision: mvcc::Revision, auth: &Auth| {
         let hashes = USERS.map(|name| {
             auth.user(name).filter(|_| with_passwords).map(|user| user.password_hash.clone())
         });
-        (machine.view_now().revision(), auth.is_enabled(), auth.listing(), hashes)
+        (revision, auth.is_enabled(), auth.listing(), hashes)
     };
-    let (ours, theirs) = (summary(&state.copy.machine), summary(&state.source.machine));
+    let (copy, source) = (state.oracle.copy(), &state.source.machine);
+    let revision = if let FollowStage::Promoted(at) = copy.follow.stage() {
+        *at
+    } else {
+        copy.view.revision()
+    };
+    let ours = summary(revision, &copy.auth);
+    let theirs = summary(source.view_now().revision(), source.auth());
     if ours != theirs {
         return violation(oracle, format!("the copy has {ours:?}, and the source {theirs:?}"));
     }
@@ -130,7 +163,7 @@ fn check_equal(state: &State, oracle: &'static str, with_passwords: bool) -> Ver
 }
 
 pub(super) fn check_source_write(state: &State) -> Verdict {
-    if state.copy.is_promoted() {
+    if state.oracle.is_promoted() {
         return violation("one writer", "the source takes a write after the promotion");
     }
     Ok(())
@@ -177,8 +210,8 @@ pub(super) fn check_last_promotion(
     tried: &Result<(), Error>,
     promoted: &Result<(), Error>,
 ) -> Verdict {
-    let Space { counted, quota, .. } = state.copy.space();
-    let is_nearly_full = quota.is_some_and(|quota| quota * 9 / 10 < counted);
+    let Space { counted, quota, has_alarm, .. } = state.copy.space(state.oracle.copy());
+    let is_nearly_full = has_alarm || quota.is_some_and(|quota| quota * 9 / 10 < counted);
     if tried.is_ok() != promoted.is_ok() {
         return violation(
             "dry run",

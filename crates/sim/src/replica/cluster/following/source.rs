@@ -10,14 +10,14 @@ use bytes::Bytes;
 use follow_core::{
     AuthStatus, CallError, Changes, Feed, Hash, MemberStatus, Parts, Position, Rights, Source,
 };
-use mvcc::{Other, Revision};
+use mvcc::{EventFilter, EventLimits, KeyRange, Other, Previous, Revision, View};
 use sha2::{Digest, Sha256};
 use store::{
     AlarmAction, AlarmKind, Caller, Command, EtcdFile, Listing, Put, Record, Rejection,
     StateMachine,
 };
 
-use super::{Run, State, oracle};
+use super::{Run, SOURCE_FAULTS, State, oracle};
 use crate::executor::lock;
 use crate::rng::Random;
 
@@ -40,6 +40,12 @@ pub(super) struct SourceCluster {
     pub(super) outages: [Vec<Outage>; MEMBERS],
     token_millis: Millis,
     changes: BTreeMap<u64, Changes>,
+    /// The states that the history has not got yet.
+    pub(super) unshown: Vec<View>,
+    /// When each lease runs out.
+    pub(super) deadlines: BTreeMap<i64, Millis>,
+    /// Alarms whose callers got an error, and that are still in the log.
+    pub(super) late_alarms: Vec<Command>,
 }
 
 /// How a member fails.
@@ -72,6 +78,9 @@ impl SourceCluster {
             outages: Default::default(),
             token_millis: random.between(3000, 30_000),
             changes: BTreeMap::new(),
+            unshown: Vec::new(),
+            deadlines: BTreeMap::new(),
+            late_alarms: Vec::new(),
         }
     }
 
@@ -85,12 +94,30 @@ impl SourceCluster {
 
     /// Executes a command with all rights.
     pub(super) fn execute(&mut self, command: Command) -> Result<(), Rejection> {
+        let before = self.revision();
         let result = self.machine.apply(&command.by(Some(Caller::Operator))).result.map(drop);
         self.was_frozen |= self.is_frozen();
+        if before < self.revision() {
+            self.record_revision();
+        }
         while self.machine.is_compacting() {
             let _progress = self.machine.compact_step(NonZeroUsize::MAX);
         }
         result
+    }
+
+    fn record_revision(&mut self) {
+        let (view, revision) = (self.machine.view(), self.revision());
+        let filter =
+            EventFilter { keys: KeyRange::all(), kind: None, previous: Previous::Unwanted };
+        let limits = EventLimits { events_max: 1, bytes_max: 1, changes_max: 1 };
+        let events = view.events(Revision(revision), &filter, &limits).expect("it is new").events;
+        let versions = Vec::from_iter(events.iter().flat_map(|event| event.version.load()));
+        let records = Vec::from_iter(versions.iter().map(Record::of));
+        let leases = events.iter().filter_map(|it| it.version.lease()).collect();
+        let bytes = records.iter().map(|record| record.message.len()).sum();
+        self.changes.insert(revision, Changes { revision, records, leases, bytes });
+        self.unshown.push(view);
     }
 
     fn check_history(&self, from: u64) -> Result<(), CallError> {
@@ -105,21 +132,9 @@ impl State {
     /// Puts some key at the source. Returns the revision.
     pub(super) fn put_at_source(&mut self) -> Result<u64, CallError> {
         let key = Bytes::from(format!("key-{}", self.random.below(5)));
-        let put = Command::Put(Put { key: key.clone(), ..Put::default() });
+        let put = Command::Put(Put { key, ..Put::default() });
         self.source.execute(put).map_err(|_| CallError::Frozen)?;
         let revision = self.source.revision();
-        let records = self
-            .source
-            .machine
-            .view_now()
-            .get(&key)
-            .iter()
-            .flat_map(mvcc::Version::load)
-            .map(|it| Record::of(&it))
-            .collect();
-        self.source
-            .changes
-            .insert(revision, Changes { revision, records, leases: Vec::new(), bytes: 30 });
         let verdict = oracle::check_source_write(self);
         self.judge(verdict);
         self.announce_change();
@@ -248,6 +263,12 @@ impl Source for Connection {
         self.ask(|source| source.machine.lease(id).map(|lease| lease.ttl)).await
     }
 
+    async fn lease_seconds_left(&self, id: i64) -> Result<i64, CallError> {
+        let left = |deadline: &Millis| deadline.checked_sub(self.run.timers.now());
+        let left = self.ask(|source| source.deadlines.get(&id).and_then(left)).await?;
+        Ok(left.map_or(-1, |millis| (millis / 1000).cast_signed()))
+    }
+
     async fn hash(&self, revision: u64) -> Result<Option<Hash>, CallError> {
         let view = self.ask(|source| source.machine.view()).await?;
         let compacted = view.compacted();
@@ -277,13 +298,17 @@ impl Source for Connection {
 
     async fn set_alarm(&self, member: u64, is_raised: bool) -> Result<Option<u64>, CallError> {
         let action = if is_raised { AlarmAction::Activate } else { AlarmAction::Deactivate };
-        self.ask(|source| {
-            source
-                .execute(Command::Alarm { action, member, kind: AlarmKind::Corrupt })
-                .expect("it has all rights");
-            (!source.is_old).then(|| source.revision())
+        let command = Command::Alarm { action, member, kind: AlarmKind::Corrupt };
+        self.call(Rights::Own, |state| {
+            if state.has_faults && state.random.chance(100) {
+                state.struck.push(SOURCE_FAULTS[2]);
+                state.source.late_alarms.push(command);
+                return Err(CallError::Timeout);
+            }
+            state.source.execute(command).expect("it has all rights");
+            Ok((!state.source.is_old).then(|| state.source.revision()))
         })
-        .await
+        .await?
     }
 }
 

@@ -5,30 +5,25 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 
+use backup_core::clock::Millis;
 use bytes::Bytes;
-use follow_core::{Follower, Repeat, Source, World, awaits_first_copy, forwards};
-use store::{AuthChange, Command, Permission, PermissionKind, Put, ROOT};
+use follow_core::{Repeat, Source, World, awaits_first_copy, forwards};
+use store::{Command, Put};
 
-use super::copy::CopyMember;
-use super::oracle::{self, USERS};
+use super::copy::{Member, in_process};
 use super::source::{Connection, MEMBERS, Outage};
-use super::{FAULTS_MILLIS, Run};
-use crate::checker::Verdict;
-use crate::rng::Random;
+use super::{Run, SOURCE_FAULTS, State, leases, oracle};
+use crate::checker::{Verdict, violation};
+use crate::replica::cluster::users::{draw_change, root};
+use crate::replica::options::Fault;
+use crate::replica::probe::Probe;
 
 /// Time to recover: a listing of users at a member that hangs is given up after a minute.
-const RECOVERY_MILLIS: u64 = 75_000;
-
-type Member = Arc<Follower<CopyMember>>;
+const RECOVERY_MILLIS: u64 = 90_000;
 
 /// Changes users and roles at the source, until the run ends.
 pub(super) async fn change_users(run: Arc<Run>) {
-    let (user, role) = (ROOT.to_owned(), ROOT.to_owned());
-    let mut changes = vec![
-        AuthChange::UserAdd { name: user.clone(), password_hash: Some("hash".to_owned()) },
-        AuthChange::RoleAdd { name: role.clone() },
-        AuthChange::UserGrantRole { user, role },
-    ];
+    let mut changes = root();
     let pause_max = run.state().random.weighted(&[(2, 500), (2, 3000), (1, 30_000)]);
     while run.has_faults() {
         for change in changes.drain(..) {
@@ -36,7 +31,7 @@ pub(super) async fn change_users(run: Arc<Run>) {
             // A promotion does not see changes after its last comparison.
             if !state.source.is_frozen() && state.source.execute(Command::Auth(change)).is_ok() {
                 state.oracle.note_users(&state.source.machine);
-                state.count("users changed");
+                state.struck.push(Fault::Users.word());
             }
         }
         run.pause(100, pause_max).await;
@@ -45,34 +40,23 @@ pub(super) async fn change_users(run: Arc<Run>) {
     }
 }
 
-fn draw_change(random: &mut Random) -> AuthChange {
-    let user = USERS[random.index(USERS.len())].to_owned();
-    let (role, hash) = (format!("role-{}", random.below(2)), format!("hash-{}", random.draw()));
-    let (key, range_end) = (Bytes::from_static(oracle::KEY), Bytes::new());
-    match random.below(20) {
-        0..=2 => AuthChange::Enable { secret: Bytes::from_static(&[1; store::SECRET_BYTES]) },
-        3 => AuthChange::Disable,
-        4..=5 => AuthChange::UserAdd { name: user, password_hash: Some(hash) },
-        6 => AuthChange::UserDelete { name: user },
-        7 => AuthChange::UserChangePassword { name: user, password_hash: hash },
-        8..=11 => AuthChange::UserGrantRole { user, role },
-        12 => AuthChange::UserRevokeRole { user, role },
-        13..=14 => AuthChange::RoleAdd { name: role },
-        15 => AuthChange::RoleDelete { name: role },
-        16 => AuthChange::RoleRevokePermission { role, key, range_end },
-        _ => {
-            let permission = Some(Permission { kind: PermissionKind::Read, key, range_end });
-            AuthChange::RoleGrantPermission { role, permission }
-        }
-    }
-}
-
 /// Writes to the source, and in some runs compacts it.
 pub(super) async fn write_to_source(run: Arc<Run>) {
     let compactions = run.state().random.rarely(50);
+    if run.state().random.chance(20) {
+        // Its database file then has several pieces.
+        let put =
+            Put { key: "large".into(), value: vec![b'x'; 400 << 10].into(), ..Put::default() };
+        run.state().source.execute(Command::Put(put)).expect("the source takes writes");
+    }
     while run.has_faults() {
         {
             let state = &mut *run.state();
+            if state.random.chance(300)
+                && let Some(alarm) = state.source.late_alarms.pop()
+            {
+                state.source.execute(alarm).expect("it has all rights");
+            }
             if let Ok(revision) = state.put_at_source()
                 && state.random.chance(compactions)
             {
@@ -84,7 +68,7 @@ pub(super) async fn write_to_source(run: Arc<Run>) {
     }
 }
 
-/// Puts one member of the source out of order at a time, and changes the leader of the copy.
+/// Puts one member of the source out of order at a time.
 pub(super) async fn strike(run: Arc<Run>) {
     loop {
         run.pause(0, 15_000).await;
@@ -95,16 +79,12 @@ pub(super) async fn strike(run: Arc<Run>) {
             let state = &mut *run.state();
             let at = state.random.index(MEMBERS);
             let (what, outage) = state.random.weighted(&[
-                (1, ("source member hangs", Outage::Hang)),
-                (1, ("source member restarts", Outage::Restart)),
+                (1, (SOURCE_FAULTS[0], Outage::Hang)),
+                (1, (SOURCE_FAULTS[1], Outage::Restart)),
             ]);
             state.source.faulty = Some(at);
             state.source.outages[at].push(outage);
-            state.count(what);
-            if state.random.chance(300) {
-                state.copy.leader = 1 - state.copy.leader;
-                state.count("other leader of the copy");
-            }
+            state.struck.push(what);
             state.announce_change();
         }
         run.pause(100, 15_000).await;
@@ -114,7 +94,14 @@ pub(super) async fn strike(run: Arc<Run>) {
 
 /// Writes and renews through a member of the copy, as its services would.
 pub(super) async fn use_copy(run: Arc<Run>, member: Member) {
-    let outages = || run.state().source.outages.iter().map(Vec::len).sum::<usize>();
+    in_process(&member, call_member(&run, &member)).await;
+}
+
+async fn call_member(run: &Run, member: &Member) {
+    let outages = || {
+        let state = run.state();
+        state.source.outages.iter().map(Vec::len).sum::<usize>() + state.copy.pauses
+    };
     let only_writes = run.state().random.chance(300);
     // The number of outages when the last write was given up, if it was.
     let mut given_up_at = None;
@@ -125,15 +112,10 @@ pub(super) async fn use_copy(run: Arc<Run>, member: Member) {
             if only_writes || run.state().random.chance(500) {
                 let put = |source: Arc<Connection>, rights| async move { source.put(rights).await };
                 let before = outages();
-                let has_ended = ends_in_time(&run, member.forward(Repeat::Never, put)).await;
+                let has_ended = ends_in_time(run, member.forward(Repeat::Never, put)).await;
                 let verdict = oracle::check_write(has_ended, given_up_at == Some(outages()));
                 given_up_at = (!has_ended && before == outages()).then_some(before);
                 let mut state = run.state();
-                state.count(if has_ended {
-                    "forwarded write ended"
-                } else {
-                    "forwarded write given up"
-                });
                 // A promotion lets writes wait.
                 if !state.source.was_frozen {
                     state.judge(verdict);
@@ -150,8 +132,11 @@ pub(super) async fn use_copy(run: Arc<Run>, member: Member) {
             let put = Command::Put(Put { key: Bytes::from_static(b"own"), ..Put::default() });
             let _outcome = member.world().propose(put).await;
         }
-        run.state().judge(oracle::check_fault(member.fault()));
-        run.pause(1, 800).await;
+        // A token may expire during a pause.
+        if run.state().copy.pauses == 0 {
+            run.state().judge(oracle::check_fault(member.fault()));
+        }
+        run.pause(1, 1600).await;
     }
 }
 
@@ -167,34 +152,41 @@ async fn ends_in_time(run: &Run, call: impl Future) -> bool {
 
 /// In some runs, promotes the copy among the faults. In any case does so afterwards, and ends the
 /// run.
-pub(super) async fn promote(run: Arc<Run>, members: [Member; 2]) {
+pub(super) async fn promote(run: Arc<Run>, duration: Millis) {
     let is_early = run.state().random.chance(500);
-    run.pause(0, FAULTS_MILLIS).await;
-    while is_early && run.has_faults() {
-        let at = run.state().random.index(members.len());
-        let promotion = members[at].promote();
-        let is_promoted = if run.state().random.chance(500) {
-            join(promotion, cancel(&run, &members)).await.is_ok()
-        } else {
-            promotion.await.is_ok()
-        };
-        run.state().oracle.is_canceled = false;
-        run.state().count(if is_promoted { "promotion among faults" } else { "promotion failed" });
-        run.pause(0, 20_000).await;
+    if is_early {
+        run.pause(0, duration).await;
     }
-    run.timers.sleep(FAULTS_MILLIS.saturating_sub(run.timers.now()) + RECOVERY_MILLIS).await;
-    let verdict = promote_in_peace(&run, &members[0]).await;
+    while is_early && run.has_faults() {
+        let member = run.state().any_member();
+        if let Some(member) = member.filter(|it| run.state().copy.runs(it)) {
+            let promotion = in_process(&member, member.promote());
+            let is_canceled = run.state().random.chance(700);
+            if is_canceled {
+                join(promotion, cancel(&run)).await;
+            } else {
+                promotion.await;
+            }
+            run.state().oracle.is_canceled = false;
+        }
+        run.pause(0, 5000).await;
+    }
+    let healed = |state: &mut State| Some(state.copy.hosts.get(&state.healed?)?.follower.clone());
+    let member = run.until(healed).await;
+    run.state().source.faulty = None;
+    let verdict = in_process(&member, promote_in_peace(&run, &member)).await;
+    let verdict = verdict.unwrap_or_else(|| violation("liveness", "a healed member has stopped"));
     run.state().verdict.get_or_insert(verdict);
 }
 
 /// Cancels a promotion that has just begun, through any member.
-async fn cancel(run: &Run, members: &[Member; 2]) {
-    let pause_max = run.state().random.weighted(&[(1, 200), (1, 3000)]);
+async fn cancel(run: &Run) {
+    let pause_max = run.state().random.weighted(&[(1, 200), (2, 800), (1, 3000)]);
     run.pause(0, pause_max).await;
-    let at = run.state().random.index(members.len());
-    if members[at].cancel_promotion().await.is_ok() {
+    let Some(member) = run.state().any_member() else { return };
+    if let Some(Ok(())) = in_process(&member, member.cancel_promotion()).await {
         let mut state = run.state();
-        state.count("promotion canceled");
+        state.probes.push(Probe::PromotionCanceled);
         state.oracle.is_canceled = true;
         let verdict = oracle::check_canceled(&state);
         state.judge(verdict);
@@ -218,15 +210,31 @@ async fn join<T>(first: impl Future<Output = T>, second: impl Future<Output = ()
 }
 
 async fn promote_in_peace(run: &Run, member: &Member) -> Verdict {
-    if member.is_promoted() {
-        return Ok(());
-    }
     // An attempt that failed among the faults may have asked for this.
-    if run.state().source.is_frozen() {
-        member.cancel_promotion().await.expect("there are no faults");
+    let was_frozen = run.state().source.was_frozen;
+    if was_frozen
+        && let Err(error) = member.cancel_promotion().await
+        && !member.is_promoted()
+    {
+        return violation("liveness", format!("no cancellation: {error}"));
     }
-    oracle::check_caught_up(&run.state())?;
-    let tried = member.check_promotion().await.map(drop);
-    let promoted = member.promote().await.map(drop);
-    oracle::check_last_promotion(&run.state(), &tried, &promoted)
+    if !member.is_promoted() {
+        eventually(run, oracle::check_caught_up).await?;
+        let tried = member.check_promotion().await.map(drop);
+        let promoted = member.promote().await.map(drop);
+        oracle::check_last_promotion(&run.state(), &tried, &promoted)?;
+    }
+    eventually(run, leases::check_expired).await
+}
+
+/// Waits until an oracle no longer objects.
+async fn eventually(run: &Run, check: fn(&State) -> Verdict) -> Verdict {
+    let end = run.timers.now() + RECOVERY_MILLIS;
+    loop {
+        let verdict = check(&run.state());
+        if verdict.is_ok() || end < run.timers.now() {
+            return verdict;
+        }
+        run.timers.sleep(500).await;
+    }
 }

@@ -1,0 +1,229 @@
+//! Whether this member agrees with the others, for people, probes and metrics.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use etcd_api::holdfast::{self as api, ComparisonVerdict};
+use metrics::{Page, Type};
+use raft::MemberId;
+use replica::{Comparison, Judged, Published, Quarantine, Status, Verdict};
+use tracing::{error, info};
+
+const VERDICTS: [(Verdict, &str); 4] = [
+    (Verdict::Unchecked, "unchecked"),
+    (Verdict::Equal, "equal"),
+    (Verdict::Disputed, "disputed"),
+    (Verdict::Diverged, "diverged"),
+];
+
+/// What a member knows about its agreement with the others, at one moment.
+#[derive(Clone, Debug, Default)]
+pub struct Consistency {
+    member: u64,
+    revision: u64,
+    voters_len: usize,
+    quarantine: Option<Quarantine>,
+    rival: Option<MemberId>,
+    comparison: Comparison,
+}
+
+impl Consistency {
+    pub(crate) fn of(published: &Published, status: &Status) -> Consistency {
+        Consistency {
+            member: status.core.id.0,
+            revision: published.view.revision().0,
+            voters_len: published.membership.voters().count(),
+            quarantine: published.quarantine,
+            rival: status.rival,
+            comparison: status.comparison.clone(),
+        }
+    }
+
+    fn verdict(&self) -> ComparisonVerdict {
+        match (self.quarantine, self.comparison.decisive().verdict) {
+            (Some(Quarantine::Forked { .. }), _) => ComparisonVerdict::Forked,
+            (Some(Quarantine::Diverged { .. }), _) | (None, Verdict::Diverged) => {
+                ComparisonVerdict::Diverged
+            }
+            (None, Verdict::Disputed) => ComparisonVerdict::Disputed,
+            (None, _) if self.voters_len == 1 => ComparisonVerdict::Alone,
+            (None, Verdict::Equal) => ComparisonVerdict::Equal,
+            (None, Verdict::Unchecked) => ComparisonVerdict::Unchecked,
+        }
+    }
+
+    /// Says why this member serves no clients, and what to do; `None` if it does.
+    #[must_use]
+    pub fn quarantine(&self) -> Option<String> {
+        let cause = match self.quarantine? {
+            Quarantine::Diverged { .. } => self.difference("that of the majority"),
+            Quarantine::Forked { peer, shared } => {
+                let last = self.revision;
+                let writes = match shared.map(|revision| revision.0) {
+                    Some(shared) if shared == last => {
+                        "It changed no key since it started".to_owned()
+                    }
+                    Some(shared) if shared + 1 == last => {
+                        format!("Only it has the writes of its revision {last}")
+                    }
+                    Some(shared) => {
+                        format!("Only it has the writes of its revisions {} to {last}", shared + 1)
+                    }
+                    None => format!("Only it has its writes from then up to its revision {last}"),
+                };
+                format!(
+                    "This member's disk was put back to an earlier state, and it continued from \
+                     there without its cluster, as member {:x} has shown. {writes}",
+                    peer.0
+                )
+            }
+        };
+        Some(format!(
+            "{cause}. It serves no clients. Keep its data with `holdfast snapshot save`. Then run \
+             `holdfast member remove {:x}` and `holdfast member add` at another voter, and start \
+             it with an empty data directory. If there is no other voter, first restart the member \
+             with the right data with --force-new-cluster",
+            self.member
+        ))
+    }
+
+    /// Describes the evidence of a second leader; `None` if there is none.
+    #[must_use]
+    pub fn second_leader(&self) -> Option<String> {
+        Some(format!(
+            "member {:x} contradicts this member's leader or its committed entries, so the cluster \
+             has had two leaders: stop the member whose disk was put back or copied",
+            self.rival?.0
+        ))
+    }
+
+    fn difference(&self, others: &str) -> String {
+        let (Comparison { quick, full, .. }, check) =
+            (&self.comparison, self.comparison.decisive());
+        let mut text = format!("This member's data differs from {others}");
+        if Verdict::Equal < check.verdict {
+            text += &format!(" at revision {}, in: {}", check.revision, check.parts.join(", "));
+            let kind = if *check == quick.last { quick } else { full };
+            if let Some(equal) = kind.last_equal.as_ref().filter(|it| it.revision < check.revision)
+            {
+                text += &format!(". It was last found equal at revision {}", equal.revision);
+            }
+        }
+        text
+    }
+
+    fn age(&self, check: &Judged) -> Duration {
+        self.comparison.uptime.saturating_sub(check.uptime)
+    }
+
+    fn text(&self) -> String {
+        let check = self.comparison.decisive();
+        let ago = |check| match self.age(check).as_secs() {
+            seconds @ ..120 => format!("{seconds} s ago"),
+            seconds => format!("{} min ago", seconds / 60),
+        };
+        match self.verdict() {
+            ComparisonVerdict::Forked | ComparisonVerdict::Diverged => {
+                self.quarantine().unwrap_or_else(|| {
+                    self.difference("that of the majority")
+                        + ". It still serves clients, because of --compare-members=report"
+                })
+            }
+            ComparisonVerdict::Disputed => {
+                let others = Vec::from_iter(check.differing.iter().map(|it| format!("{:x}", it.0)));
+                self.difference(&format!("that of {}", others.join(" and ")))
+                    + ". No majority agrees, so no member stops. Start all members; if that does \
+                       not decide it, compare their snapshots and replace the wrong members. With \
+                       --corrupt-check-time, writes fail until you then run `holdfast alarm disarm`"
+            }
+            ComparisonVerdict::Alone => "One voter: nothing to compare".to_owned(),
+            ComparisonVerdict::Equal => {
+                let Judged { equal_len, members_len, .. } = check;
+                format!(
+                    "Data equal on {equal_len} of {members_len} members, checked {}",
+                    ago(check)
+                )
+            }
+            ComparisonVerdict::Unchecked => match &self.comparison.quick.last_equal {
+                Some(equal) => format!("Data last found equal {}", ago(equal)),
+                None => "Data not compared yet".to_owned(),
+            },
+        }
+    }
+
+    /// Returns it as a message of the API.
+    #[must_use]
+    pub fn message(&self) -> api::Comparison {
+        let check = self.comparison.decisive();
+        api::Comparison {
+            verdict: self.verdict().into(),
+            text: self.text(),
+            is_quarantined: self.quarantine.is_some(),
+            diverged_index: match self.quarantine {
+                Some(Quarantine::Diverged { at }) => at.0,
+                None if check.verdict == Verdict::Diverged => check.at.0,
+                Some(Quarantine::Forked { .. }) | None => 0,
+            },
+            full_equal_index: self.comparison.full.last_equal.as_ref().map_or(0, |it| it.at.0),
+        }
+    }
+
+    /// Adds its metrics to the page.
+    pub fn describe(&self, page: &mut Page) {
+        let kinds = [("quick", &self.comparison.quick), ("full", &self.comparison.full)];
+        let name = "holdfast_comparison_verdict";
+        page.family(name, Type::Gauge, "1 for the verdict of the last check of each kind.");
+        for (kind, checked) in kinds {
+            for (verdict, label) in VERDICTS {
+                let value = u64::from(checked.last.verdict == verdict);
+                page.series(name, &[("kind", kind), ("verdict", label)], value);
+            }
+        }
+        let name = "holdfast_comparison_last_equal_timestamp_seconds";
+        let help = "When a majority last had this member's data; 0 if not since its start.";
+        page.family(name, Type::Gauge, help);
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        for (kind, checked) in kinds {
+            let at = checked.last_equal.as_ref().map(|it| now.saturating_sub(self.age(it)));
+            page.series(name, &[("kind", kind)], at.unwrap_or_default().as_secs());
+        }
+        let interval = self.comparison.full_interval.as_secs().max(1);
+        let help = "Time between two full checks; 0 if there is nothing to compare.";
+        let interval = if self.voters_len > 1 { interval } else { 0 };
+        page.value("holdfast_comparison_interval_seconds", help, interval);
+        let help = "Whether this member serves no clients because its data differs.";
+        page.value("holdfast_quarantined", help, self.quarantine.is_some().into());
+        let help = "Whether a peer has shown evidence of a second leader in the last 30 seconds.";
+        page.value("holdfast_second_leader", help, self.rival.is_some().into());
+    }
+}
+
+/// Logs each difference and each second leader once.
+#[derive(Debug, Default)]
+pub(crate) struct ConsistencyLog {
+    difference: Option<ComparisonVerdict>,
+    has_rival: bool,
+}
+
+impl ConsistencyLog {
+    pub(crate) fn update(&mut self, now: &Consistency) {
+        let had_rival = std::mem::replace(&mut self.has_rival, now.rival.is_some());
+        if !had_rival && let Some(reason) = now.second_leader() {
+            error!(reason, "evidence of a second leader");
+        }
+        match now.verdict() {
+            ComparisonVerdict::Unchecked | ComparisonVerdict::Alone => {}
+            ComparisonVerdict::Equal => {
+                if self.difference.take().is_some() {
+                    info!("data is equal to that of the majority again");
+                }
+            }
+            verdict @ (ComparisonVerdict::Disputed
+            | ComparisonVerdict::Diverged
+            | ComparisonVerdict::Forked) => {
+                if self.difference.replace(verdict) != Some(verdict) {
+                    error!(?verdict, reason = now.text(), "data differs between members");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,276 @@
+//! Proposes and takes checks, and carries out what the module `comparison` decides.
+//!
+//! A check entry is [`Command::Nothing`] with origin 0 and a reserved sequence number. Releases
+//! before 0.3.0 execute it without effect.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use mvcc::View;
+use raft::{Entry, EntryId, Index, MemberId, Membership, Payload};
+use store::{AlarmAction, AlarmKind, Command, DIGESTS_VERSION, RequestId};
+
+use super::Replica;
+use super::reports::REPORT_MILLIS;
+use crate::comparison::{Check, CheckResult, CheckResults, Comparison, Series, Verdict};
+use crate::job::Job;
+use crate::message::PeerMessage;
+use crate::quarantine::Quarantine;
+
+const QUICK: RequestId = RequestId { origin: 0, sequence: 1 };
+const FULL: RequestId = RequestId { origin: 0, sequence: 2 };
+
+/// The empty file that a member has while it is a copy.
+const COPY: &str = "unconfirmed";
+
+/// The number of full checks without a verdict after which a member stops asking for one.
+const ATTEMPTS_MAX: u8 = 3;
+
+/// The checks of this member.
+#[derive(Debug)]
+pub(super) struct Checks {
+    /// The commands of the two kinds of check entries.
+    commands: (Bytes, Bytes),
+    quick: Series,
+    full: Series,
+    /// The last message of each peer.
+    peers: BTreeMap<MemberId, CheckResults>,
+    /// The full check that still lacks the hash of the stored versions.
+    hashing: Option<(CheckResult, Membership)>,
+    /// Its view, until a job takes it.
+    view: Option<View>,
+    /// This member asks for a full check after this entry, this many more times.
+    wanted: (Index, u8),
+    /// The end of the log at the start. Its full checks are not taken again.
+    replayed: Index,
+    /// The last check entry that was applied, and the uptime then.
+    last: (Index, Duration),
+    /// Whether a peer has connected or the leader or the members have changed since.
+    pub(super) is_urgent: bool,
+    /// The uptime at the last full one.
+    last_full: Option<Duration>,
+    /// The last check entry that this member has proposed.
+    proposed: EntryId,
+    /// Whether this member has raised the alarm for the current dispute.
+    has_raised_alarm: bool,
+    /// Whether the disk says that this member is a copy.
+    is_saved_as_copy: bool,
+}
+
+impl Checks {
+    pub(super) fn new(replayed: Index, names: &[String]) -> Checks {
+        let is_copy = names.iter().any(|name| name == COPY);
+        Checks {
+            commands: (Command::Nothing.encode(QUICK), Command::Nothing.encode(FULL)),
+            quick: Series::new(is_copy),
+            full: Series::new(is_copy),
+            peers: BTreeMap::new(),
+            hashing: None,
+            view: None,
+            wanted: (replayed, ATTEMPTS_MAX),
+            replayed,
+            last: (Index::ZERO, Duration::ZERO),
+            is_urgent: false,
+            last_full: None,
+            proposed: EntryId::ZERO,
+            has_raised_alarm: false,
+            is_saved_as_copy: is_copy,
+        }
+    }
+
+    /// Records that the leader's snapshot has replaced the state.
+    pub(super) fn on_installed(&mut self, at: Index) {
+        self.quick.clear();
+        self.full.clear();
+        (self.quick.checked.is_copy, self.full.checked.is_copy) = (true, true);
+        (self.hashing, self.view, self.wanted) = (None, None, (at, ATTEMPTS_MAX));
+    }
+
+    /// Returns the job that hashes the stored versions, if one waits.
+    pub(super) fn take_job(&mut self) -> Option<Job> {
+        Some(Job::Check(self.hashing.as_ref()?.0.at, Box::new(self.view.take()?)))
+    }
+
+    /// Returns the latest check at which a peer says that it has diverged; zero if none does.
+    pub(super) fn peer_diverged_at(&self) -> Index {
+        self.peers.values().map(|peer| peer.diverged_at).max().unwrap_or_default()
+    }
+
+    /// Returns whether a peer says that it has diverged, and so cannot lead.
+    pub(super) fn has_diverged(&self, peer: MemberId) -> bool {
+        self.peers.get(&peer).is_some_and(|it| Index::ZERO < it.diverged_at)
+    }
+
+    /// Returns whether a peer is known to have other data than this member.
+    pub(super) fn differs(&self, peer: MemberId) -> bool {
+        let names_it = |series: &Series| series.checked.last.differing.contains(&peer);
+        self.has_diverged(peer) || names_it(&self.quick) || names_it(&self.full)
+    }
+
+    fn wants_full(&self) -> bool {
+        let ((after, attempts), last) = (self.wanted, &self.full.checked.last);
+        let is_answered = after < last.at && last.verdict != Verdict::Unchecked;
+        attempts > 0 && !is_answered && self.hashing.is_none()
+    }
+}
+
+impl Replica {
+    fn uptime(&self) -> Duration {
+        Duration::from_millis(self.now * u64::from(self.options.tick_millis))
+    }
+
+    /// Proposes a check if this member leads, and one is due.
+    pub(super) fn propose_check(&mut self) {
+        let (checks, options, now) = (&self.checks, self.options.checks, self.uptime());
+        let is_pending =
+            checks.proposed.term == self.core.term() && self.applied.index < checks.proposed.index;
+        // The rest of a full disk is for commands that free space.
+        if self.lead.is_none() || checks.peers.is_empty() || is_pending || self.is_out_of_space() {
+            return;
+        }
+        let is_wanted = checks.wants_full() || checks.peers.values().any(|peer| peer.wants_full);
+        let pause = if is_wanted { options.full_pause.min(options.full) } else { options.full };
+        let has_news = is_wanted || checks.is_urgent || checks.last.0 < self.applied.index;
+        let quick_pause = if checks.is_urgent { options.quick / 10 } else { options.quick };
+        // Members must exchange their results before later ones replace them.
+        let pause = pause.max(Duration::from_millis(REPORT_MILLIS.into()));
+        let command = if checks.last_full.is_none_or(|at| at.saturating_add(pause) <= now) {
+            &checks.commands.1
+        } else if has_news && checks.last.1 + quick_pause <= now {
+            &checks.commands.0
+        } else {
+            return;
+        };
+        if let Ok(id) = self.core.propose(command.clone()) {
+            self.checks.proposed = id;
+        }
+    }
+
+    /// Takes a check, if the entry that was just applied asks for one.
+    pub(super) fn take_check(&mut self, entry: &Entry) {
+        let Payload::Command(command) = &entry.payload else {
+            self.checks.is_urgent = true;
+            return;
+        };
+        let is_full = *command == self.checks.commands.1;
+        if !is_full && *command != self.checks.commands.0 {
+            return;
+        }
+        let (now, checks, membership) = (self.uptime(), &mut self.checks, &self.applied_membership);
+        let is_full = is_full && checks.replayed < entry.index;
+        (checks.last, checks.is_urgent) = ((entry.index, now), false);
+        if is_full {
+            checks.last_full = Some(now);
+            // A peer that is down would ask for ever. The others ask again.
+            checks.peers.values_mut().for_each(|peer| peer.wants_full = false);
+        }
+        if !membership.outgoing().is_empty() || !membership.contains(self.id) {
+            return;
+        }
+        let result = CheckResult {
+            at: entry.id(),
+            version: DIGESTS_VERSION,
+            revision: self.state_machine.view_now().revision(),
+            hashes: self.state_machine.digests().to_vec(),
+            is_copy: checks.quick.checked.is_copy,
+        };
+        if is_full && checks.hashing.is_none() {
+            checks.hashing = Some((result.clone(), membership.clone()));
+            checks.view = Some(self.state_machine.view());
+        }
+        checks.quick.push(Check::new(self.id, result, membership, now));
+    }
+
+    /// Completes a full check.
+    pub(super) fn on_hashed(&mut self, at: EntryId, hash: u32) {
+        let (now, checks) = (self.uptime(), &mut self.checks);
+        if let Some((mut result, membership)) = checks.hashing.take_if(|(it, _)| it.at == at) {
+            result.hashes.push(hash.into());
+            result.is_copy = checks.full.checked.is_copy;
+            checks.full.push(Check::new(self.id, result, &membership, now));
+            checks.wanted.1 = checks.wanted.1.saturating_sub(1);
+        }
+    }
+
+    /// Saves whether this member is a copy. After a failure, the next call tries again.
+    pub(super) fn save_copy_state(&mut self) {
+        let checks = &mut self.checks;
+        let is_copy = checks.quick.checked.is_copy || checks.full.checked.is_copy;
+        if is_copy != checks.is_saved_as_copy && self.reports.files.set(COPY, is_copy).is_ok() {
+            checks.is_saved_as_copy = is_copy;
+        }
+    }
+
+    pub(super) fn send_check_results(&mut self) {
+        self.judge_checks();
+        self.save_copy_state();
+        let diverged_at = match self.quarantine() {
+            Some(Quarantine::Diverged { at }) => at,
+            Some(Quarantine::Forked { .. }) | None => Index::ZERO,
+        };
+        let (quick, full) = (self.checks.quick.results(), self.checks.full.results());
+        let results =
+            CheckResults { quick, full, wants_full: self.checks.wants_full(), diverged_at };
+        for peer in self.reports.rollback.peers() {
+            self.send(peer, PeerMessage::CheckResults(Box::new(results.clone())));
+        }
+    }
+
+    pub(super) fn on_check_results(&mut self, from: MemberId, results: CheckResults) {
+        self.checks.peers.insert(from, results);
+        self.judge_checks();
+    }
+
+    fn judge_checks(&mut self) {
+        let (now, options, checks) = (self.uptime(), self.options.checks, &mut self.checks);
+        checks.peers.retain(|peer, _| self.core.membership().contains(*peer));
+        checks.quick.follow(&self.applied_membership);
+        checks.full.follow(&self.applied_membership);
+        for (peer, results) in &checks.peers {
+            for (series, told) in
+                [(&mut checks.quick, &results.quick), (&mut checks.full, &results.full)]
+            {
+                match results.diverged_at {
+                    Index::ZERO => series.take(*peer, told),
+                    _ => series.disregard(*peer),
+                }
+            }
+        }
+        checks.quick.judge(now, options.quick);
+        checks.full.judge(now, options.full_pause);
+        let (quick, full) = (&checks.quick.checked.last, &checks.full.checked.last);
+        let worst = if quick.verdict < full.verdict { full } else { quick };
+        let (verdict, at) = (worst.verdict, worst.at);
+        match self.isolation.cause {
+            None if verdict == Verdict::Diverged && options.enforces => {
+                checks.wanted = (at, ATTEMPTS_MAX);
+                self.enter_quarantine(Quarantine::Diverged { at });
+            }
+            Some(Quarantine::Diverged { at })
+                if verdict == Verdict::Equal && full.verdict == Verdict::Equal && at < full.at =>
+            {
+                self.set_quarantine(None);
+            }
+            Some(_) | None => {}
+        }
+        self.raise_alarm(verdict == Verdict::Disputed && options.enforces && options.raises_alarm);
+    }
+
+    /// Raises the alarm `CORRUPT` once for each dispute, if this member leads.
+    fn raise_alarm(&mut self, is_due: bool) {
+        let (action, kind) = (AlarmAction::Activate, AlarmKind::Corrupt);
+        self.checks.has_raised_alarm = is_due
+            && (self.checks.has_raised_alarm
+                || self.propose_internal(&Command::Alarm { action, member: 0, kind }).is_some());
+    }
+
+    pub(super) fn comparison(&self) -> Comparison {
+        Comparison {
+            quick: self.checks.quick.checked.clone(),
+            full: self.checks.full.checked.clone(),
+            uptime: self.uptime(),
+            full_interval: self.options.checks.full,
+        }
+    }
+}
