@@ -1938,6 +1938,20 @@ spec:
                     - "repository"
                     - "version"
                   type: "object"
+                lastDivergence:
+                  description: "The last member that was replaced because its data differed from the majority's."
+                  properties:
+                    memberID:
+                      description: "ID of the member, in hexadecimal."
+                      type: "string"
+                    replacedAt:
+                      description: "When its replacement began."
+                      format: "date-time"
+                      type: "string"
+                  required:
+                    - "memberID"
+                    - "replacedAt"
+                  type: "object"
                 leader:
                   description: "The leader; the last known one if no leader answers."
                   properties:

@@ -58,9 +58,9 @@ pub use restore::{OriginStatus, RestorePhase, RestoreSpec, RestoreStatus};
 pub use revert::{RevertPhase, RevertSpec, RevertStatus, RevertTask};
 pub use serving::{AutoCompaction, CompactionMode, ServerSpec};
 pub use status::{
-    CertificateTimes, Claim, Condition, LeaderStatus, MemberPhase, MemberRole, MemberStatus,
-    Operation, OperationType, QuorumStatus, RaftClusterStatus, VersionStatus, VolumeGrowth,
-    VolumeStatus,
+    CertificateTimes, Claim, Condition, DivergenceStatus, LeaderStatus, MemberPhase, MemberRole,
+    MemberStatus, Operation, OperationType, QuorumStatus, RaftClusterStatus, VersionStatus,
+    VolumeGrowth, VolumeStatus,
 };
 pub use storage::{Retention, RetentionSpec, StorageFormat, StorageSpec, in_bytes, quantity_of};
 pub use tls::{IssuerRef, OwnCertificates, Plaintext, SecretRef, TlsSource, TlsSpec};

@@ -6,6 +6,7 @@ pub(crate) mod autogrow;
 pub(crate) mod canary;
 pub(crate) mod certificate;
 pub(crate) mod clients;
+pub(crate) mod divergence;
 pub(crate) mod follow;
 pub(crate) mod format;
 pub(crate) mod on_demand;

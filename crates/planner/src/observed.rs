@@ -35,7 +35,7 @@ pub use follow::{FollowReport, may_be_following};
 pub use id::{ClusterId, MemberId, Ordinal, Uid, hash};
 pub use job::{JOB_DEADLINE_SECONDS, JobState};
 pub use member::{Alarm, Health, LeaderReport, ObservedMember};
-pub use pod::{Domain, Membership, ObservedPod, PodState};
+pub use pod::{DataReport, DataVerdict, Domain, Membership, ObservedPod, PodState};
 pub use recover::{BackupEnd, LogReport, NodeState, ObservedRecovery, is_recovery_due};
 pub use revert::{Counts, Differences, ObservedRevert, RevertJob, RevertOutcome};
 pub use volume::{Location, Mark, ObservedStorage, ObservedVolume, RefusedSize, Resize};

@@ -75,6 +75,7 @@ pub fn is_calm(status: &RaftClusterStatus) -> bool {
         match condition.r#type {
             ConditionType::Ready | ConditionType::TLSReady | ConditionType::Reverted => holds,
             ConditionType::BackupReady => holds || status.summary == Some(Reason::Hibernated),
+            ConditionType::DataConsistent => condition.status != ConditionStatus::False,
             ConditionType::Following => condition.reason == Reason::Promoted,
             ConditionType::Progressing | ConditionType::Stalled | ConditionType::ApprovalNeeded => {
                 !holds

@@ -4,6 +4,7 @@ mod alarm;
 mod auth;
 mod backup;
 mod condition;
+mod data;
 mod events;
 mod follow;
 mod ignored;
@@ -71,6 +72,7 @@ pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus 
         proposal: None,
         obstacle: None,
         recovery: None,
+        last_divergence: decide::divergence::last_replacement(view),
         former_cluster_ids: Vec::new(),
         members,
         volumes: volume_status(view),

@@ -9,6 +9,8 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use ctl::{Channel, Pem, Preset};
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::{StatusRequest, StatusResponse};
+use etcd_api::holdfast::StateRequest;
+use etcd_api::holdfast::admission_client::AdmissionClient;
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
@@ -153,6 +155,13 @@ impl Members {
         });
         let cause = |error| forward.take_error().unwrap_or_else(|| ctl::failure::explained(error));
         answer.await.map_err(cause).with_context(|| forward.pod.clone())
+    }
+
+    /// Asks a member when it last compared its data with the others.
+    pub(crate) async fn comparison(&self) -> Option<String> {
+        let (_, (channel, origin)) = self.reach().await.ok()?;
+        let state = AdmissionClient::with_origin(channel, origin).state(StateRequest {}).await;
+        Some(state.ok()?.into_inner().comparison?.text)
     }
 
     /// Returns the pods whose members answer.

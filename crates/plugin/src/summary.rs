@@ -31,6 +31,9 @@ pub(crate) struct Summary {
     /// Absent while no leader serves.
     leader: Option<Leader>,
     members: Vec<Member>,
+    /// What the comparison of the members' data says. Only members know when it was.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) data: Option<String>,
     backup: Option<BackupSummary>,
     follow: Option<Follow>,
     operation: Option<Operation>,
@@ -115,6 +118,10 @@ impl Summary {
             created_at: cluster.metadata.creation_timestamp,
             leader: status.leader.clone().filter(|_| cluster.is(ConditionType::Available)),
             members: status.members.iter().map(member).collect(),
+            data: cluster
+                .condition(ConditionType::DataConsistent)
+                .filter(|it| !it.is_false())
+                .map(|it| it.message.clone()),
             backup: BackupSummary::of(cluster),
             follow: status.follow.clone(),
             operation: status.operation.clone(),
@@ -211,6 +218,7 @@ fn is_bad(kind: ConditionType, condition: &Condition) -> bool {
         ConditionType::StorageReady
         | ConditionType::TLSReady
         | ConditionType::BackupReady
+        | ConditionType::DataConsistent
         | ConditionType::ClusterIDConsistent => condition.is_false(),
         ConditionType::AuthEnabled => is_one_of(&[Reason::PasswordMissing, Reason::OperatorDenied]),
         ConditionType::Following => {

@@ -241,6 +241,7 @@ impl Row<Pod> for PodRow {
         let ready_since =
             ready.and_then(|found| found.last_transition_time.as_ref().map(|time| time.0));
         let observed = ObservedPod {
+            data: None,
             uid: Uid(pod.uid()?),
             is_deleting: pod.metadata.deletion_timestamp.is_some(),
             revision: pod.labels().get("controller-revision-hash").cloned().unwrap_or_default(),

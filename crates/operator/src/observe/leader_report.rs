@@ -59,6 +59,7 @@ pub(super) async fn ask(site: &Site, pods: &mut Pods) -> (Option<LeaderReport>, 
             distrusting.insert(ordinal);
         }
         match answer {
+            _ if pods.is_quarantined(ordinal) => {}
             Answer::Status(status) => drop(statuses.insert(ordinal, *status)),
             Answer::Refused if is_ready(pods, ordinal) => {
                 ready.extend(pods.versions.get(&ordinal).map(|version| (ordinal, version.clone())));

@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use etcd_api::holdfast::StateResponse;
+use etcd_api::holdfast::{ComparisonVerdict, StateResponse};
 use futures_util::future::join_all;
 use planner::crd::RaftCluster;
-use planner::observed::{ClusterId, Domain, LogReport, MemberId, Membership, ObservedPod, Ordinal};
+use planner::observed::{
+    ClusterId, DataReport, DataVerdict, Domain, LogReport, MemberId, Membership, ObservedPod,
+    Ordinal,
+};
 
 use crate::cache::{Caches, error_line};
 use crate::errors::describe;
@@ -43,6 +46,12 @@ impl Pods {
         pods
     }
 
+    /// Returns whether a pod has said that it serves no clients, because its data differs.
+    pub(super) fn is_quarantined(&self, ordinal: Ordinal) -> bool {
+        let data = self.observed.get(&ordinal).and_then(|pod| pod.data.as_ref());
+        data.is_some_and(|data| data.is_quarantined)
+    }
+
     /// Asks these pods for their state.
     pub(super) async fn ask(&mut self, reached: BTreeMap<Ordinal, Member>) {
         let asked = reached.into_iter().map(|(ordinal, member)| async move {
@@ -56,6 +65,7 @@ impl Pods {
                     observed.is_restoring = state.is_restoring;
                     self.reports.extend(log_report(&state).map(|report| (ordinal, report)));
                     self.summaries.extend((state.summary != 0).then_some((ordinal, state.summary)));
+                    observed.data = data_report(&state, self.versions.get(&ordinal));
                     observed.membership = membership(state);
                     self.members.insert(ordinal, member);
                 }
@@ -66,6 +76,20 @@ impl Pods {
             }
         }
     }
+}
+
+fn data_report(state: &StateResponse, version: Option<&String>) -> Option<DataReport> {
+    let told = state.comparison.as_ref()?;
+    let verdict = match told.verdict() {
+        ComparisonVerdict::Unchecked => DataVerdict::Unchecked,
+        ComparisonVerdict::Alone => DataVerdict::Alone,
+        ComparisonVerdict::Equal => DataVerdict::Equal(told.full_equal_index),
+        ComparisonVerdict::Disputed => DataVerdict::Disputed,
+        ComparisonVerdict::Diverged => DataVerdict::Diverged(told.diverged_index),
+        ComparisonVerdict::Forked => DataVerdict::Forked,
+    };
+    let version = version.unwrap_or(&state.version).clone();
+    Some(DataReport { verdict, is_quarantined: told.is_quarantined, version })
 }
 
 fn membership(state: StateResponse) -> Membership {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use anyhow::Result;
-use planner::observed::{AuthReport, LeaderReport, Membership, Ordinal};
+use planner::observed::{AuthReport, DataReport, LeaderReport, Membership, Ordinal};
 
 use super::pods::Pods;
 use super::{auth, leader_report};
@@ -38,6 +38,7 @@ pub(crate) struct Answers {
     summary: u64,
     leader_report: LeaderReport,
     auth: AuthReport,
+    data: BTreeMap<Ordinal, Option<DataReport>>,
     uses: u8,
 }
 
@@ -91,6 +92,7 @@ fn answers(survey: &Survey, circumstances: u64) -> Option<Answers> {
         summary: *survey.pods.summaries.get(&leader)?,
         leader_report: report.clone(),
         auth: survey.auth?,
+        data: survey.pods.observed.iter().map(|(at, pod)| (*at, pod.data.clone())).collect(),
         uses: 0,
     })
 }
@@ -101,6 +103,9 @@ fn reuse(mut pods: Pods, leader: Member, answers: Answers) -> Survey {
         if let Some(pod) = member.ordinal.and_then(|ordinal| pods.observed.get_mut(&ordinal)) {
             pod.membership = Membership::Member { cluster_id, member_id: *member_id };
         }
+    }
+    for (ordinal, pod) in &mut pods.observed {
+        pod.data = answers.data.get(ordinal).cloned().flatten();
     }
     pods.members.insert(answers.leader, leader);
     Survey {
@@ -144,6 +149,7 @@ mod tests {
             summary,
             leader_report,
             auth: AuthReport { is_enabled: false, root: RootUser::Absent },
+            data: BTreeMap::new(),
             uses,
         };
         let (member, recorded) = fake_member::start(None, |_| Ok(STATE)).await;

@@ -40,6 +40,8 @@ pub enum ConditionType {
     Reverted,
     /// All members and volumes belong to the same cluster.
     ClusterIDConsistent,
+    /// The members have compared their data, and it is equal. Only from version 0.3.0 on.
+    DataConsistent,
     /// The operator cannot continue without help. GitOps tools that follow kstatus then report a
     /// failure.
     Stalled,
@@ -51,7 +53,7 @@ pub enum ConditionType {
 
 impl ConditionType {
     /// All condition types, in the order of the status.
-    pub const ALL: [ConditionType; 18] = [
+    pub const ALL: [ConditionType; 19] = [
         ConditionType::Ready,
         ConditionType::Available,
         ConditionType::Progressing,
@@ -67,6 +69,7 @@ impl ConditionType {
         ConditionType::Restored,
         ConditionType::Reverted,
         ConditionType::ClusterIDConsistent,
+        ConditionType::DataConsistent,
         ConditionType::Stalled,
         ConditionType::ApprovalNeeded,
         ConditionType::FieldsIgnored,
@@ -243,4 +246,12 @@ pub enum Reason {
     Consistent,
     /// Some members or volumes belong to another cluster. The operator changes nothing.
     Mismatch,
+    /// A majority of the voters has the same data, and no member reports a difference.
+    Equal,
+    /// A member's data differs from that of its cluster.
+    Diverged,
+    /// The members' data differs, and no majority agrees. The operator deletes nothing.
+    Disputed,
+    /// There is only one voter, or too few members have compared their data.
+    NotCompared,
 }

@@ -93,6 +93,9 @@ pub struct RaftClusterStatus {
     /// An approved recovery that is not finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<RecoveryStatus>,
+    /// The last member that was replaced because its data differed from the majority's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_divergence: Option<DivergenceStatus>,
     /// IDs of lost clusters that this one continues. Their members and data must not return.
     #[serde(rename = "formerClusterIDs", skip_serializing_if = "Vec::is_empty")]
     pub former_cluster_ids: Vec<String>,
@@ -112,6 +115,17 @@ pub struct RaftClusterStatus {
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     #[serde(deserialize_with = "all_understood")]
     pub conditions: Vec<Condition>,
+}
+
+/// The replacement of a member whose data differed. The next one waits for 24 hours.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct DivergenceStatus {
+    /// ID of the member, in hexadecimal.
+    #[serde(rename = "memberID")]
+    pub member_id: String,
+    /// When its replacement began.
+    pub replaced_at: Time,
 }
 
 impl RaftClusterStatus {

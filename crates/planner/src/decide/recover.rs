@@ -57,6 +57,10 @@ struct LostCluster<'a> {
     voting: Vec<MemberId>,
     /// The address of the original, if the survivors are copies.
     original: Option<&'a str>,
+    /// Whether the data of the chosen survivor differed from that of its cluster.
+    is_wrong: bool,
+    /// Whether another survivor would be chosen now.
+    has_better: bool,
 }
 
 impl<'a> LostCluster<'a> {
@@ -73,8 +77,12 @@ impl<'a> LostCluster<'a> {
                 Membership::Member { .. } | Membership::Silent | Membership::Awaiting(_) => None,
             })
             .collect();
-        survivors.sort_by_key(|(survivor, report)| (Reverse(report.last), survivor.ordinal));
-        let voting = survivors.iter().filter(|(_, report)| report.can_vote());
+        let is_wrong =
+            |it: &Survivor| view.data(it.ordinal).is_some_and(|it| it.verdict.is_wrong());
+        survivors.sort_by_key(|(it, report)| (is_wrong(it), Reverse(report.last), it.ordinal));
+        // A member with wrong data never campaigns, and votes for no shorter log than its own.
+        let candidate = survivors.first().filter(|(it, _)| !is_wrong(it)).map(|(_, it)| it.last);
+        let voting = survivors.iter().filter(|(_, it)| it.can_vote() && Some(it.last) <= candidate);
         let voting = voting.map(|(survivor, _)| survivor.member_id).collect();
         let is_chosen = |(survivor, _): &(Survivor, &LogReport)| {
             chosen.is_none_or(|chosen| survivor.member_id == chosen)
@@ -86,7 +94,20 @@ impl<'a> LostCluster<'a> {
         let backup =
             view.observed.recover.backups.get(&chosen.ordinal).filter(|_| original.is_none());
         let others = survivors.iter().map(|(other, report)| (*other, report.last)).collect();
-        Some(LostCluster { chosen, report, others, guard, backup, voting, original })
+        let rank = |it: &Survivor, report: &LogReport| (!is_wrong(it), report.last);
+        let has_better = survivors.iter().any(|(it, its)| rank(&chosen, report) < rank(it, its));
+        let is_wrong = is_wrong(&chosen);
+        Some(LostCluster {
+            chosen,
+            report,
+            others,
+            guard,
+            backup,
+            voting,
+            original,
+            is_wrong,
+            has_better,
+        })
     }
 
     /// Returns whether the survivors are a majority, so that they only need to reach each other.
@@ -95,9 +116,9 @@ impl<'a> LostCluster<'a> {
         quorum(voters.len()) <= self.voting.iter().filter(|id| voters.contains(id)).count()
     }
 
-    /// Returns whether another survivor has newer entries than the chosen one.
+    /// Returns whether another survivor has newer entries or sounder data than the chosen one.
     fn is_outdated(&self) -> bool {
-        self.others.iter().any(|(_, last)| self.report.last < *last)
+        self.has_better
     }
 
     /// Says so if `spec.lost` names the chosen survivor. It restarts to begin the new cluster, and
@@ -114,10 +135,10 @@ impl<'a> LostCluster<'a> {
         })
     }
 
-    /// Returns revision and time of the backups, if they reach further than the survivor's data.
+    /// Returns revision and time of the backups, if they are better than the survivor's data.
     fn newer_backup(&self) -> Option<(i64, Timestamp)> {
         let (revision, until) = self.backup?.stored().ok()?;
-        (self.report.revision < revision).then_some((revision, until))
+        (self.report.revision < revision || self.is_wrong).then_some((revision, until))
     }
 
     /// Returns the ID of the proposal.
@@ -139,7 +160,8 @@ impl<'a> LostCluster<'a> {
             )
         } else if let Some((revision, until)) = self.newer_backup() {
             let text = restore::text(view, self.chosen.ordinal, revision, until);
-            format!("{text} Its own data ends at revision {own}.")
+            let doubt = if self.is_wrong { ", and differed from that of its cluster" } else { "" };
+            format!("{text} Its own data ends at revision {own}{doubt}.")
         } else {
             let last_led = self.report.leader_heard_at.or_else(|| last_seen(view));
             let time = last_led.map_or("an unknown time".to_owned(), |time| format!("{time:.0}"));
@@ -148,10 +170,14 @@ impl<'a> LostCluster<'a> {
                 Some(Err(why)) => format!(" No backup is used, because {why}."),
                 None => String::new(),
             };
+            let doubt = match self.is_wrong {
+                true => " Its data differed from that of its cluster, but there is no other.",
+                false => "",
+            };
             format!(
                 "{name} can continue alone as a new cluster, with its data up to revision {own}. \
                  It had a leader until {time}: later writes are lost, and earlier ones that had \
-                 not reached it.{backups}"
+                 not reached it.{backups}{doubt}"
             )
         };
         let others: Vec<Ordinal> = self.others.iter().map(|(other, _)| other.ordinal).collect();

@@ -1,6 +1,6 @@
 //! Replaces members whose data is lost: removes the member, and frees its ordinal for the next one.
 
-use super::recover;
+use super::{divergence, recover};
 use crate::observed::{Location, Loss, Membership, ObservedPod, ObservedVolume, Ordinal, View};
 use crate::step::{Next, Step};
 
@@ -14,6 +14,12 @@ pub(super) fn lost_member(view: &View<'_>) -> Next {
             // The member never had data. The next pod with this ordinal takes over its ID.
             continue;
         }
+        if loss == Loss::Diverged
+            && let Some(reason) = divergence::wait(view, ordinal, id)
+        {
+            wait = Next::WaitFor(reason);
+            continue;
+        }
         if !view.spec.repair.enabled {
             wait = Next::WaitFor(format!(
                 "{name} lost its data and is not replaced: spec.repair.enabled is false"
@@ -21,7 +27,7 @@ pub(super) fn lost_member(view: &View<'_>) -> Next {
             continue;
         }
         let is_due = match loss {
-            Loss::BeingDeleted => true,
+            Loss::BeingDeleted | Loss::Diverged => true,
             Loss::Gone => view.silent_since(ordinal, id).is_some_and(|since| {
                 view.has_passed(since, view.spec.repair.replace_after_seconds)
             }),

@@ -1,6 +1,6 @@
 //! Rolls out changes: restarts outdated pods one at a time, the leader's last.
 
-use super::{auth, canary};
+use super::{auth, canary, divergence};
 use crate::crd::{OperationType, UpdateStrategy};
 use crate::observed::{MemberId, ObservedMember, ObservedPod, Ordinal, View};
 use crate::step::{Next, Step};
@@ -54,6 +54,9 @@ pub(super) fn next_pod(view: &View<'_>) -> Next {
         );
     }
     let Some(last) = view.outdated().next_back() else { return last_restart(view) };
+    if let Some(wait) = divergence::stopped_upgrade(view) {
+        return Next::WaitFor(wait);
+    }
     if is_supervised(view) {
         return supervised(view, last.0);
     }

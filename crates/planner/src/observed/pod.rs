@@ -34,6 +34,43 @@ pub struct ObservedPod {
     pub membership: Membership,
     /// Whether the process is restoring the backup with which the cluster begins.
     pub is_restoring: bool,
+    /// What the process says about its data. `None` if it is silent, or older than 0.3.0.
+    pub data: Option<DataReport>,
+}
+
+/// What a member knows from comparing its data with that of the others.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct DataReport {
+    /// The result.
+    pub verdict: DataVerdict,
+    /// Whether the member has stopped serving clients for this reason.
+    pub is_quarantined: bool,
+    /// The member's version.
+    pub version: String,
+}
+
+/// The result of comparing a member's data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum DataVerdict {
+    /// There is none yet.
+    Unchecked,
+    /// The cluster has only one voter.
+    Alone,
+    /// A majority has the same data. Holds the log index of the last full check that said so, or 0.
+    Equal(u64),
+    /// The data differs, and no version of it has a majority.
+    Disputed,
+    /// A majority has other data. Holds the log index of the check that showed it.
+    Diverged(u64),
+    /// Its disk was put back, and it may have writes that no other member has.
+    Forked,
+}
+
+impl DataVerdict {
+    /// Returns whether the member's data is known to be wrong.
+    pub(crate) fn is_wrong(self) -> bool {
+        matches!(self, DataVerdict::Diverged(_) | DataVerdict::Forked)
+    }
 }
 
 /// Topology domain of a node: the value of the label `spec.scheduling.topologyKey`.

@@ -45,6 +45,8 @@ pub(crate) enum Loss {
     Gone,
     /// The volume is being deleted, and disappears with the pod that still uses it.
     BeingDeleted,
+    /// The data differs from that of the others, and the member has stopped serving it.
+    Diverged,
 }
 
 /// Returns the size of a quorum of `voters`.
@@ -205,6 +207,11 @@ impl<'a> View<'a> {
         })
     }
 
+    /// Returns what the process at an ordinal says about its data.
+    pub(crate) fn data(&self, ordinal: Ordinal) -> Option<&'a super::DataReport> {
+        self.pod(ordinal)?.data.as_ref()
+    }
+
     /// Returns whether and how the data of the member at an ordinal is lost.
     pub(crate) fn loss(&self, ordinal: Ordinal) -> Option<Loss> {
         let (_, member) = self.member(ordinal)?;
@@ -218,7 +225,9 @@ impl<'a> View<'a> {
         match volume.location {
             Location::Gone if !member.health.is_serving() => Some(Loss::Gone),
             Location::Gone | Location::Unbound | Location::Present => {
-                volume.is_deleting.then_some(Loss::BeingDeleted)
+                let is_quarantined = self.data(ordinal).is_some_and(|data| data.is_quarantined);
+                let diverged = is_quarantined.then_some(Loss::Diverged);
+                volume.is_deleting.then_some(Loss::BeingDeleted).or(diverged)
             }
         }
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::{alarm, auth, backup, follow, ignored, recover, restore, revert, volumes};
+use super::{alarm, auth, backup, data, follow, ignored, recover, restore, revert, volumes};
 use crate::crd::{
     AntiAffinity, Condition, ConditionStatus, ConditionType, MemberPhase, MemberRole,
     OperationType, RaftClusterStatus, Reason, RevertPhase, UpdateStrategy,
@@ -53,6 +53,7 @@ pub(super) fn conditions(
             ConditionType::Restored => from_parts(restore::condition(view, status)?),
             ConditionType::Reverted => from_parts(revert::condition(status)?),
             ConditionType::ClusterIDConsistent => consistent(decision),
+            ConditionType::DataConsistent => from_parts(data::condition(view)?),
             ConditionType::Stalled => stalled(view, decision, status, &available),
             ConditionType::ApprovalNeeded => {
                 yes(Reason::WaitingForUser, awaited_approval(view, status)?)

@@ -19,6 +19,8 @@ const WARNINGS: &[(ConditionType, Reason, EventReason)] = &[
     (ConditionType::Degraded, Reason::AlarmRaised, EventReason::AlarmRaised),
     (ConditionType::Degraded, Reason::LearnerStuck, EventReason::LearnerStuck),
     (ConditionType::Degraded, Reason::SpreadViolated, EventReason::SpreadViolated),
+    (ConditionType::DataConsistent, Reason::Diverged, EventReason::DataDiffers),
+    (ConditionType::DataConsistent, Reason::Disputed, EventReason::DataDiffers),
     (ConditionType::TLSReady, Reason::Expiring, EventReason::CertificateExpiring),
     (ConditionType::TLSReady, Reason::Invalid, EventReason::CertificateInvalid),
     (ConditionType::AuthEnabled, Reason::PasswordMissing, EventReason::PasswordMissing),

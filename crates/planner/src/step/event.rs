@@ -87,6 +87,8 @@ pub enum EventReason {
     SecondOperator,
     /// An alarm refuses requests of clients.
     AlarmRaised,
+    /// Members have found that their data differs. The message says how to save it.
+    DataDiffers,
     /// A learner does not catch up.
     LearnerStuck,
     /// A certificate is about to expire.
@@ -169,6 +171,7 @@ impl EventReason {
             EventReason::QuorumRestored => "QuorumRestored",
             EventReason::SecondOperator => "SecondOperator",
             EventReason::AlarmRaised => "AlarmRaised",
+            EventReason::DataDiffers => "DataDiffers",
             EventReason::LearnerStuck => "LearnerStuck",
             EventReason::CertificateExpiring => "CertificateExpiring",
             EventReason::CertificateInvalid => "CertificateInvalid",

@@ -271,6 +271,7 @@ impl World {
             }
             mount(self.objects.volumes.get_mut(&ordinal).unwrap());
             let pod = ObservedPod {
+                data: None,
                 uid: self.uid(),
                 is_deleting: false,
                 revision: set.revision.clone().unwrap(),

@@ -119,6 +119,7 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
             &[],
         ],
         ConditionType::ClusterIDConsistent => [&[Consistent], &[Mismatch], &[]],
+        ConditionType::DataConsistent => [&[Equal], &[Diverged, Disputed], &[NotCompared]],
         ConditionType::Stalled => [
             &[DeadlineExceeded, DataLost, InvalidSpec, Mismatch, UnsupportedVersion,
               DowngradeForbidden],

@@ -143,6 +143,7 @@ impl ScriptRunner {
             ready_since: None,
             node: Some(format!("node-{ordinal}")),
             is_restoring: false,
+            data: None,
             membership: Membership::Awaiting("no peer knows a leader".to_owned()),
         }
     }
@@ -274,7 +275,7 @@ impl ScriptRunner {
                         pod.membership = Membership::Silent;
                         pod.ready_since = None;
                     }
-                    other => panic!("no such pod: {other}"),
+                    other => pod.data = Some(reports::data(other, &self.spec.version)),
                 }
             }
         }
@@ -482,6 +483,7 @@ impl ScriptRunner {
                 | ConditionType::BackupReady
                 | ConditionType::Restored
                 | ConditionType::Reverted
+                | ConditionType::DataConsistent
                 | ConditionType::ApprovalNeeded
                 | ConditionType::FieldsIgnored => false,
             };

@@ -16,9 +16,13 @@ use serde_json::json;
 
 use crate::api::{self, Kubernetes, Progress, object_name};
 use crate::flags::{Format, Status};
+use crate::members::Members;
 use crate::moment::Clock;
 use crate::output::{self, note, print};
 use crate::summary::{self, Detail, Summary};
+
+/// How long `status` waits for the members. It shows the operator's report in any case.
+const MEMBERS_LIMIT: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// Summaries by namespace and name.
 type Summaries = BTreeMap<(String, String), Summary>;
@@ -44,6 +48,9 @@ pub(super) async fn run(kubernetes: &Kubernetes, flags: &Status) -> Result<ExitC
     if flags.watch {
         return watch(kubernetes, flags, summaries, clock).await;
     }
+    if let Some(summary) = summaries.values_mut().next().filter(|_| flags.name.is_some()) {
+        date_comparison(kubernetes, summary).await;
+    }
     show(kubernetes, flags, &summaries, clock.now())?;
     waited?;
     Ok(ExitCode::from(u8::from(summaries.values().any(|summary| !summary.well))))
@@ -55,6 +62,19 @@ fn api(client: &Client, kubernetes: &Kubernetes, flags: &Status) -> Api<DynamicO
         return Api::all_with(client.clone(), &resource);
     }
     Api::namespaced_with(client.clone(), &kubernetes.namespace, &resource)
+}
+
+/// Adds the time of the last comparison, if the user may reach the members and they answer soon.
+async fn date_comparison(kubernetes: &Kubernetes, summary: &mut Summary) {
+    let ask = async {
+        let cluster = kubernetes.cluster(&summary.name).await.ok()?;
+        Members::open(kubernetes, &cluster, None, None).await.ok()?.comparison().await
+    };
+    if summary.data.is_some()
+        && let Ok(Some(text)) = tokio::time::timeout(MEMBERS_LIMIT, ask).await
+    {
+        summary.data = Some(text);
+    }
 }
 
 fn key(summary: &Summary) -> (String, String) {

@@ -90,6 +90,9 @@ fn facts(summary: &Summary, detail: Detail, now: Timestamp) -> String {
         Some(it) => add("Leader", &format!("{} in term {}{}", it.name, it.term, lasts(it.since))),
         None => add("Leader", "none"),
     }
+    if let Some(data) = &summary.data {
+        add("Comparison", data);
+    }
     match &summary.backup {
         Some(backup) => {
             add("Backups", &backup_state(backup, now));

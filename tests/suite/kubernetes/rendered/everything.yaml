@@ -751,6 +751,62 @@ spec:
               The member has no space for its files. It refuses writes or falls behind, and
               continues by itself when there is space again.
             runbook_url: https://runbooks.example/HoldfastDiskFull.md
+        - alert: HoldfastDataDiverged
+          expr: |-
+            max by (namespace, cluster, pod) (holdfast_quarantined == 1 or holdfast_comparison_verdict{verdict="diverged"} == 1)
+          labels:
+            severity: critical
+          annotations:
+            summary: 'the data of {{ $labels.namespace }}/{{ $labels.pod }} differs from that of its cluster'
+            description: >-
+              The member has stopped serving clients, unless it only reports differences.
+              The cluster tolerates one failure less until it is replaced.
+            runbook_url: https://runbooks.example/HoldfastDataDiverged.md
+        - alert: HoldfastDataDisputed
+          expr: |-
+            max by (namespace, cluster, pod) (holdfast_comparison_verdict{verdict="disputed"}) == 1
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: 'the data of {{ $labels.namespace }}/{{ $labels.pod }} differs, and no majority agrees'
+            description: >-
+              All members continue to serve, so clients may get different answers. Nothing
+              is deleted.
+            runbook_url: https://runbooks.example/HoldfastDataDisputed.md
+        - alert: HoldfastDataNotCompared
+          expr: |-
+            time() - max by (namespace, cluster, pod) (holdfast_comparison_last_equal_timestamp_seconds{kind="full"} > 0 or on (namespace, cluster, pod) process_start_time_seconds{container="holdfast"}) > 3 * max by (namespace, cluster, pod) (holdfast_comparison_interval_seconds > 0)
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: 'the data of {{ $labels.namespace }}/{{ $labels.pod }} has not been found equal for three intervals'
+            description: >-
+              A difference between the members could go unnoticed.
+            runbook_url: https://runbooks.example/HoldfastDataNotCompared.md
+        - alert: HoldfastSecondLeader
+          expr: |-
+            max by (namespace, cluster, pod) (holdfast_second_leader) == 1
+          labels:
+            severity: critical
+          annotations:
+            summary: '{{ $labels.namespace }}/{{ $labels.pod }} has evidence of a second leader'
+            description: >-
+              A peer contradicts committed entries, or leads the same term. That happens
+              only if a disk was put back or copied. Both sides may take writes.
+            runbook_url: https://runbooks.example/HoldfastSecondLeader.md
+        - alert: HoldfastSourceWritesAgain
+          expr: |-
+            max by (namespace, cluster) (holdfast_follow_source_writes) == 1
+          labels:
+            severity: critical
+          annotations:
+            summary: 'the source of RaftCluster {{ $labels.namespace }}/{{ $labels.cluster }} takes writes again'
+            description: >-
+              The alarm that ended its writes at the promotion is gone, so there are two
+              stores.
+            runbook_url: https://runbooks.example/HoldfastSourceWritesAgain.md
         - alert: HoldfastMemberLags
           expr: |-
             max by (namespace, name, member) (holdfast_cluster_lag_entries) > 10000

@@ -20,3 +20,18 @@ impl ScriptRunner {
         self.observed.leader_report.as_mut().unwrap().alarm = Some(alarm);
     }
 }
+
+/// Returns what a member says about its data. A member diverges at index 50.
+pub(super) fn data(word: &str, version: &str) -> planner::observed::DataReport {
+    use planner::observed::{DataReport, DataVerdict};
+    let (verdict, is_quarantined) = match word {
+        "equal" => (DataVerdict::Equal(40), false),
+        "equal-later" => (DataVerdict::Equal(60), false),
+        "disputed" => (DataVerdict::Disputed, false),
+        "diverged" => (DataVerdict::Diverged(50), true),
+        "diverged-and-serving" => (DataVerdict::Diverged(50), false),
+        "forked" => (DataVerdict::Forked, true),
+        other => panic!("no such pod: {other}"),
+    };
+    DataReport { verdict, is_quarantined, version: version.to_owned() }
+}
