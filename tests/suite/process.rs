@@ -15,6 +15,7 @@ mod backups;
 mod budget;
 mod clock;
 mod cold;
+mod comparison;
 mod copied_disks;
 mod crashes;
 mod descriptors;
@@ -44,6 +45,7 @@ mod previous_release;
 mod recovery;
 mod refused_connections;
 mod slow_disks;
+mod split_brain;
 mod usage;
 mod users;
 mod workload;
@@ -114,6 +116,7 @@ impl Scene {
             let told = Observer::start(std::slice::from_ref(url), 0)?.finish(last).await?;
             same(&told, &truth).with_context(|| format!("what member {at} tells at the end"))?;
         }
+        comparison::check_no_alarm(&self.cluster)?;
         Ok(history)
     }
 }

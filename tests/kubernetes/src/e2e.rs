@@ -10,6 +10,7 @@ mod backups;
 mod behaviour;
 mod certificates;
 mod certified;
+mod divergence;
 mod helm;
 mod installed;
 mod local_cluster;

@@ -3,6 +3,7 @@
 //! - [`member::Flags`] are the flags that give a member its name, data and addresses. etcd and
 //!   Holdfast accept the same.
 //! - [`process::Process`] is a running program with its log. It is killed on drop.
+//! - [`tamper`] changes a member's data.
 //! - [`usage`] reads how much processor time and memory it takes.
 //! - [`wait::until`] polls with a time limit.
 //!
@@ -12,5 +13,6 @@
 
 pub mod member;
 pub mod process;
+pub mod tamper;
 pub mod usage;
 pub mod wait;

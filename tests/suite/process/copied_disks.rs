@@ -26,11 +26,11 @@ pub(super) fn copy(from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
-async fn takes_writes(client: &Client) -> bool {
+pub(super) async fn takes_writes(client: &Client) -> bool {
     matches!(timeout(WRITE_TIME, client.put("probe", "")).await, Ok(Ok(_)))
 }
 
-async fn await_key(client: &Client, key: &str) -> Result<()> {
+pub(super) async fn await_key(client: &Client, key: &str) -> Result<()> {
     let has_it = async || client.range(key).await.ok().filter(|found| found.count == 1);
     wait::until_async(format!("the key {key}"), PATIENCE, has_it).await.map(drop)
 }

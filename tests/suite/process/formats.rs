@@ -93,6 +93,13 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Gives the first member of a cluster the data directory of version 1.
+pub(super) fn copy_version_1(cluster: &Cluster) -> Result<()> {
+    let member = cluster.data(0).join("member");
+    copy(&stored("member"), &member)?;
+    copy(&stored("member/wal"), &member.join("wal"))
+}
+
 async fn check_keys(client: &Client, revision: i64, expected: &[(&str, &str, i64)]) -> Result<()> {
     let all = pb::RangeRequest {
         key: vec![0].into(),
@@ -126,9 +133,7 @@ fn data_directory_of_version_1_is_opened_whole() {
         // A low quota, because the space alarm would clear itself otherwise.
         let options = Options::new(Server::Holdfast, 1).flags(&["--quota-backend-bytes=1000"]);
         let mut cluster = Cluster::prepare(options)?;
-        let member = cluster.data(0).join("member");
-        copy(&stored("member"), &member)?;
-        copy(&stored("member/wal"), &member.join("wal"))?;
+        copy_version_1(&cluster)?;
         cluster.start_member(0)?;
         let client = cluster.client(0)?;
         check_keys(&client, 0, &KEYS).await?;
@@ -153,9 +158,7 @@ fn data_of_version_1_keeps_its_format_until_it_is_switched_to_segments() {
     run(async {
         let options = Options::new(Server::Holdfast, 1).flags(&["--memory-budget-bytes=1"]);
         let mut cluster = Cluster::prepare(options)?;
-        let member = cluster.data(0).join("member");
-        copy(&stored("member"), &member)?;
-        copy(&stored("member/wal"), &member.join("wal"))?;
+        copy_version_1(&cluster)?;
         for (flags, said) in [
             (&[][..], "--memory-budget-bytes has no effect"),
             (&["--storage-format=segments"], "the storage format is segments"),

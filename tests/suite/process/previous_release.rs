@@ -12,7 +12,8 @@ use tests::{Cluster, Options, Server, converge, pages};
 use xtask::image::VERSION;
 use xtask::released::PREVIOUS;
 
-use super::{Scene, WRITES, run};
+use super::comparison::{EVERY_SECOND, await_equal};
+use super::{Scene, WRITES, formats, run, split_brain};
 
 const OLD: Server = Server::PreviousRelease;
 const NEW: Server = Server::Holdfast;
@@ -98,9 +99,11 @@ fn upgrade_and_go_back(format: &str) {
             &*format!("--storage-format={format}"),
             &format!("--backup-url={url}"),
             "--backup-max-loss=2s",
+            EVERY_SECOND,
         ];
         let mut scene = Scene::start(Options::new(OLD, 3).flags(&FLAGS).flags(&flags)).await?;
         roll(&mut scene, NEW, VERSION).await.context("the upgrade")?;
+        await_equal(&scene.cluster).await?;
         command(NEW, &scene.cluster, "backup create upgraded")?;
         roll(&mut scene, OLD, PREVIOUS.version).await.context("the way back")?;
         for server in [OLD, NEW] {
@@ -118,6 +121,33 @@ fn members_with_segments_are_upgraded_under_load_and_taken_back() {
 #[test]
 fn members_with_snapshots_are_upgraded_under_load_and_taken_back() {
     upgrade_and_go_back("snapshots");
+}
+
+#[test]
+fn members_that_began_with_data_of_the_first_release_are_equal_after_an_upgrade() {
+    let Some(_) = or_skip("an upgrade", OLD.program()) else { return };
+    run(async {
+        let mut cluster = Cluster::prepare(Options::new(OLD, 1).flags(&[EVERY_SECOND]))?;
+        formats::copy_version_1(&cluster)?;
+        cluster.start_member(0)?;
+        let id = cluster.client(0)?.members().await?[0].id;
+        command(
+            OLD,
+            &cluster,
+            &format!("member update {id:x} --peer-urls={}", cluster.peer_url(0)),
+        )?;
+        command(OLD, &cluster, "alarm disarm")?;
+        split_brain::add(&mut cluster, false).await?;
+        split_brain::add(&mut cluster, false).await?;
+        cluster.switch_to(NEW)?;
+        for (at, flags) in [&[][..], &["--storage-format=segments"], &[]].iter().enumerate() {
+            cluster.stop(at)?;
+            cluster.launch_with(at, flags, &[])?;
+            cluster.await_ready(at)?;
+            command(NEW, &cluster, &format!("compact {}", 40 + at))?;
+        }
+        await_equal(&cluster).await
+    });
 }
 
 /// Changes each kind of state. The names of all that it creates are `name`.

@@ -205,7 +205,7 @@ const ALLOWED: &[Allowed] = &[
     },
     Allowed { name: "xtask", workspace: &[], outside: Outside::Blocking },
     Allowed { name: "certificates", workspace: &[], outside: Outside::Blocking },
-    Allowed { name: "launcher", workspace: &[], outside: Outside::Blocking },
+    Allowed { name: "launcher", workspace: &["disk", "raft", "wal"], outside: Outside::Blocking },
     Allowed {
         name: "fuzz",
         workspace: &[
@@ -228,7 +228,7 @@ const ALLOWED: &[Allowed] = &[
     Allowed { name: "tests", workspace: &["etcd-api", "launcher", "xtask"], outside: Outside::Any },
     Allowed {
         name: "kubernetes-tests",
-        workspace: &["certificates", "xtask"],
+        workspace: &["certificates", "launcher", "xtask"],
         outside: Outside::Blocking,
     },
     Allowed {

@@ -10,6 +10,7 @@ use crate::cluster::Cluster;
 use crate::e2e::backups;
 use crate::e2e::certificates;
 use crate::e2e::certified::TestRun;
+use crate::e2e::divergence;
 use crate::e2e::helm;
 use crate::e2e::installed;
 use crate::e2e::losses;
@@ -205,6 +206,12 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
         "kubectl raft runs a cluster with TLS and users, through a lost majority and a restore",
         Cost::Minutes,
         Stage::Own(plugin::recovers),
+    ),
+    of(
+        "member-differs",
+        "a member returns with other data, stops serving, and is replaced",
+        Cost::Minutes,
+        Stage::Own(divergence::replaced),
     ),
     of(
         "majority-lost",
