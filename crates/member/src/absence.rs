@@ -24,7 +24,11 @@ pub(crate) fn describe_rollback(behind: &Behind) -> String {
                           other members. If it was the only voter, put its newest disk back, or \
                           continue with the newest member and --force-new-cluster"
             .to_owned(),
-        Behind::CatchesUp => "it is catching up".to_owned(),
+        Behind::CatchesUp => {
+            "it is catching up. If no leader is elected, continue with the newest \
+                              member, even a learner, and --force-new-cluster"
+                .to_owned()
+        }
     };
     format!("this member's disk was put back to an earlier state: {doing}")
 }

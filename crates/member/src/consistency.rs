@@ -130,7 +130,11 @@ impl Consistency {
             }
             ComparisonVerdict::Disputed => {
                 let others = Vec::from_iter(check.differing.iter().map(|it| format!("{:x}", it.0)));
+                let copies = check.copies.iter().map(|it| {
+                    format!(". Member {:x} got its data from a leader, and does not count", it.0)
+                });
                 self.difference(&format!("that of {}", others.join(" and ")))
+                    + &String::from_iter(copies)
                     + ". No majority agrees, so no member stops. Start all members; if that does \
                        not decide it, compare their snapshots and replace the wrong members. With \
                        --corrupt-check-time, writes fail until you then run `holdfast alarm disarm`"

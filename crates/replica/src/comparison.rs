@@ -76,6 +76,8 @@ pub struct Judged {
     pub members_len: usize,
     /// The members with another result.
     pub differing: Vec<MemberId>,
+    /// The members whose results do not count in a dispute: see [`CheckResult::is_copy`].
+    pub copies: Vec<MemberId>,
     /// The parts of the state in which they differ.
     pub parts: Vec<&'static str>,
 }
@@ -191,6 +193,7 @@ impl Check {
             equal_len: self.hashes.len() - others().count(),
             members_len: self.members.len(),
             differing: others().map(|(member, _)| *member).collect(),
+            copies: self.copies.iter().copied().collect(),
             parts: parts.map(|(_, name)| name).collect(),
         }
     }
@@ -207,11 +210,13 @@ const PATIENCE_MIN: Duration = Duration::from_secs(3);
 pub(crate) struct Series {
     checks: VecDeque<Check>,
     pub(crate) checked: Checked,
+    /// The peers whose last known result was another one, however long ago that is.
+    pub(crate) differing: BTreeSet<MemberId>,
 }
 
 impl Series {
     pub(crate) fn new(is_copy: bool) -> Series {
-        Series { checks: VecDeque::new(), checked: Checked { is_copy, ..Checked::default() } }
+        Series { checked: Checked { is_copy, ..Checked::default() }, ..Series::default() }
     }
 
     pub(crate) fn push(&mut self, check: Check) {
@@ -224,6 +229,7 @@ impl Series {
     /// Forgets the verdict and the results, because the state was replaced.
     pub(crate) fn clear(&mut self) {
         self.checks.clear();
+        self.differing.clear();
         self.checked.last = Judged::default();
     }
 
@@ -242,6 +248,12 @@ impl Series {
     /// Records the results of a peer.
     pub(crate) fn take(&mut self, peer: MemberId, results: &[CheckResult]) {
         self.checks.iter_mut().for_each(|check| check.take(peer, results));
+        match self.checks.iter().rev().find_map(|it| Some(*it.hashes.get(&peer)? == it.own.hashes))
+        {
+            Some(true) => _ = self.differing.remove(&peer),
+            Some(false) => _ = self.differing.insert(peer),
+            None => {}
+        }
     }
 
     /// Leaves out a peer that is known to have diverged: it disputes nothing.
@@ -264,8 +276,9 @@ impl Series {
             // Until the slowest member has answered, the check before says more.
             let adds_nothing = before.verdict == judged.verdict
                 && check.hashes.len() < before.equal_len + before.differing.len();
-            // Silence does not end a difference.
-            let hides = judged.verdict == Verdict::Unchecked && Verdict::Equal < before.verdict;
+            // Neither silence nor a copy ends a difference.
+            let is_weak = judged.verdict <= Verdict::Equal && !check.confirms();
+            let hides = is_weak && Verdict::Equal < before.verdict;
             if before.at <= judged.at && !hides && (is_old || check.is_decided() && !adds_nothing) {
                 last_equal =
                     (judged.verdict == Verdict::Equal).then(|| judged.clone()).or(last_equal);
@@ -339,6 +352,21 @@ mod tests {
         let mut check = check(3, &[]);
         check.take(MemberId(2), &[result(9, 1, 6), result(8, 2, 6)]);
         assert_eq!(check.verdict(), Verdict::Unchecked);
+    }
+
+    #[test]
+    fn difference_is_remembered_while_the_other_side_is_down() {
+        let mut series = Series::default();
+        series.push(check(3, &[]));
+        series.take(MemberId(2), &[result(8, 1, 6)]);
+        for index in 9..15 {
+            series.judge(Duration::ZERO, Duration::ZERO);
+            let (own, copies) = (result(index, 1, 7), [MemberId(3)].into());
+            series.push(Check { own, copies, ..check(3, &[(3, 7)]) });
+            series.take(MemberId(2), &[]);
+        }
+        assert_eq!(series.checked.last.verdict, Verdict::Disputed);
+        assert_eq!(series.differing, [MemberId(2)].into());
     }
 
     #[test]

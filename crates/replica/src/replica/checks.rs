@@ -104,7 +104,7 @@ impl Checks {
 
     /// Returns whether a peer is known to have other data than this member.
     pub(super) fn differs(&self, peer: MemberId) -> bool {
-        let names_it = |series: &Series| series.checked.last.differing.contains(&peer);
+        let names_it = |series: &Series| series.differing.contains(&peer);
         self.has_diverged(peer) || names_it(&self.quick) || names_it(&self.full)
     }
 

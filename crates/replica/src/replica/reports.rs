@@ -293,11 +293,16 @@ impl Replica {
 
     /// Returns the report of this member, without a mark.
     fn report(&self) -> Report {
+        let membership = self.core.membership();
+        let mut voters = Vec::from_iter(membership.voters());
+        if voters.len() == 2 {
+            voters.extend(membership.learners());
+        }
         Report {
             term: self.core.term(),
             last: self.core.last(),
             kept: self.kept(),
-            voters: self.core.membership().voters().collect(),
+            voters,
             is_behind: self.reports.rollback.stage != Stage::InStep,
             ..Report::default()
         }

@@ -4,14 +4,15 @@
 use crate::probe::probes;
 
 probes! {
-    MajorityLost "Progress after a majority has lost its data.",
+    MajorityLost "Progress after a majority has lost its data, or is cut off.",
     OnlyCopyDamaged "Progress if the only copy of a record is damaged.",
     DamagedLeaderStays "That a leader stays which lacks records for long.",
     DamagedMemberStarts "That a member with damaged files starts again.",
     RollbackUnknown "Noticing a rollback that no peer which the member meets can know.",
     RollbackHidden "Noticing a rollback if the member restarts before it hears from a peer.",
     SeveralRollbacks "Safety if a second disk is put back before the first has caught up.",
-    RollbackWithoutVoters "Recovery from a rollback without the other voters.",
+    RollbackWithoutVoters "Recovery from a rollback without a voter that has the newest log.",
+    BypassedVoter "Safety of a rollback past a change of members that the only other voter missed.",
     LateCall "Keeping writes of a sole voter that was put back, if no peer calls in time.",
     CloneAlone "Stopping a clone that no member answers.",
     CloneOfUncalled "Stopping a clone with the settings of a member that no peer has ever called.",

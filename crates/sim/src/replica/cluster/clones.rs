@@ -73,15 +73,15 @@ impl Cluster {
         let Some(mut clone) = self.clone.take() else { return Ok(()) };
         let (id, _replayed) = (clone.id, clone.turn());
         let published = clone.replica.published();
-        let answers =
-            published.members.keys().any(|it| *it != id && self.is_running(index_of(*it)));
+        let members = published.membership.members();
+        let others = members.iter().filter(|it| it.0 != id);
+        let answers = others.clone().any(|it| self.is_running(index_of(it.0)));
         let facts = &mut clone.facts;
         // As in the server, a process that has once counted as the member stays so.
-        let is_alone = published.members.keys().eq([&id]);
-        facts.is_alone |= is_alone;
+        facts.is_alone |= published.members.keys().eq([&id]);
         facts.is_answered = answers && clone.answered_from <= self.now;
         facts.was_answered |= facts.is_answered;
-        if facts.is_member() && !is_alone {
+        if facts.is_member() && others.count() > 0 {
             return violation("clones", format!("a clone of m{id} takes part"));
         }
         clone.replica.set_campaigning(facts.may_campaign());

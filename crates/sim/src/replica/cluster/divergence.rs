@@ -34,13 +34,26 @@ pub(super) struct Divergence {
     differs: bool,
 }
 
-/// Who can have told a member about a check.
+/// Who can have told a member about a check or a rollback.
 #[derive(Default)]
 pub(super) struct Witnesses {
     /// The members that have sent their result for each check.
     told: BTreeMap<Index, BTreeSet<MemberId>>,
     /// The members that have been voters.
     pub(super) voters: BTreeSet<MemberId>,
+    /// The voters without which the only other voter could commit a change that they cannot guess.
+    pub(super) bypassed: BTreeSet<MemberId>,
+}
+
+impl Witnesses {
+    /// Records if a member has dropped the other voter, or added a third that was no learner.
+    pub(super) fn note_bypassed(&mut self, id: u64, before: &Published, now: &Published) {
+        let (old, new) = (&before.membership, &now.membership);
+        let adds_third = old.voters().count() == 2 && new.voters().any(|it| !old.contains(it));
+        if new.voters().eq([MemberId(id)]) || (adds_third && now.role == RoleKind::Leader) {
+            self.bypassed.extend(old.voters().filter(|it| it.0 != id));
+        }
+    }
 }
 
 impl Cluster {

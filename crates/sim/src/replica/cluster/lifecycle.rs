@@ -8,7 +8,7 @@ use raft::{Index, RoleKind};
 use replica::{AddressFacts, Replica, StorageFormat};
 
 use super::Cluster;
-use crate::checker::Verdict;
+use crate::checker::{Verdict, violation};
 use crate::replica::DIR;
 use crate::replica::event::SimEvent;
 use crate::replica::member::{Process, Running, Standing};
@@ -180,6 +180,19 @@ impl Cluster {
         }
         let all_down = self.members.iter().all(|member| !member.is_up());
         self.probes.hit_if(Probe::AllDown, all_down);
+    }
+
+    /// Checks that each checkpoint of a member with a sound disk could be loaded.
+    pub(super) fn verify_files(&self, at: usize) -> Verdict {
+        let (member, disk) = (&self.members[at], self.members[at].disk.fork());
+        disk.kill();
+        let report = replica::verify(Arc::new(disk), Path::new(DIR));
+        match report.and_then(|it| it.snapshots.into_iter().try_for_each(|(_, it)| it.map(drop))) {
+            Err(fault) if !member.may_lose() => {
+                violation("fault", format!("the files of m{} have: {fault}", member.id))
+            }
+            Ok(()) | Err(_) => Ok(()),
+        }
     }
 
     /// Stops a member that can only be replaced.

@@ -274,7 +274,7 @@ impl Cluster {
     }
 
     /// Returns whether the healed members have a quorum in all their configurations.
-    fn is_possible(&self) -> bool {
+    pub(super) fn is_possible(&self) -> bool {
         let healed = self.healed();
         let votes = |id: MemberId| Some(healed.contains(&id.0));
         let wins = |membership: &Membership| membership.quorum().vote_result(votes);
@@ -464,6 +464,7 @@ impl Cluster {
             let published = process.published.clone();
             self.history.contains(id, &published.view)?;
             self.check_segments(index_of(id), &published, &published)?;
+            self.verify_files(index_of(id))?;
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use disk::SimDisk;
 use raft::{Index, MemberId, RoleKind, Term};
 use replica::{Behind, Event, PeerMessage, Quarantine, Status};
 
-use super::Cluster;
+use super::{Cluster, index_of};
 use crate::checker::{Verdict, violation};
 use crate::replica::event::SimEvent;
 use crate::replica::limits::Limit;
@@ -51,6 +51,11 @@ impl Cluster {
         }
         if self.rollback.is_some() {
             self.limits.hit(Limit::SeveralRollbacks);
+            return Ok(());
+        }
+        let is_left = |id: &MemberId| self.members[index_of(id.0)].standing == Standing::Sound;
+        if self.witnesses.bypassed.iter().any(is_left) {
+            self.limits.hit(Limit::BypassedVoter);
             return Ok(());
         }
         // Some images are kept for long, so that the members change meanwhile.
@@ -244,6 +249,14 @@ impl Cluster {
         }
     }
 
+    /// Returns whether no voter has the newest log.
+    fn is_learner_ahead(&self) -> bool {
+        let processes = self.members.iter().filter_map(|member| member.process.as_ref());
+        let cores = processes.map(|process| process.replica.status().core);
+        let newest = cores.map(|it| (it.last.term, it.last.index, it.membership.is_voter(it.id)));
+        newest.max().is_some_and(|(.., is_voter)| !is_voter)
+    }
+
     fn isolate_for(&mut self, at: usize, duration: u64) {
         let parting = self.isolate(at);
         self.queue.push(self.now + duration, SimEvent::Heal { parting });
@@ -253,14 +266,19 @@ impl Cluster {
     pub(super) fn settle_rollback(&mut self) {
         let Some(Rollback { at, stage, .. }) = &self.rollback else { return };
         let (at, member) = (*at, &self.members[*at]);
-        let is_gone =
-            |id: &MemberId| self.members[super::index_of(id.0)].standing != Standing::Sound;
+        let is_gone = |id: &MemberId| self.members[index_of(id.0)].standing != Standing::Sound;
+        // Only a leader can tell a voter without data whom to call.
+        let is_empty = |id: &MemberId| {
+            let process = self.members[index_of(id.0)].process.as_ref();
+            self.leader().is_none() && process.is_some_and(|it| it.published.members.is_empty())
+        };
         let is_stuck = match member.process.as_ref().and_then(|it| it.replica.status().behind) {
-            Some(Behind::Awaits(voters)) => voters.iter().any(is_gone),
+            Some(Behind::Awaits(voters)) => voters.iter().any(|it| is_gone(it) || is_empty(it)),
             Some(Behind::Alone) => self.leader().is_none(),
-            // It votes for no log below its floor, which may be that of a lost member.
+            // It votes for no log below its floor, which may be that of a lost member or a learner.
             Some(Behind::CatchesUp) => {
-                self.leader().is_none() && self.members.iter().any(|it| is_gone(&MemberId(it.id)))
+                let has_lost = self.members.iter().any(|it| is_gone(&MemberId(it.id)));
+                self.leader().is_none() && (has_lost || self.is_learner_ahead())
             }
             None => false,
         };

@@ -25,6 +25,11 @@ impl Cluster {
         // The server's driver also never waits for a slow disk.
         self.options.disk.beside = 1000;
         self.run_until(self.now + 2 * timeout)?;
+        if !self.is_possible() {
+            // The leader has promoted a learner that was cut off just before.
+            self.limits.hit(Limit::MajorityLost);
+            return Ok(());
+        }
         let stall = random.between(1, TIMEOUTS_MAX * timeout);
         self.stall_one_disk(&mut random, stall)?;
         let sync = random.between(1, TIMEOUTS_MAX * timeout);
@@ -95,10 +100,9 @@ impl Cluster {
             + ELECTION_TIMEOUTS * self.options.election_timeout_max();
         while self.now < limit {
             self.run_until(self.now + self.options.tick)?;
-            let committed = self.healed_leader().is_some_and(|(id, term)| {
+            let committed = self.healed().into_iter().any(|id| {
                 let process = self.members[index_of(id)].process.as_ref();
-                before < term
-                    && process.is_some_and(|process| process.published.applied.term == term)
+                process.is_some_and(|process| before < process.published.applied.term)
             });
             if committed {
                 self.probes.hit(Probe::ElectedWithSlowDisks);

@@ -259,6 +259,7 @@ impl Cluster {
         }
         self.ledger.publishes(id, &before, &published)?;
         self.witnesses.voters.extend(published.membership.voters());
+        self.witnesses.note_bypassed(id, &before, &published);
         self.trace_published(id, &before, &published);
         if self.is_astray(at) {
             return self.see_odd_member(at, &before, &published);

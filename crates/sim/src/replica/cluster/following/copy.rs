@@ -14,7 +14,7 @@ use follow_core::{CallError, Condition, Follower, Space, Support, World};
 use mvcc::{Scratch, ScratchError, SegmentFile, Spill};
 use raft::RoleKind;
 use replica::{Published, Replica, Reply, Unavailable};
-use store::{Command, LeaseTable, ReadAt, Rejection};
+use store::{Command, FollowChange, LeaseTable, ReadAt, Rejection};
 
 use super::source::{self, Connection};
 use super::{Run, oracle};
@@ -204,6 +204,11 @@ impl World for CopyMember {
 
     async fn propose(&self, command: Command) -> Result<Result<(), Rejection>, Unavailable> {
         oracle::check_proposal(&mut self.run.state(), &command, self.run.timers.now());
+        let promotes = matches!(command, Command::Follow(FollowChange::Promote { .. }));
+        if promotes && self.run.has_faults() && self.run.state().random.chance(500) {
+            // A cancellation may overtake it.
+            self.run.pause(0, 3000).await;
+        }
         let reply = self.ask(Some(command)).await?;
         let Reply::Applied { applied, .. } = reply else { panic!("a command gets {reply:?}") };
         Ok(applied.result.map(drop))
