@@ -315,8 +315,10 @@ impl Executor<'_> {
         let is_there =
             found.peer_ur_ls.iter().any(|url| self.site.ordinal_of(url) == Some(ordinal));
         ensure!(is_there, "member {id} is not at {}", ordinal.pod_name(&self.site.name));
-        // A voter with a requested ordinal is only removed because its data is lost.
-        if ordinal.0 < self.cluster.spec.replicas && !found.is_learner {
+        // A voter with a requested ordinal is only removed because its data is lost or differs.
+        let data = self.view.observed.pods.get(&ordinal).and_then(|pod| pod.data.as_ref());
+        let differs = data.is_some_and(|data| data.is_quarantined);
+        if ordinal.0 < self.cluster.spec.replicas && !found.is_learner && !differs {
             self.ensure_lost(ordinal).await?;
         }
         member.remove(id).await
