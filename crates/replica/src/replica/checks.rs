@@ -123,8 +123,9 @@ impl Replica {
     /// Proposes a check if this member leads, and one is due.
     pub(super) fn propose_check(&mut self) {
         let (checks, options, now) = (&self.checks, self.options.checks, self.uptime());
-        let is_pending =
-            checks.proposed.term == self.core.term() && self.applied.index < checks.proposed.index;
+        // On slow disks, a check would delay the first commit of a term.
+        let is_pending = self.applied.term < self.core.term()
+            || !self.applied.is_up_to_date_with(checks.proposed);
         // The rest of a full disk is for commands that free space.
         if self.lead.is_none() || checks.peers.is_empty() || is_pending || self.is_out_of_space() {
             return;
