@@ -46,6 +46,8 @@ pub struct Options {
     pub follows: bool,
     /// Options of the backups, if the cluster has some.
     pub backups: Option<BackupOptions>,
+    /// Whether some forwarded commands take many election timeouts to arrive.
+    pub has_stragglers: bool,
 }
 
 /// The features that every run of a series has. The seed draws the others.
@@ -219,6 +221,7 @@ impl Options {
             None => Options::draw_with_tick(seed, tick * MILLISECOND),
         };
         (options.follows, options.backups) = (follows, backups);
+        options.has_stragglers = !follows && !has_backups && Random::of(seed, "late").chance(100);
         if follows {
             // Writes and users come from the source, whose database file is large.
             (options.workload.clients, options.workload.logs_in) = (0, true);
@@ -258,6 +261,7 @@ impl Options {
             workload: WorkloadOptions::draw(&mut random, election),
             follows: false,
             backups: None,
+            has_stragglers: false,
             member,
         };
         options.workload.logs_in = options.nemesis.injects(Fault::Users);
@@ -288,10 +292,11 @@ impl Options {
 
     /// Returns the names of the features, each with whether this run has it.
     #[must_use]
-    pub fn features(&self) -> [(&'static str, bool); 6] {
+    pub fn features(&self) -> [(&'static str, bool); 7] {
         [
             ("backups", self.backups.is_some()),
             ("following", self.follows),
+            ("stragglers", self.has_stragglers),
             ("one-member", self.members == 1),
             ("large-sectors", self.disk.block_bytes > 512),
             ("format-snapshots", self.member.storage.has_snapshots()),

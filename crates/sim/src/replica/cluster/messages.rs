@@ -37,7 +37,7 @@ impl Cluster {
         }
         match self.wire.send(link, self.now) {
             Fate::Arrives { at, connection } => {
-                let (from, to) = link;
+                let ((from, to), at) = (link, at + self.extra_delay(&message));
                 let arrival = SimEvent::Arrival { number, from, to, connection, message };
                 self.queue.push(at, arrival);
             }
@@ -53,6 +53,17 @@ impl Cluster {
             }
         }
         Ok(())
+    }
+
+    /// Delays some forwarded commands until their receiver may lead a later term.
+    fn extra_delay(&mut self, message: &PeerMessage) -> u64 {
+        let may_straggle = self.options.has_stragglers && self.now < self.options.duration / 2;
+        let random = &mut self.nemesis.random;
+        if may_straggle && matches!(message, PeerMessage::Forward { .. }) && random.chance(200) {
+            random.below(self.options.duration / 4)
+        } else {
+            0
+        }
     }
 
     fn see_sent(&mut self, message: &PeerMessage) {

@@ -300,16 +300,21 @@ impl Cluster {
     fn follow_changes(&mut self) -> Verdict {
         let before = self.healed();
         let memberships = self.healed_memberships();
-        // A member that never learnt of its removal waits in vain for a leader.
+        let leader = self.leader().and_then(|at| self.members[at].process.as_ref());
+        let leader = leader.map(|it| &it.published).filter(|it| it.applied.term == it.term);
+        // A member waits in vain if it never learnt of its removal, or its addition was undone.
         let is_gone = |id: &u64| {
             self.members[index_of(*id)].standing == Standing::Removed
+                || leader.is_some_and(|it| {
+                    it.applied.index == self.ledger.highest && !it.members.contains_key(id)
+                })
                 || !memberships.iter().any(|membership| membership.contains(MemberId(*id)))
         };
         let gone: Vec<u64> = before.iter().copied().filter(is_gone).collect();
         if let Some(rescue) = &mut self.rescue {
             rescue.healed.retain(|id| !gone.contains(id));
         }
-        for membership in memberships {
+        for membership in self.healed_memberships() {
             self.extend_to_quorum(&membership)?;
         }
         let healed = self.healed();

@@ -285,7 +285,7 @@ impl Cluster {
         if is_stuck {
             self.limits.hit(Limit::RollbackWithoutVoters);
         }
-        if is_stuck || matches!(stage, Stage::Forked(..)) || member.standing != Standing::Sound {
+        if is_stuck || matches!(stage, Stage::Forked(..)) || !self.healed().contains(&member.id) {
             self.give_up(at);
             self.rollback = None;
         }
