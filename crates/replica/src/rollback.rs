@@ -53,8 +53,8 @@ pub struct Report {
     pub last: EntryId,
     /// The last committed entry that the sender has stored.
     pub kept: EntryId,
-    /// The voters in the sender's configuration. Beside two voters, the learners count too: one
-    /// voter can promote a learner, and commit with it, without the other.
+    /// The voters in the sender's configuration. If they are two, also those with which one could
+    /// have committed without the other: learners, and a voter whose removal may have been undone.
     pub voters: Vec<MemberId>,
     /// Whether the sender's disk was put back, and it has not caught up yet.
     pub is_behind: bool,

@@ -297,6 +297,7 @@ impl Replica {
         let mut voters = Vec::from_iter(membership.voters());
         if voters.len() == 2 {
             voters.extend(membership.learners());
+            voters.extend(self.applied_membership.voters().filter(|it| !membership.contains(*it)));
         }
         Report {
             term: self.core.term(),
