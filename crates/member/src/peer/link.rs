@@ -196,7 +196,7 @@ impl Link {
                 self.local.dismiss(self.id, Dismissal::Removed);
             }
             Ok(Answer { verdict: Verdict::Welcome, .. }) => address.on_answered(),
-            // 0.2.0 always answers so. It may not call back, which matters only at the listed URL.
+            // 0.2.0 sends this and may not call back, so it counts only at an unlisted address.
             Ok(Answer { verdict: Verdict::NotReady, .. }) if !address.facts().is_listed => {
                 address.on_answered();
             }

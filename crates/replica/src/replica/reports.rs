@@ -183,7 +183,7 @@ impl Replica {
         own.judge(report)
     }
 
-    /// Handles a peer that contradicts what this member has committed, or whom it has seen lead.
+    /// Handles a peer that contradicts a committed entry, or is a second leader of the same term.
     pub(super) fn on_rival(&mut self, peer: MemberId) {
         if self.reports.rollback.stage == Stage::InStep {
             self.reports.rival = Some((peer, self.now));

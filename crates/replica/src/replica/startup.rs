@@ -334,7 +334,7 @@ impl Replica {
     fn started(mut self) -> Replica {
         self.on_store_changed();
         self.set_campaigning(true);
-        // Whether this process is alone must not be decided by the members of the snapshot.
+        // Include members added since the snapshot, or a clone would think that it is alone.
         let (members, quarantine) = (self.members_now(), self.quarantine());
         let first = Arc::make_mut(&mut self.publication.published);
         first.members = members;
