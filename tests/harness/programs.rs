@@ -172,6 +172,7 @@ pub fn azurite() -> Result<PathBuf> {
     if let Some(path) = env::var_os("AZURITE_BIN") {
         return existing("AZURITE_BIN", PathBuf::from(path));
     }
+    on_path("node")?;
     let path = target().join("npm/node_modules/.bin/azurite-blob");
     ensure!(
         path.is_file(),

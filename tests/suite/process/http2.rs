@@ -9,10 +9,11 @@ const INVALID_PREFACE: &str = "Sends invalid connection preface";
 
 #[test]
 fn h2spec_finds_no_violation() {
+    let Some(program) = programs::or_skip("h2spec", programs::h2spec()) else { return };
     let cluster = Cluster::start(Options::new(Server::Holdfast, 1)).unwrap();
     let url = cluster.client_url(0);
     let (host, port) = url.trim_start_matches("http://").rsplit_once(':').unwrap();
-    let mut h2spec = Command::new(programs::h2spec().unwrap());
+    let mut h2spec = Command::new(program);
     h2spec.args(["--strict", "--timeout=30", "--path=/version", "--host", host, "--port", port]);
     let report = String::from_utf8(h2spec.output().unwrap().stdout).unwrap();
     // The test of the limit for streams is skipped, because there is none by default.

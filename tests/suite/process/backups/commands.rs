@@ -171,6 +171,7 @@ fn revert_keeps_writes_from_before_its_time_that_are_not_uploaded() {
 
 #[test]
 fn revert_asks_and_leaves_out_only_the_keys_that_are_written_meanwhile() {
+    let Some(script) = programs::or_skip("a prompt", programs::on_path("script")) else { return };
     run(async {
         let single = Single::start(&[]).await?;
         let revision = single.put("a", 1).await?;
@@ -178,7 +179,7 @@ fn revert_asks_and_leaves_out_only_the_keys_that_are_written_meanwhile() {
         single.stored().await?;
         let line = r#""$PROGRAM" backup revert "$URL" "$ENDPOINTS" --revision "$REVISION""#;
         // `script` gives the command a terminal.
-        let mut revert = Command::new("script");
+        let mut revert = Command::new(script);
         revert.args(["--quiet", "--return", "--command", line, "/dev/null"]);
         revert.env("SHELL", "/bin/sh").env("PROGRAM", programs::holdfast()?);
         revert.env("URL", &single.url).env("ENDPOINTS", single.endpoints());
