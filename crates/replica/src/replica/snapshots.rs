@@ -268,7 +268,9 @@ impl Replica {
             return false;
         }
         let store = self.state_machine.store();
-        if (self.lacks_first_save() || snapshots.is_cleaning_due)
+        // Only another attempt ends the shortage, and a snapshot that began early is not due again.
+        let is_retried = snapshots.shortages[0].is_some() && !self.is_short_of_space();
+        if (self.lacks_first_save() || snapshots.is_cleaning_due || is_retried)
             && Index::ZERO < self.applied.index
         {
             // If nothing was applied, the newest snapshot is replaced by an equivalent one.
