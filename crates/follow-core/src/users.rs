@@ -174,7 +174,14 @@ impl<W: World> Follower<W> {
 
     async fn update(&self, ours: &Auth, theirs: &Auth) -> Result<(), Error> {
         let (revision, is_enabled) = (theirs.revision(), theirs.is_enabled());
-        let (ours, theirs) = (ours.clone(), theirs.clone());
+        let (mut ours, theirs) = (ours.clone(), theirs.clone());
+        if ours.revision() < revision {
+            // A listing keeps the revision, so one that has timed out may still be applied. The
+            // difference must undo it, because nothing is compared once the revisions are equal.
+            self.check_support()?;
+            self.propose(FollowChange::Users(ours.empty_update().encode())).await??;
+            ours = self.world.state().auth.at(ours.revision(), ours.is_enabled());
+        }
         let Some(update) =
             self.world.compute(Box::new(move || Some(ours.update_to(&theirs)?.encode()))).await
         else {

@@ -98,6 +98,13 @@ impl Auth {
         has_changes.then_some(update)
     }
 
+    /// Returns an update that fits this state, and changes nothing.
+    pub fn empty_update(&self) -> UsersUpdate {
+        let changed = Auth(Arc::new(State::new(self.is_enabled(), self.revision(), Bytes::new())));
+        let before = (self.revision(), self.is_enabled());
+        UsersUpdate { before, changed, gone_users: Vec::new(), gone_roles: Vec::new() }
+    }
+
     /// Makes an update. Identities stay valid, except those of users with another password.
     pub(crate) fn update(&mut self, update: &UsersUpdate) -> Result<(), Rejection> {
         let UsersUpdate { before, changed, gone_users, gone_roles } = update;
