@@ -39,10 +39,12 @@ mod codec;
 mod comparison;
 mod encoded;
 mod refusal;
+mod storage;
 
 pub use codec::{Codec, Undecoded, decode, malformed};
 pub use encoded::{Encode, Encoded};
 pub use refusal::{Refusal, unknown};
+pub use storage::{DAMAGED, DISK_FULL};
 
 /// Metadata key of `MemberAdd` requests: adds a learner without checking that enough members are
 /// healthy. The operator sets it, because it checks the health of all members itself.

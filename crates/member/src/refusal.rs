@@ -151,7 +151,7 @@ impl IntoRefusal for TransferRefusal {
 #[must_use]
 pub fn describe_shortage(shortage: &replica::Shortage) -> String {
     match shortage.of {
-        Resource::Space => format!("the disk is full: {}", shortage.error),
+        Resource::Space => format!("{}: {}", etcd_api::DISK_FULL, shortage.error),
         Resource::Other => shortage.error.to_string(),
     }
 }

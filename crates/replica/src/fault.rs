@@ -160,6 +160,19 @@ impl Fault {
         }
     }
 
+    /// Returns whether the member's files do not hold what it wrote, so that no restart helps.
+    #[must_use]
+    pub fn needs_replacement(&self) -> bool {
+        matches!(
+            self,
+            Fault::Wal(WalError::Corruption(_))
+                | Fault::DamagedSnapshot(_)
+                | Fault::Unreadable(_)
+                | Fault::Incomplete { .. }
+                | Fault::Restore { .. }
+        )
+    }
+
     /// Returns whether the disk is full. Implies [`Fault::is_temporary`].
     #[must_use]
     pub fn is_full(&self) -> bool {

@@ -57,6 +57,8 @@ pub struct Status {
     /// Whether the log waits for space on the disk, or for another resource that `shortage` names.
     /// Writing is retried at each tick.
     pub disk_full: bool,
+    /// Whether the disk has completed no write for so long that it may never answer again.
+    pub disk_hung: bool,
     /// The resource that the member lacks to write its files; `None` if it lacks nothing. It is
     /// known before the log must wait, because the next segment is prepared in advance.
     pub shortage: Option<Shortage>,

@@ -46,6 +46,7 @@ mod reference;
 mod run;
 mod start;
 mod systemd;
+mod termination;
 mod tuning;
 
 use std::ffi::OsString;
@@ -70,7 +71,8 @@ fn execute() -> Result<ExitCode> {
         return done.map(ExitCode::from).map_err(ctl::failure::explained);
     }
     tuning::configure();
-    let (config, notices) = match settings::load(&arguments, &environment)? {
+    let loaded = settings::load(&arguments, &environment).map_err(anyhow::Error::from);
+    let (config, notices) = match loaded.inspect_err(termination::report)? {
         Loaded::Help => {
             cli::print_help(&arguments, out)?;
             return Ok(ExitCode::SUCCESS);
@@ -83,5 +85,5 @@ fn execute() -> Result<ExitCode> {
     };
     log::init(&config.log)?;
     notices.iter().for_each(Notice::log);
-    run::run(config)
+    run::run(config).inspect_err(termination::report)
 }

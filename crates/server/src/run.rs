@@ -40,7 +40,7 @@ use crate::health::MemberHealth;
 use crate::metrics_page::Metrics;
 use crate::parts::Parts;
 use crate::start::{CLOSE_TIMEOUT, Opened, known_peers, open, own_address};
-use crate::{layout, log, lost_log, systemd};
+use crate::{layout, log, lost_log, systemd, termination};
 
 /// Time limit for handing over leadership before this member stops, in addition to two election
 /// timeouts. It equals the time limit of a request, because the successor's disk may be slow.
@@ -147,10 +147,17 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     if let Some(spans) = spans {
         spans.close(SPANS_TIMEOUT).await;
     }
-    Ok(match exit {
-        Exit::Stopped | Exit::Removed => ExitCode::SUCCESS,
-        Exit::DataLost | Exit::Fault(_) => ExitCode::FAILURE,
-    })
+    Ok(exit_code(exit))
+}
+
+/// Returns the exit code, and records the reason for a failure.
+fn exit_code(exit: Exit) -> ExitCode {
+    match exit {
+        Exit::Stopped | Exit::Removed => return ExitCode::SUCCESS,
+        Exit::DataLost => termination::report_damage("it has lost entries that it had stored"),
+        Exit::Fault(fault) => termination::report(&fault.into()),
+    }
+    ExitCode::FAILURE
 }
 
 /// Listens on the peer URLs. Returns what answers there.

@@ -44,6 +44,12 @@ impl Raft {
         self.core.is_disk_stalled()
     }
 
+    /// Returns whether the disk has been stalled for so long that it may never answer again.
+    #[must_use]
+    pub fn is_disk_hung(&self) -> bool {
+        self.core.is_disk_hung()
+    }
+
     /// Returns how many ticks a write may take until a quorum has it, estimated from this member's
     /// own disk. Zero if the disk answers within a tick.
     #[must_use]

@@ -29,6 +29,7 @@ impl Replica {
             proposals_len: self.proposals.len(),
             proposals_bytes: self.proposals.bytes(),
             disk_full: self.journal.is_full(),
+            disk_hung: self.core.is_disk_hung(),
             shortage: self.shortage().or(self.upkeep.receiving_shortage()).cloned(),
             full: self.cause_of_space_alarm(),
             compacting: self.state_machine.is_compacting(),

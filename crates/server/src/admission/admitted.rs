@@ -7,7 +7,7 @@ use backup::lost::{LostBackups, LostCluster};
 use etcd_api::holdfast::admission_server::Admission;
 use etcd_api::holdfast::{
     FormRequest, FormResponse, LatestBackupRequest, LatestBackupResponse, RecoverRequest,
-    RecoverResponse, RetireRequest, RetireResponse, StateRequest, StateResponse,
+    RecoverResponse, RetireRequest, RetireResponse, StateRequest, StateResponse, Storage,
 };
 use member::Identity;
 use mvcc::Revision;
@@ -101,6 +101,7 @@ fn summary(published: &Published, status: &replica::Status) -> u64 {
     if published.role != RoleKind::Leader
         || !core.members.iter().all(follows)
         || !check.differing.is_empty()
+        || !storage(status).problem.is_empty()
     {
         return 0;
     }
@@ -108,6 +109,15 @@ fn summary(published: &Published, status: &replica::Status) -> u64 {
     let facts =
         (term, membership, members, alarms, auth.is_enabled(), auth.revision(), check.verdict);
     mvcc::hash(format!("{facts:?}").as_bytes(), 0).max(1)
+}
+
+/// Judges whether this member can store entries.
+fn storage(status: &replica::Status) -> Storage {
+    let is_blocked = status.disk_full || status.disk_hung;
+    let hung = is_blocked.then(|| "the disk does not complete writes".to_owned());
+    let problem = status.shortage.as_ref().map(member::describe_shortage).or(hung);
+    let has_segments = status.storage_format == Some(replica::StorageFormat::Segments);
+    Storage { problem: problem.unwrap_or_default(), is_blocked, has_segments }
 }
 
 impl Admitted {
@@ -175,6 +185,7 @@ impl Admission for Admitted {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             comparison: Some(handle.consistency().message()),
             process_id: *PROCESS_ID,
+            storage: Some(storage(&handle.status())),
         }))
     }
 
