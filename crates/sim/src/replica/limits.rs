@@ -7,6 +7,7 @@ probes! {
     MajorityLost "Progress after a majority has lost its data, or is cut off.",
     OnlyCopyDamaged "Progress if the only copy of a record is damaged.",
     DamagedLeaderStays "That a leader stays which lacks records for long.",
+    WritesCountAsHung "That a leader stays whose writes take so long that its disk counts as hung.",
     DamagedMemberStarts "That a member with damaged files starts again.",
     RollbackUnknown "Noticing a rollback that no peer which the member meets can know.",
     RollbackHidden "Noticing a rollback if the member restarts before it hears from a peer.",

@@ -14,6 +14,9 @@ use crate::simulations::Simulation;
 const SAMPLED_SEEDS: u64 = 24;
 /// First seed of sample 0, far from the fixed seeds.
 const SAMPLED_FROM: u64 = 1_000_000_000;
+/// Seeds in which `whole` meets what only one in ten thousand does: a snapshot that fails on a full
+/// disk before it was due, and a change of a copy's users that is applied after its timeout.
+const RARE_SEEDS: [u64; 2] = [313_265, 401_039];
 /// Maximum number of failures that are reported in detail.
 const TOLD_MAX: u64 = 3;
 /// Number of failures after which the run stops.
@@ -31,7 +34,8 @@ struct Plan {
 /// Runs the fixed seeds and those of a sample. Returns whether all pass.
 pub(crate) fn smoke(simulation: &Simulation, sample: u32) -> bool {
     let from = SAMPLED_FROM + u64::from(sample) * SAMPLED_SEEDS;
-    let seeds = vec![0..simulation.smoke_seeds, from..from + SAMPLED_SEEDS];
+    let mut seeds = vec![0..simulation.smoke_seeds, from..from + SAMPLED_SEEDS];
+    seeds.extend(RARE_SEEDS.map(|seed| seed..seed + 1));
     println!("{}: seeds {seeds:?}", simulation.name);
     all(simulation, &Plan { seeds, time_max: None, threads: processors() }).violations == 0
 }

@@ -190,6 +190,11 @@ impl Cluster {
             return Ok(());
         };
         let (own, differs) = (&process.published, self.ledger.differs(process.replica.digest()));
+        // The simulator delivers no snapshot of this member, so a peer that needs one stays behind.
+        let peers = process.replica.status().core.members;
+        let awaits_snapshot = |id: &MemberId| {
+            peers.iter().any(|it| it.id == *id && it.progress == raft::ProgressKind::Snapshot)
+        };
         let is_witness = |id: &MemberId| {
             let other = self.members[index_of(id.0)].process.as_ref().map(|it| &it.published);
             let is_near = |it: &Published| it.applied.index.0.abs_diff(own.applied.index.0) <= 20;
@@ -197,6 +202,7 @@ impl Cluster {
             let is_copy = process.is_some_and(|it| it.replica.status().comparison.quick.is_copy);
             index_of(id.0) != at
                 && !is_copy
+                && !awaits_snapshot(id)
                 && other.is_some_and(|it| {
                     it.leader.is_some() && it.applied.term == own.term && is_near(it)
                 })

@@ -11,6 +11,9 @@ use crate::rng::Random;
 
 /// Maximum duration of a stall or a sync, in longest election timeouts.
 const TIMEOUTS_MAX: u64 = 10;
+/// Maximum duration of a sync, in the leader's patience. A write that begins a log file takes
+/// two syncs, and a disk counts as hung after thirty times the patience.
+const SYNC_PATIENCES_MAX: u64 = 14;
 /// Number of syncs that an election and the first commit after it may take…
 const SYNCS: u64 = 14;
 /// … in addition to this number of longest election timeouts.
@@ -33,7 +36,13 @@ impl Cluster {
         let stall = random.between(1, TIMEOUTS_MAX * timeout);
         self.stall_one_disk(&mut random, stall)?;
         let sync = random.between(1, TIMEOUTS_MAX * timeout);
-        self.elect_with_slow_disks(sync)
+        let core = &self.options.member.core;
+        let sync_max =
+            SYNC_PATIENCES_MAX * u64::from(core.election_ticks * core.patience) * self.options.tick;
+        if sync_max < sync {
+            self.limits.hit(Limit::WritesCountAsHung);
+        }
+        self.elect_with_slow_disks(sync.min(sync_max))
     }
 
     /// Returns the healed member that leads the latest term, and the term.
