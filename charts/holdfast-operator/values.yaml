@@ -48,6 +48,9 @@ rbac:
   # Allow the operator to read nodes and volumes. Without this right, it replaces a member whose node is
   # gone for good only after you delete the member's volume claim.
   nodes: true
+  # Allow the operator to try a new pod or claim in a dry run, before it gives up the old one. Turn this
+  # off if a policy lets only controllers create pods.
+  dryRuns: true
   # Allow the operator to create Certificates of cert-manager, for clusters that name an issuer.
   certManager: false
   # Extend the roles view, edit and admin to RaftClusters. Only with scope Cluster.

@@ -201,14 +201,14 @@ spec:
                           maxLength: 253
                           type: "string"
                           x-kubernetes-validations:
-                            - message: "rootPasswordSecretRef.key is not a valid key of a Secret: use letters, digits, dots, hyphens and underscores"
+                            - message: "encryptionKeyRef.key is not a valid key of a Secret: use letters, digits, dots, hyphens and underscores"
                               rule: "self.matches('^[-._a-zA-Z0-9]+$')"
                         name:
                           description: "Name of a Secret in the namespace of the cluster with a key of 32 bytes, in hexadecimal or base64."
                           maxLength: 253
                           type: "string"
                           x-kubernetes-validations:
-                            - message: "secretRef.name is not a valid name of a Secret: use a Secret in the cluster's namespace with access keys for the storage service"
+                            - message: "encryptionKeyRef.name is not a valid name of a Secret: use a Secret in the cluster's namespace with the key that encrypts the backups"
                               rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')"
                       required:
                         - "name"
@@ -556,7 +556,7 @@ spec:
                   type: "object"
                 paused:
                   default: false
-                  description: "If true, the operator changes nothing and only updates the status."
+                  description: "If true, the operator only updates the status, and applies `whenDeleted: Retain`."
                   type: "boolean"
                 podTemplate:
                   default:
@@ -1175,11 +1175,11 @@ spec:
                   properties:
                     enabled:
                       default: true
-                      description: "Whether the operator replaces members whose volume or node is lost."
+                      description: "Whether the operator replaces members whose volume or node is lost, or whose data is damaged."
                       type: "boolean"
                     replaceAfterSeconds:
                       default: 600
-                      description: "Seconds that a member whose volume or node is lost may be missing before it is replaced."
+                      description: "Seconds that such a member may be missing before it is replaced."
                       maximum: 604800.0
                       minimum: 10.0
                       type: "integer"
@@ -1300,7 +1300,7 @@ spec:
                       maxLength: 19
                       type: "string"
                       x-kubernetes-validations:
-                        - message: "restore.revision is not a number: write a revision of the other cluster, in quotes"
+                        - message: "revert.revision is not a number: write an earlier revision of this cluster, in quotes"
                           rule: "self.matches('^[1-9][0-9]{0,18}$')"
                     time:
                       description: "Time to return to."
@@ -1698,8 +1698,8 @@ spec:
                   rule: "!isQuantity(string(self.storage.size)) || !quantity(string(self.storage.size)).isGreaterThan(quantity('0')) || quantity(string(self.storage.size)).asApproximateFloat() >= 2.0 * double(self.server.quotaBytes)"
                 - message: "resources.limits.memory is less than twice server.quotaBytes: members with snapshots keep all keys and their history in memory, and would be killed before the quota refuses a write; raise the memory limit or lower server.quotaBytes"
                   rule: "!(self.version.startsWith('0.1.') || (has(self.storage.format) && self.storage.format == 'Snapshots')) || !has(self.resources.limits) || !('memory' in self.resources.limits) || !isQuantity(string(self.resources.limits['memory'])) || quantity(string(self.resources.limits['memory'])).asApproximateFloat() >= 2.0 * double(self.server.quotaBytes)"
-                - message: "podTemplate.affinity replaces the rule that scheduling.antiAffinity: Required generates: write that rule into podTemplate.affinity and remove antiAffinity, or remove podTemplate.affinity"
-                  rule: "!has(self.podTemplate.affinity) || self.scheduling.antiAffinity != 'Required'"
+                - message: "podTemplate.affinity.podAntiAffinity replaces the rule that scheduling.antiAffinity: Required generates: write that rule into podAntiAffinity and remove antiAffinity, or remove podAntiAffinity"
+                  rule: "!has(self.podTemplate.affinity) || !has(self.podTemplate.affinity.podAntiAffinity) || self.scheduling.antiAffinity != 'Required'"
                 - message: "auth is enabled, but the user root can neither log in nor show a certificate, because tls.client is disabled: name a Secret with its password in auth.rootPasswordSecretRef, or remove tls.client.disabled"
                   rule: "!has(self.auth) || !self.auth.enabled || has(self.auth.rootPasswordSecretRef) || !has(self.tls.client.disabled)"
                 - message: "backup is set, and server.extraArgs contains flags for backups: keep the fields of backup"
@@ -2007,6 +2007,9 @@ spec:
                       phase:
                         description: "Phase of the member's life cycle."
                         type: "string"
+                      problem:
+                        description: "Why the member does not run or cannot store entries, if that is known."
+                        type: "string"
                       ready:
                         description: "Whether the pod is ready."
                         type: "boolean"
@@ -2039,7 +2042,7 @@ spec:
                   description: "What the user must settle before a recovery can be proposed or continue."
                   properties:
                     members:
-                      description: "The members that may return and whose nodes do not answer, or the survivor that `spec.lost` names."
+                      description: "The members that may return although their nodes do not answer or their data is damaged, or the survivor that `spec.lost` names."
                       items:
                         type: "string"
                       type: "array"
@@ -2262,7 +2265,7 @@ spec:
                   description: "Reason of the condition `Ready`, as a single word."
                   type: "string"
                 template:
-                  description: "Generation of the pod template. It is raised only when `spec.version` changes, so that an upgrade of the operator does not restart pods."
+                  description: "Generation of the pod template. It is raised only with a change that restarts all pods, so that an upgrade of the operator does not restart pods."
                   minimum: 0.0
                   type: "integer"
                 token:
@@ -2325,6 +2328,9 @@ spec:
                       type: "string"
                     storageClassName:
                       description: "StorageClass that the specification names. Empty if it names none."
+                      type: "string"
+                    whenDeleted:
+                      description: "Whether a volume is kept."
                       type: "string"
                   type: "object"
               type: "object"

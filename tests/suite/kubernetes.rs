@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use tests::programs::or_skip;
 
 mod alerts;
+mod argo;
 mod chart;
 mod control_plane;
 mod definition;

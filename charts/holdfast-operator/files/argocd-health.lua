@@ -6,16 +6,24 @@ local reasons = {
   QuorumLost = "Degraded",
   DataLost = "Degraded",
   InvalidSpec = "Degraded",
+  AlarmRaised = "Degraded",
+  CannotStore = "Degraded",
+  Blocked = "Degraded",
 }
 local status = obj.status or {}
 if status.observedGeneration ~= obj.metadata.generation then
   return {status = "Progressing", message = "waiting for the operator to read the specification"}
 end
+local conditions = {}
 for _, condition in ipairs(status.conditions or {}) do
-  if condition.type == "Ready" then
-    local health = reasons[condition.reason]
-      or (condition.status == "True" and "Healthy" or "Progressing")
-    return {status = health, message = condition.message}
-  end
+  conditions[condition.type] = condition
 end
-return {status = "Progressing", message = "waiting for the condition Ready"}
+local ready, stalled = conditions.Ready, conditions.Stalled
+if stalled and stalled.status == "True" then
+  return {status = "Degraded", message = stalled.message}
+end
+if not ready then
+  return {status = "Progressing", message = "waiting for the condition Ready"}
+end
+local health = reasons[ready.reason] or (ready.status == "True" and "Healthy" or "Progressing")
+return {status = health, message = ready.message}

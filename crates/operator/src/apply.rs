@@ -7,8 +7,10 @@
 mod auth;
 mod clients;
 mod follow;
+mod jobs;
 mod metadata;
 mod recheck;
+mod records;
 mod recover;
 mod restore;
 mod volumes;
@@ -19,7 +21,7 @@ use std::time::SystemTime;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::batch::v1::{CronJob, Job};
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount};
+use k8s_openapi::api::core::v1::{Pod, Secret, Service, ServiceAccount};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -28,10 +30,10 @@ use kube::api::{Api, DeleteParams, Patch, PatchParams, Preconditions};
 use kube::core::NamespaceResourceScope;
 use kube::{Client, Resource, ResourceExt as _};
 use planner::crd::RaftCluster;
-use planner::observed::{Audience, Child, Mark, MemberId, Ordinal, Uid};
+use planner::observed::{Audience, Child, MemberId, Ordinal, Uid};
 use planner::step::{CertificateStep, Content, Step};
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::cert_manager::Certificate;
 use crate::certificates::{self, Secrets};
@@ -96,6 +98,8 @@ impl Executor<'_> {
             Step::Follow(step) => self.follow(*step).await,
             Step::Recover(step) => self.recover(step).await,
             Step::Storage(step) => self.storage(step).await,
+            Step::Retention(step) => self.retain(step).await,
+            Step::EndJob { name, has_succeeded } => self.end_job(name, *has_succeeded).await,
             Step::ApplyStatefulSet { replicas } => self.apply_stateful_set(*replicas).await,
             Step::DeleteStatefulSet(uid) => {
                 self.ensure_current().await?;
@@ -244,44 +248,6 @@ impl Executor<'_> {
         self.apply::<Secret>(&made).await
     }
 
-    async fn mark_volume(&self, ordinal: Ordinal, uid: &Uid, mark: &Mark) -> Result<()> {
-        if mark.is_founder {
-            self.ensure_not_formed(Some(ordinal)).await?;
-        }
-        let name = self.site.claim(ordinal);
-        let api = self.api::<PersistentVolumeClaim>();
-        let Some(found) = api.get_metadata_opt(&name).await? else { return Ok(()) };
-        if found.metadata.uid.as_deref() != Some(&uid.0) {
-            return Ok(());
-        }
-        let mut owners: Vec<Value> = found
-            .owner_references()
-            .iter()
-            .filter(|owner| owner.kind != "RaftCluster")
-            .map(|owner| json!(owner))
-            .collect();
-        if mark.is_owned {
-            let mut owner = children::owner(self.site);
-            owner["controller"] = json!(false);
-            owners.push(owner);
-        }
-        let patch = json!({"metadata": {
-            "uid": uid.0,
-            "resourceVersion": found.metadata.resource_version,
-            "labels": self.site.selector(),
-            "ownerReferences": owners,
-            "annotations": {
-                ours("cluster-id"): mark.cluster_id.map(|id| id.to_string()),
-                ours("member-id"): mark.member_id.map(|id| id.to_string()),
-                ours("founder"): mark.is_founder.then_some("true"),
-            },
-        }});
-        let parameters =
-            PatchParams { field_manager: Some(MANAGER.into()), ..PatchParams::default() };
-        api.patch_metadata(&name, &parameters, &Patch::Merge(&patch)).await?;
-        Ok(())
-    }
-
     /// Bootstraps the cluster. This must never happen twice, so everything that could show an
     /// existing cluster is read again first.
     async fn form(&self, ordinal: Ordinal, pod: &Uid, token: &str, content: Content) -> Result<()> {
@@ -382,6 +348,8 @@ fn ensure_ours(kind: &str, found: &ObjectMeta, site: &Site) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]

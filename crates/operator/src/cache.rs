@@ -9,6 +9,8 @@
 //! An object takes 10 KB or more, a row a few hundred bytes. Rows contain no secrets. They may be
 //! stale, so steps that delete something read the objects again.
 
+#[cfg(test)]
+pub(crate) mod fed;
 mod given;
 mod jobs;
 mod passwords;
@@ -49,7 +51,7 @@ use crate::certificates::SecretSummary;
 use crate::names::ours;
 
 pub(crate) use given::UserSecrets;
-pub(crate) use jobs::{JobProblems, JobRow, newest_pod};
+pub(crate) use jobs::{JobProblems, JobRow, lingering, newest_pod};
 pub(crate) use passwords::RootPasswords;
 pub(crate) use problems::{Missing, Problems};
 pub(crate) use pull_secrets::{DOCKER_CONFIG, PullSecrets};

@@ -16,7 +16,7 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
-use planner::observed::{Audience, ObservedLeaf, ObservedPki, Validity};
+use planner::observed::{Audience, ObservedLeaf, ObservedPki, Uid, Validity};
 use planner::step::CertificateStep;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
@@ -103,6 +103,8 @@ pub(crate) struct SecretSummary {
     pub(crate) is_issued: bool,
     /// Whether the Secret is deleted with its cluster.
     pub(crate) is_owned: bool,
+    /// The volume claims that also own it.
+    claims: Box<[Uid]>,
     /// Record about the password of the user `root`: see `applied` in the module `auth`.
     pub(crate) root_password: Option<Box<str>>,
     /// First required key that is missing or empty.
@@ -126,6 +128,8 @@ impl SecretSummary {
     pub(crate) fn of(secret: &Secret) -> Option<SecretSummary> {
         let bundle = text(secret, BUNDLE);
         let noted = |key: &str| note(secret, key).map(Fingerprint::from);
+        let claims =
+            secret.owner_references().iter().filter(|it| it.kind == "PersistentVolumeClaim");
         Some(SecretSummary {
             uid: secret.uid().unwrap_or_default().into(),
             version: secret.metadata.resource_version.clone()?,
@@ -138,6 +142,7 @@ impl SecretSummary {
             hosts: noted("hosts"),
             is_issued: secret.annotations().contains_key("cert-manager.io/certificate-name"),
             is_owned: is_owned(&secret.metadata),
+            claims: claims.map(|owner| Uid(owner.uid.clone())).collect(),
             root_password: noted("root-password"),
             lacks: [BUNDLE, CERTIFICATE, KEY].into_iter().find(|key| !holds(secret, key)),
             has_other_names: HYPERSHIFT.iter().all(|key| holds(secret, key))
@@ -197,6 +202,7 @@ pub(crate) fn observed(
         authorities: authority.map(|it| it.authorities.clone()).unwrap_or_default(),
         bundle_since: authority.and_then(|authority| authority.bundle_since),
         is_owned: authority.is_none_or(is_whole),
+        claims: authority.map(|it| it.claims.to_vec()).unwrap_or_default(),
         leaf,
     }
 }

@@ -26,7 +26,7 @@ use kube::runtime::{WatchStreamExt as _, reflector, watcher};
 use kube::{Client, ResourceExt as _};
 use planner::crd::{RaftCluster, RaftClusterSpec, RaftClusterStatus};
 use planner::step::{Event, EventReason, PublishAfter, Severity};
-use planner::{Plan, plan, unknown};
+use planner::{Plan, unknown};
 use tokio::sync::mpsc;
 use tracing::{debug, info, warn};
 
@@ -40,6 +40,7 @@ use crate::members::{Dialer, TooEarly};
 use crate::metrics::{Metrics, Refusal};
 use crate::names::{MANAGER, Site};
 use crate::observe::{Answers, View, observe};
+use crate::preflight;
 use crate::recorder::Recorder;
 use ownership::Ownership;
 
@@ -268,7 +269,8 @@ impl Context {
         loop {
             let mut view = self.observe(cluster, site, earlier.take()).await?;
             view.observed.platform.operator = Some(self.ownership.name.clone());
-            let plan = plan(&cluster.spec, &view.observed);
+            let kubernetes = (&self.client, &self.caches, site);
+            let plan = preflight::plan(kubernetes, &cluster.spec, &mut view).await?;
             if plan.is_calm || !view.answers.as_ref().is_some_and(Answers::are_reused) {
                 return Ok((view, plan));
             }

@@ -51,14 +51,16 @@ pub(crate) async fn start(
     (Member::for_test(channel, token.map(|token| token.parse().unwrap())), recorded)
 }
 
-fn response(
-    answer: Answer,
-) -> Response<impl hyper::body::Body<Data = Bytes, Error = Infallible> + Send> {
+/// Returns the gRPC response with an answer.
+pub(crate) fn response(
+    answer: Result<&[u8], (Code, &'static str)>,
+) -> Response<impl hyper::body::Body<Data = Bytes, Error = Infallible> + Send + use<>> {
     let (message, code, text) = match answer {
         // A message follows a byte for the compression and four for its length.
         Ok(fields) => {
-            let len = u8::try_from(fields.len()).unwrap();
-            ([&[0, 0, 0, 0, len], fields].concat(), Code::Ok, "")
+            #[expect(clippy::big_endian_bytes, reason = "the byte order of gRPC")]
+            let len = u32::try_from(fields.len()).unwrap().to_be_bytes();
+            ([&[0][..], &len, fields].concat(), Code::Ok, "")
         }
         Err((code, text)) => (Vec::new(), code, text),
     };

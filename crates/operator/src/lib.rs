@@ -8,6 +8,7 @@
 //!   members ────► members ─┘                           └─► events ─► recorder
 //!
 //!   controller                     runs this loop for each cluster, paced by backoff
+//!   preflight, placement           ask Kubernetes whether the result of a step can work
 //!   children, certificates, auth   build the objects that apply writes
 //! ```
 //!
@@ -66,9 +67,13 @@ mod image;
 mod lease;
 mod members;
 mod metrics;
+#[cfg(test)]
+mod model;
 mod names;
 mod observe;
+mod placement;
 mod platform;
+mod preflight;
 mod recorder;
 #[cfg(test)]
 mod reference;

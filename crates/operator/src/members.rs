@@ -110,6 +110,9 @@ pub(crate) struct Login {
 #[derive(Default)]
 pub(crate) struct Dialer {
     clusters: Mutex<HashMap<(String, String), Connections>>,
+    /// The model's connections, which take the place of the network.
+    #[cfg(test)]
+    pub(crate) modelled: Option<BTreeMap<Ordinal, Member>>,
 }
 
 struct Connections {
@@ -145,6 +148,10 @@ impl Dialer {
         access: &Access,
         read: impl Future<Output = Result<Login>>,
     ) -> Result<BTreeMap<Ordinal, Member>> {
+        #[cfg(test)]
+        if let Some(all) = &self.modelled {
+            return Ok(addresses.keys().map(|at| (*at, all[at].clone())).collect());
+        }
         let key = (site.namespace.clone(), site.name.clone());
         if addresses.is_empty() {
             self.clusters.lock().remove(&key);
@@ -400,7 +407,13 @@ impl Member {
     pub(crate) async fn remove(&self, id: MemberId) -> Result<()> {
         let mut client = ClusterClient::new(self.channel.clone());
         let request = self.request(MemberRemoveRequest { id: id.0 });
-        within(CHANGE_LIMIT, client.member_remove(request)).await.map(drop)
+        match within(CHANGE_LIMIT, client.member_remove(request)).await {
+            // The leader counts a member only when it has been connected for some seconds.
+            Err(error) if error.to_string().ends_with("unhealthy cluster") => {
+                Err(TooEarly("the leader has not heard enough of the others yet".to_owned()).into())
+            }
+            removed => removed.map(drop),
+        }
     }
 
     /// Asks the leader to transfer leadership to `successor`.

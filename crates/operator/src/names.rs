@@ -161,6 +161,11 @@ impl Site {
         format!("data-{}", ordinal.pod_name(&self.name))
     }
 
+    /// Returns the command that replaces a member, as messages show it.
+    pub(crate) fn replace_command(&self, ordinal: Ordinal) -> String {
+        ordinal.replace_command(&self.namespace, &self.name)
+    }
+
     /// Returns the pod that a volume claim belongs to.
     #[must_use]
     pub(crate) fn ordinal_of_claim(&self, claim: &str) -> Option<Ordinal> {

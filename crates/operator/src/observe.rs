@@ -99,7 +99,7 @@ pub(crate) async fn observe(
     let (mut children, issuer_error) = observed_children(client, caches, site, &wanted).await;
     let (mut platform, found) =
         platform::observe((client, caches), (cluster, site, default_image), image, &mut wanted)
-            .await;
+            .await?;
     let outdated_metadata = platform::outdated_metadata(caches, site);
     platform.has_outdated_metadata = !outdated_metadata.is_empty();
     children.extend(found);
@@ -136,7 +136,7 @@ pub(crate) async fn observe(
         recover,
         leader_report,
     };
-    platform::explain(caches, &mut observed);
+    platform::explain((caches, site), &wanted_pods, &mut observed);
     Ok(View { observed, wanted, wanted_pods, outdated_metadata, members: pods.members, answers })
 }
 
@@ -350,6 +350,8 @@ mod tests {
             is_deleting: false,
             is_labelled: true,
             is_leftover: false,
+            record: Default::default(),
+            is_to_be_replaced: false,
             mark: Mark::default(),
             location: Location::Unbound,
             size: None,

@@ -68,6 +68,9 @@ pub use tls::{IssuerRef, OwnCertificates, Plaintext, SecretRef, TlsSource, TlsSp
 /// API group of `RaftCluster`, and prefix of the operator's labels and annotations.
 pub const GROUP: &str = "raft.holdfast.dev";
 
+/// Annotation of a volume claim that asks the operator to replace its member.
+pub const REPLACE: &str = "raft.holdfast.dev/replace";
+
 /// Returns a label or annotation name in the operator's group.
 #[must_use]
 pub fn ours(name: &str) -> String {
@@ -251,7 +254,7 @@ pub struct RaftClusterSpec {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9), inner(length(max = 63)))]
     pub lost: Vec<String>,
-    /// If true, the operator changes nothing and only updates the status.
+    /// If true, the operator only updates the status, and applies `whenDeleted: Retain`.
     pub paused: bool,
     /// Seconds after which an unfinished operation is reported as stalled.
     #[schemars(range(min = 30, max = 86400))]
@@ -271,7 +274,8 @@ pub struct PodTemplateSpec {
     /// Taints of nodes that the pods tolerate.
     #[schemars(length(max = 32))]
     pub tolerations: Vec<Toleration>,
-    /// Affinity rules of the pods, instead of those that `scheduling.antiAffinity` generates.
+    /// Affinity rules of the pods. A `podAntiAffinity` replaces the one that
+    /// `scheduling.antiAffinity` generates.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub affinity: Option<Affinity>,
     /// Topology spread constraints of the pods, instead of the default spread over zones.
@@ -294,6 +298,14 @@ pub struct PodTemplateSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::SECURITY_CONTEXT)))]
     pub security_context: Option<PodSecurityContext>,
+}
+
+impl PodTemplateSpec {
+    /// Returns whether the user has written the rule that keeps the members apart.
+    #[must_use]
+    pub fn has_anti_affinity(&self) -> bool {
+        self.affinity.as_ref().is_some_and(|affinity| affinity.pod_anti_affinity.is_some())
+    }
 }
 
 /// Labels and annotations of the pods.
@@ -367,9 +379,10 @@ pub enum UpdateStrategy {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RepairSpec {
-    /// Whether the operator replaces members whose volume or node is lost.
+    /// Whether the operator replaces members whose volume or node is lost, or whose data is
+    /// damaged.
     pub enabled: bool,
-    /// Seconds that a member whose volume or node is lost may be missing before it is replaced.
+    /// Seconds that such a member may be missing before it is replaced.
     #[schemars(range(min = 10, max = 604_800))]
     pub replace_after_seconds: u32,
 }

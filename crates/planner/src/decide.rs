@@ -9,12 +9,16 @@ pub(crate) mod clients;
 pub(crate) mod divergence;
 pub(crate) mod follow;
 pub(crate) mod format;
+pub(crate) mod harm;
+pub(crate) mod last_copy;
+pub(crate) mod leaderless;
 pub(crate) mod on_demand;
 pub(crate) mod recover;
 pub(crate) mod refuse;
 pub(crate) mod relocate;
 mod repair;
-mod restore;
+pub(crate) mod restore;
+pub(crate) mod retention;
 pub(crate) mod revert;
 mod roll;
 mod scale;
@@ -22,7 +26,9 @@ pub(crate) mod versions;
 pub(crate) mod volumes;
 
 use crate::crd::Retention;
-use crate::observed::{Audience, Child, Identity, Mark, Membership, Ordinal, View, quorum};
+use crate::observed::{
+    Audience, Child, Identity, JobState, Mark, Membership, Ordinal, View, quorum,
+};
 use crate::step::{CertificateStep, Next, Step};
 use refuse::Refusal;
 
@@ -38,6 +44,10 @@ pub(crate) struct Decision {
     pub(crate) waits: Vec<String>,
     /// Why the operator does not follow the specification.
     pub(crate) refusal: Option<Refusal>,
+    /// The step that the user is asked to take.
+    pub(crate) delegated: Option<Step>,
+    /// Why a step is held back until the user acts, and what to do.
+    pub(crate) objection: Option<String>,
 }
 
 type Check = fn(&View<'_>) -> Next;
@@ -73,8 +83,7 @@ const SERVING: &[Check] = &[
 /// Checks while no leader answers.
 ///
 /// They change no members except in a recovery, and volumes only grow: full ones may be why there
-/// is no leader. A pod whose process does not run may be replaced: that costs no vote, and lets the
-/// user revert a change that broke it.
+/// is no leader. Pods that serve nobody are updated, so that a correction reaches them.
 const LEADERLESS: &[Check] = &[
     latch,
     marks,
@@ -87,6 +96,7 @@ const LEADERLESS: &[Check] = &[
     volumes::growth,
     roll::broken_pod,
     roll::refused_pod,
+    leaderless::next_pod,
     clients::step,
     metadata,
     access,
@@ -108,8 +118,27 @@ const NOT_FORMED: &[Check] = &[
     form,
 ];
 
-/// Runs the checks that apply to the state of the cluster.
+/// Decides the next step.
 pub(crate) fn decide(view: &View<'_>) -> Decision {
+    let mut decision = run_checks(view);
+    // A pause must not let an eviction destroy the last copy.
+    if view.spec.paused
+        && last_copy::danger(view).is_some()
+        && let Next::Step(step) = budget(view)
+    {
+        decision.step = Some(step);
+    }
+    // If Kubernetes refuses such a step, the others take turns with it.
+    if let Some(step) = retention::step(view).filter(|_| !view.observed.cluster.is_deleting)
+        && (decision.step.is_none() || view.error_of(&step).is_none())
+    {
+        decision.step = Some(step);
+    }
+    decision
+}
+
+/// Runs the checks that apply to the state of the cluster.
+fn run_checks(view: &View<'_>) -> Decision {
     let mut decision = Decision { refusal: refuse::refusal(view), ..Decision::default() };
     if view.observed.cluster.is_deleting || view.spec.paused {
         return decision;
@@ -144,11 +173,26 @@ pub(crate) fn decide(view: &View<'_>) -> Decision {
             Next::Step(step) if auth::is_refused(view, &step) => {
                 decision.waits.push(auth::denial(view));
             }
+            // It would fail, and hold up the later checks that bring the cure.
+            Next::Step(step) if step.needs_commit() && !view.can_commit() => {
+                decision.waits.push("waiting until a majority can store entries".to_owned());
+            }
+            Next::Step(step) | Next::Delegate(step, _)
+                if let Some(why) = harm::objection(view, &step) =>
+            {
+                decision.objection.get_or_insert_with(|| why.clone());
+                decision.waits.push(why);
+            }
             Next::Step(step) => {
                 decision.step = Some(step);
                 return decision;
             }
             Next::WaitFor(reason) => decision.waits.push(reason),
+            Next::WaitForUser(request) => decision.waits.insert(0, request),
+            Next::Delegate(step, request) => {
+                decision.delegated = Some(step);
+                decision.waits.insert(0, request);
+            }
             Next::Nothing => {}
         }
         // No other check may run before the cluster ID is in the status.
@@ -218,10 +262,11 @@ fn children(view: &View<'_>) -> Next {
     {
         return Next::Step(Step::DeleteChild(Child::Revert, job.uid.clone()));
     }
-    // Until all pods are as wanted, one may need its former pull secret.
+    // Until all pods are as wanted, one may need its former pull secret or ServiceAccount.
     let unwanted = view.observed.children.iter().find(|(child, _)| {
         !view.observed.wanted.contains_key(child)
-            && (**child != Child::PullSecret || view.are_pods_current())
+            && (!matches!(child, Child::PullSecret | Child::ServiceAccount)
+                || view.are_pods_current())
     });
     match unwanted {
         Some((child, observed)) => Next::Step(Step::DeleteChild(*child, observed.uid.clone())),
@@ -256,8 +301,17 @@ fn jobs(view: &View<'_>) -> Next {
     } else if view.observed.rehearsal.is_possible && is_outdated(view, Child::Rehearsal) {
         Next::Step(Step::ApplyChild(Child::Rehearsal))
     } else {
-        Next::Nothing
+        lingering_job(view).map_or(Next::Nothing, Next::Step)
     }
+}
+
+/// Ends a rehearsal that a sidecar keeps running. A success must be in the status first.
+fn lingering_job(view: &View<'_>) -> Option<Step> {
+    let job = view.observed.rehearsal.job.as_ref().filter(|job| job.is_lingering)?;
+    let end = |has_succeeded| Step::EndJob { name: job.name.clone(), has_succeeded };
+    let JobState::Succeeded(at) = job.state else { return Some(end(false)) };
+    let recorded = view.observed.cluster.status.backup.as_ref()?.rehearsed_at.as_ref()?;
+    (at <= recorded.0).then(|| end(true))
 }
 
 fn certificates(view: &View<'_>) -> Next {
@@ -279,8 +333,9 @@ fn metadata(view: &View<'_>) -> Next {
 
 /// Keeps the PodDisruptionBudget at a quorum of the existing voters. Voters that are still to be
 /// added do not count, or the budget would block the draining of nodes without protecting anything.
-/// Kubernetes also counts the running pods of learners, which do not help the quorum, so the
-/// minimum is raised by their number.
+/// Kubernetes also counts the pods of learners, and ready pods whose members cannot store entries.
+/// They do not help the quorum, so the minimum is raised by their number. While only the pods keep
+/// the data or the backups, none may be evicted.
 fn budget(view: &View<'_>) -> Next {
     let known = view.observed.cluster.status.quorum.as_ref().map_or(0, |quorum| quorum.voters);
     let known = usize::try_from(known).unwrap_or(usize::MAX);
@@ -293,7 +348,14 @@ fn budget(view: &View<'_>) -> Next {
     let is_wanted = view.spec.disruption_budget.enabled && view.spec.replicas != 0 && voters > 1;
     let runs = |ordinal: Ordinal| view.pod(ordinal).is_some_and(|pod| pod.state.is_running());
     let learners = view.learners().filter(|(_, member)| member.ordinal.is_some_and(runs)).count();
-    let available_min = u32::try_from(quorum(voters) + learners).unwrap_or(u32::MAX);
+    let pods = &view.observed.pods;
+    let unfit =
+        pods.iter().filter(|(at, pod)| pod.is_ready() && view.fault(**at).is_some()).count();
+    let (is_wanted, available_min) = match last_copy::danger(view) {
+        Some(_) => (view.spec.disruption_budget.enabled, pods.len()),
+        None => (is_wanted, (quorum(voters) + unfit).min(voters) + learners),
+    };
+    let available_min = u32::try_from(available_min).unwrap_or(u32::MAX);
     match &view.observed.budget {
         Some(budget) if budget.available_min == Some(available_min) && is_wanted => Next::Nothing,
         // `minAvailable` and `maxUnavailable` exclude each other, so a budget that someone else

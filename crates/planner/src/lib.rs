@@ -16,6 +16,8 @@
 //!   plan       spec + Observed ─► decide ─► status ─► Plan
 //! ```
 //!
+//! [`replacement`] stands apart: it prepares and reads the dry runs of the operator and the plugin.
+//!
 //! # Contract
 //!
 //! 1. Equal input gives equal plans. The planner has no memory except the status, and no clock
@@ -26,6 +28,7 @@
 //!    during the same observation, or it is absent.
 //! 4. The caller writes the status on the condition that the object has not changed, so that a
 //!    stale view never overwrites a newer one.
+//! 5. A plan counts only if its [`Plan::requirements`] are met. Otherwise the caller plans again.
 //!
 //! # Invariants
 //!
@@ -35,15 +38,19 @@
 //!   the cluster.
 //! - A member is removed only if the remaining ones form a quorum. A pod is restarted only if a
 //!   quorum serves without it, except the pod of a single member, where waiting would not help.
+//!   Only members that can store entries count (`observed::fitness`).
+//! - No step releases the last copy of data or backups, or gives up something that works for
+//!   something that Kubernetes will refuse (`decide::harm`).
+//! - What a cluster needs to return lives as long as its volumes (`decide::retention`).
 //! - A volume is deleted only if its member is not in the member list of the same observation.
-//! - Data counts as lost only if its volume claim is gone, or if it was on a single node that is
-//!   gone. Unknown or unreadable data does not count as lost.
+//! - Data counts as lost only if its volume claim is gone, if it was on a single node that is
+//!   gone, or if its member reports damage. Unknown data does not count as lost.
 //! - There is at most one learner, and the operator makes at most one pod unavailable. The leader's
 //!   pod restarts last, after leadership has been transferred.
 //! - Only the specification sets the goal, never the observed state. No state is final.
-//! - Without a leader, members stay as they are, and volumes only grow. Only a pod whose process
-//!   does not run is replaced, so that the user can revert a bad change. If all members refuse the
-//!   operator, their probes replace the member list for restarts (`decide::auth`).
+//! - Without a leader, members stay as they are, and volumes only grow. Only pods that serve nobody
+//!   are updated, so that a correction reaches them (`decide::leaderless`). If all members refuse
+//!   the operator, their probes replace the member list for restarts (`decide::auth`).
 //! - A survivor of a lost majority begins a new cluster only if the user approved it, and if the
 //!   others can never elect a leader (`decide::recover`).
 //! - A cluster with `spec.restore` begins empty only if that names no state and no other cluster
@@ -78,6 +85,7 @@ mod decide;
 pub mod observed;
 mod ownership;
 mod plan;
+pub mod replacement;
 mod status;
 pub mod step;
 

@@ -7,12 +7,14 @@ mod auth;
 mod backup;
 mod certificate;
 mod child;
+mod fitness;
 mod follow;
 mod id;
 mod job;
 mod member;
 mod pod;
 mod recover;
+mod requirement;
 mod revert;
 mod view;
 mod volume;
@@ -35,10 +37,13 @@ pub use follow::{FollowReport, may_be_following};
 pub use id::{ClusterId, MemberId, Ordinal, Uid, hash};
 pub use job::{JOB_DEADLINE_SECONDS, JobState};
 pub use member::{Alarm, Health, LeaderReport, ObservedMember};
-pub use pod::{DataReport, DataVerdict, Domain, Membership, ObservedPod, PodState};
+pub use pod::{
+    DataReport, DataVerdict, Domain, Membership, ObservedPod, PodState, StorageFault, StorageReport,
+};
 pub use recover::{BackupEnd, LogReport, NodeState, ObservedRecovery, is_recovery_due};
+pub use requirement::Requirement;
 pub use revert::{Counts, Differences, ObservedRevert, RevertJob, RevertOutcome};
-pub use volume::{Location, Mark, ObservedStorage, ObservedVolume, RefusedSize, Resize};
+pub use volume::{Location, Mark, ObservedStorage, ObservedVolume, Record, RefusedSize, Resize};
 
 pub(crate) use certificate::first_to_expire;
 pub(crate) use recover::recovery_due_at;
@@ -134,6 +139,13 @@ pub struct ObservedPlatform {
     pub has_outdated_metadata: bool,
     /// Fields of the specification that the operator cannot follow, each with the reason.
     pub without_effect: Vec<String>,
+    /// The requirements of an earlier plan for this observation that are not met, each with cause
+    /// and remedy.
+    pub unmet: BTreeMap<Requirement, String>,
+    /// The zone of each pod whose node has one.
+    pub zones: BTreeMap<Ordinal, String>,
+    /// A volume claim with backups that is being deleted, and the pods that mount it.
+    pub deleted_backup_claim: Option<(String, Vec<Ordinal>)>,
 }
 
 /// The `RaftCluster`, without its specification.

@@ -6,7 +6,7 @@ use crate::crd::{
     Condition, ConditionStatus, ConditionType, Operation, RaftClusterSpec, RaftClusterStatus,
     Reason,
 };
-use crate::observed::{Observed, View};
+use crate::observed::{Observed, Requirement, View};
 use crate::step::{Event, Step};
 use crate::{decide, status};
 
@@ -24,6 +24,9 @@ const ELECTING: Pause =
 /// to answer.
 const LEADERLESS: Pause =
     Pause { first: Duration::from_millis(500), longest: Duration::from_secs(8) };
+
+/// Polling while a step waits for the user: each round repeats its dry runs.
+const BLOCKED: Pause = Pause { first: Duration::from_secs(1), longest: Duration::from_secs(8) };
 
 /// Polling while no process runs: changes of pods arrive as watch events, so only nodes, volumes
 /// and time need polling.
@@ -44,6 +47,9 @@ pub struct Pause {
 pub struct Plan {
     /// The next step, if there is one. Everything is observed again after it.
     pub step: Option<Step>,
+    /// What the caller must check first. If one is not met, it adds that to the observed state, and
+    /// plans again.
+    pub requirements: Vec<Requirement>,
     /// The new status. If it equals the observed one, it is not written.
     pub status: RaftClusterStatus,
     /// Events to publish.
@@ -61,10 +67,25 @@ pub fn plan(spec: &RaftClusterSpec, observed: &Observed) -> Plan {
     let decision = decide::decide(&view);
     let status = status::status(&view, &decision);
     let events = status::events(&view, decision.step.as_ref(), &status);
-    let again = pause(observed, status.operation.as_ref());
+    let again = match decision.objection.is_some() || decision.delegated.is_some() {
+        true => BLOCKED,
+        false => pause(observed, status.operation.as_ref()),
+    };
     let is_idle = decision.step.is_none() && decision.waits.is_empty() && events.is_empty();
     let is_calm = is_idle && status == observed.cluster.status && is_calm(&status);
-    Plan { step: decision.step, status, events, again, is_calm }
+    let requirements = decision
+        .step
+        .iter()
+        .chain(&decision.delegated)
+        .flat_map(|it| decide::harm::requirements(&view, it));
+    Plan {
+        requirements: requirements.collect(),
+        step: decision.step,
+        status,
+        events,
+        again,
+        is_calm,
+    }
 }
 
 /// Returns whether a status shows a cluster that is ready, and waits for nothing.
@@ -89,6 +110,8 @@ pub fn is_calm(status: &RaftClusterStatus) -> bool {
             | ConditionType::Promoted
             | ConditionType::Restored
             | ConditionType::ClusterIDConsistent
+            | ConditionType::MajorityAtRisk
+            | ConditionType::NewerBackups
             | ConditionType::FieldsIgnored => true,
         }
     };

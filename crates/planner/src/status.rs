@@ -10,10 +10,12 @@ mod follow;
 mod ignored;
 mod notices;
 mod operation;
+mod progress;
 mod recover;
 mod rehearsal;
 mod restore;
 mod revert;
+mod spread;
 mod unknown;
 mod volumes;
 
@@ -62,7 +64,10 @@ pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus 
         image: (observed.platform.image.clone())
             .filter(|_| decide::versions::has_started(view))
             .or_else(|| before.image.clone()),
-        template: Some(before.template_for(&view.spec.version)),
+        template: Some(match view.is_template_due() {
+            true => RaftClusterStatus::TEMPLATE,
+            false => before.template_for(&view.spec.version),
+        }),
         operation: operation::operation(view, decision),
         follow: follow::status(view),
         backup: backup::status(view),
@@ -132,7 +137,7 @@ fn leader(view: &View<'_>) -> Option<LeaderStatus> {
 fn quorum_status(view: &View<'_>) -> Option<QuorumStatus> {
     view.leader_report()?;
     let voters = view.voters().count();
-    let healthy = view.voters().filter(|(_, member)| member.health.is_serving()).count();
+    let healthy = view.voters().filter(|(_, member)| view.stores(member)).count();
     let required = quorum(voters);
     Some(QuorumStatus {
         required: count(required),
@@ -178,6 +183,7 @@ fn volume_status(view: &View<'_>) -> VolumeStatus {
         largest: volumes::largest(view),
         storage_class_name: Some(decide::relocate::wanted_class(view).to_owned()),
         moving_since: decide::relocate::since(view).map(Time),
+        when_deleted: Some(decide::retention::in_force(view)),
         actual: observed
             .filter_map(|(ordinal, volume)| Some((view.pod_name(*ordinal), volume.size.clone()?)))
             .collect(),
@@ -234,6 +240,7 @@ fn member(view: &View<'_>, decision: &Decision, ordinal: Ordinal) -> MemberStatu
         version: None,
         term: None,
         lag: None,
+        problem: view.problem(ordinal).map(str::to_owned),
         node_name: pod.and_then(|pod| pod.node.clone()),
         data_node: None,
         last_seen: None,
@@ -282,9 +289,12 @@ fn fill_from_leader(
         Health::Serving { lag_entries, version } => {
             status.version = Some(version.clone());
             status.term = leader_report.map(|leader_report| leader_report.term.to_string());
-            status.lag = Some(shown_lag(view, *lag_entries));
-            status.phase =
-                if member.is_learner { MemberPhase::Syncing } else { MemberPhase::Ready };
+            status.lag = view.stores(member).then(|| shown_lag(view, *lag_entries));
+            status.phase = match (view.stores(member), member.is_learner) {
+                (false, _) => MemberPhase::Unhealthy,
+                (true, true) => MemberPhase::Syncing,
+                (true, false) => MemberPhase::Ready,
+            };
         }
         Health::Silent => {
             status.version = before.and_then(|before| before.version.clone());

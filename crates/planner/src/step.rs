@@ -8,6 +8,7 @@ mod certificate;
 mod event;
 mod follow;
 mod recover;
+mod retention;
 mod storage;
 
 use std::fmt;
@@ -19,6 +20,7 @@ pub use certificate::{CertificateStep, ClientStep};
 pub use event::{Event, EventReason, PublishAfter, Severity};
 pub use follow::FollowStep;
 pub use recover::{RecoverStep, Survivor};
+pub use retention::RetentionStep;
 pub use storage::StorageStep;
 
 /// The result of one check.
@@ -27,6 +29,10 @@ pub(crate) enum Next {
     Step(Step),
     /// Wait, with this message in the status. Later checks still run.
     WaitFor(String),
+    /// The same, if the user must act. This message comes before the others.
+    WaitForUser(String),
+    /// Ask the user, with this message, to take a step that is checked like one of the operator.
+    Delegate(Step, String),
     /// Nothing to do.
     Nothing,
 }
@@ -70,6 +76,15 @@ pub enum Step {
     Storage(StorageStep),
     /// Continue with one member of a cluster whose majority is lost.
     Recover(RecoverStep),
+    /// Keep something beyond the deletion of the `RaftCluster`.
+    Retention(RetentionStep),
+    /// End the Job of a rehearsal whose work is over, and which a sidecar keeps running.
+    EndJob {
+        /// Name of the Job.
+        name: String,
+        /// Whether the rehearsal succeeded. The Job is deleted then; otherwise its log stays.
+        has_succeeded: bool,
+    },
     /// Create or update the StatefulSet. This restarts no pod.
     ApplyStatefulSet {
         /// Number of pods.
@@ -119,6 +134,14 @@ pub enum Step {
     DeleteVolume(Ordinal, Uid),
 }
 
+impl Step {
+    /// Returns whether the cluster must commit an entry for this step.
+    pub(crate) fn needs_commit(&self) -> bool {
+        matches!(self, Step::AddLearner(_) | Step::Promote(..) | Step::RemoveMember(..))
+            || matches!(self, Step::Storage(step) if step.changes_members())
+    }
+}
+
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -135,6 +158,8 @@ impl fmt::Display for Step {
             Step::Follow(step) => write!(f, "{step}"),
             Step::Storage(step) => write!(f, "{step}"),
             Step::Recover(step) => write!(f, "{step}"),
+            Step::Retention(step) => write!(f, "{step}"),
+            Step::EndJob { name, .. } => write!(f, "end Job {name}"),
             Step::ApplyStatefulSet { replicas } => {
                 write!(f, "apply StatefulSet replicas={replicas}")
             }

@@ -32,6 +32,7 @@
 //! | `change v2`, `apply` | changes the pod template; applies it, not processed by Kubernetes yet |
 //! | `complaint 0 …`, `setback …` | Kubernetes' explanation for pod 0; error of the last step |
 //! | `earlier-status`, `earlier-set` | status or StatefulSet as an early 0.1.0 wrote them |
+//! | `platform refuses-pod=2` | what Kubernetes says of dry runs, zones and backups |
 //! | `versions` | prints the versions and the pod template in the status |
 //! | `plan`, `plan 3` | plans once, or three times, and stores the status each time |
 //! | `step` | plans once, and prints only the step |

@@ -5,6 +5,7 @@
 use anyhow::{Context as _, Result, bail, ensure};
 use jiff::Timestamp;
 use planner::Capability;
+use planner::crd::{ConditionType, Reason};
 use serde_json::{Value, json};
 
 use crate::cluster::{Backup, Cluster, Condition};
@@ -19,6 +20,9 @@ const NOT_COPIED: [&str; 6] = ["restore", "revert", "approve", "lost", "paused",
 
 pub(crate) fn sleep(cluster: &Cluster) -> Result<Option<Value>> {
     cluster.ensure_not_paused()?;
+    if let Some(text) = cluster.last_copy() {
+        bail!("{} stays awake: {text}", cluster.name());
+    }
     Ok((cluster.spec.replicas > 0).then(|| json!({"replicas": 0})))
 }
 
@@ -39,16 +43,17 @@ pub(crate) fn wake(cluster: &Cluster, replicas: Option<u32>) -> Result<Option<Va
 }
 
 /// Changes the pod template, so that the operator restarts the members one at a time, and only
-/// while the others are a quorum.
+/// while the others are a quorum or nobody leads.
 pub(crate) fn restart(cluster: &Cluster, downtime: Downtime, now: Timestamp) -> Result<Value> {
     cluster.ensure_not_paused()?;
     cluster.ensure_awake()?;
     let voters = cluster.status.quorum.as_ref().map(|quorum| quorum.voters);
     let is_single = cluster.spec.replicas == 1 || voters == Some(1);
     ensure!(!is_single || downtime == Downtime::Accepted, Refusal::OnlyMember);
+    let available = cluster.condition(ConditionType::Available);
     let (name, ready, all) = (cluster.name(), cluster.status.ready_members, cluster.spec.replicas);
     ensure!(
-        ready >= all,
+        ready >= all || available.is_some_and(|it| it.has_reason(Reason::NoLeader)),
         "only {ready} of {all} members of {name} are ready, so the restart would stop halfway: \
          restart a single member, or see {}",
         cluster.command("status")
@@ -57,10 +62,33 @@ pub(crate) fn restart(cluster: &Cluster, downtime: Downtime, now: Timestamp) -> 
     Ok(json!({"podTemplate": {"metadata": {"annotations": annotations}}}))
 }
 
+/// Fails unless the operator can replace a member of this cluster.
+pub(crate) fn ensure_replaceable(cluster: &Cluster) -> Result<()> {
+    cluster.ensure_not_paused()?;
+    cluster.ensure_awake()?;
+    let name = cluster.name();
+    ensure!(
+        cluster.status.volumes.when_deleted.is_some(),
+        "the operator of {name} is older than 0.3.0: upgrade it, or delete the volume claim"
+    );
+    ensure!(
+        cluster.spec.replicas > 1,
+        "a single member has nowhere to copy its data from: first run {}",
+        cluster.kubectl(&format!("scale raftcluster {name} --replicas 3"))
+    );
+    Ok(())
+}
+
+/// Returns the operator's reason for holding back its next step, if it does.
+pub(crate) fn objection(cluster: &Cluster) -> Option<&str> {
+    let stalled = cluster.condition(ConditionType::Stalled).filter(|_| cluster.is_observed())?;
+    stalled.has_reason(Reason::Blocked).then_some(&stalled.message)
+}
+
 /// Fails if the operator may take another member away while the user restarts `pod`.
 pub(crate) fn ensure_operator_rests(cluster: &Cluster, pod: &str) -> Result<()> {
     let is_busy = cluster.status.operation.as_ref().is_some_and(|it| match it.r#type.as_str() {
-        "Update" => !cluster.is_supervised(),
+        "Update" => !cluster.is_supervised() || objection(cluster).is_some(),
         "Replace" => it.member.as_deref() != Some(pod),
         _ => true,
     });
@@ -134,6 +162,10 @@ pub(crate) fn copy(
             others.join(", ")
         ));
     }
+    warnings.push(format!(
+        "once {new} runs, write restore: {{}} into its manifest, so that it returns with its own \
+         backups after a loss"
+    ));
     spec["replicas"] = json!(flags.replicas.or(source.size()).context("add --replicas")?);
     spec["restore"] = json!({
         "cluster": name,

@@ -200,6 +200,8 @@ pub(crate) struct Member {
     pub(crate) ready: Option<bool>,
     pub(crate) version: Option<String>,
     pub(crate) lag: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) problem: Option<String>,
     pub(crate) node_name: Option<String>,
     pub(crate) last_seen: Option<Timestamp>,
     /// Size of the volume, from `status.volumes`.
@@ -210,6 +212,9 @@ pub(crate) struct Member {
 #[serde(default)]
 pub(crate) struct Volumes {
     pub(crate) actual: BTreeMap<String, String>,
+    /// Absent with operators before 0.3.0.
+    #[serde(rename = "whenDeleted")]
+    pub(crate) when_deleted: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize, PartialEq)]
@@ -377,6 +382,19 @@ impl Cluster {
     /// Returns whether the members have a version with a capability.
     pub(crate) fn supports(&self, capability: Capability) -> bool {
         !capability.is_missing_in(&self.spec.version)
+    }
+
+    /// Returns what the status says if stopping the pods would lose data. Operators before 0.3.0 do
+    /// not tell that from other losses.
+    pub(crate) fn last_copy(&self) -> Option<&str> {
+        let is_blocked = self.condition(ConditionType::Ready)?.has_reason(Reason::Blocked);
+        self.lost_volumes().filter(|_| is_blocked || self.status.volumes.when_deleted.is_none())
+    }
+
+    /// Returns what the status says of volumes that are lost or being deleted.
+    pub(crate) fn lost_volumes(&self) -> Option<&str> {
+        let storage = self.condition(ConditionType::StorageReady)?;
+        storage.has_reason(Reason::VolumeLost).then_some(&storage.message)
     }
 
     /// Fails if the operator would not act on a change.

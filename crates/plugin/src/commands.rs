@@ -6,6 +6,7 @@ mod call;
 mod check;
 mod complete;
 mod env;
+mod replace;
 mod report;
 mod status;
 mod steer;
@@ -42,6 +43,7 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<ExitCode>
         Command::Ui(flags) => ui::run(connect().await?, flags).await,
         Command::Lead(flags) => steer::lead(&connect().await?, &flags).await,
         Command::Restart(flags) => steer::restart(&connect().await?, &flags).await,
+        Command::Replace(flags) => replace::run(&connect().await?, &flags).await,
         Command::Sleep(flags) => steer::sleep(&connect().await?, &flags).await,
         Command::Wake(flags) => steer::wake(&connect().await?, &flags).await,
         Command::Pause(flags) => steer::pause(&connect().await?, &flags).await,

@@ -46,6 +46,8 @@ pub(crate) enum Command {
     Lead(Lead),
     /// Restart one member, or all of them one at a time, without losing the quorum
     Restart(Restart),
+    /// Replace one member by a new one on a new volume, which copies the data from the others
+    Replace(Replace),
     /// Stop all members, and keep their volumes
     Sleep(Change),
     /// Start the members of a sleeping cluster
@@ -279,6 +281,17 @@ pub(crate) struct Restart {
     /// Restart a cluster of one member, which serves nobody meanwhile
     #[arg(long)]
     pub(crate) accept_downtime: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Replace {
+    #[command(flatten)]
+    pub(crate) change: Change,
+    /// Pod or ordinal of the member
+    pub(crate) member: String,
+    /// Withdraw a request that the operator has not carried out yet
+    #[arg(long)]
+    pub(crate) cancel: bool,
 }
 
 #[derive(Debug, Args)]

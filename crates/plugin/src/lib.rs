@@ -36,6 +36,7 @@ mod gate;
 mod members;
 mod moment;
 mod output;
+mod preflight;
 mod quorum;
 mod secrets;
 mod summary;

@@ -51,7 +51,8 @@ pub(crate) fn is_ready(pod: &Pod) -> bool {
         && conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
 }
 
-fn runs(pod: &Pod) -> bool {
+/// Returns whether the server's process runs in a pod.
+pub(crate) fn runs(pod: &Pod) -> bool {
     let mut all = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
     let server = all.find(|container| container.name == CONTAINER);
     server.and_then(|server| server.state.as_ref()).is_some_and(|state| state.running.is_some())

@@ -25,7 +25,8 @@ pub(crate) struct Member {
 pub(crate) enum State {
     /// It follows the leader, has caught up, and its pod is ready and stays.
     Fit,
-    /// It does not answer, or its pod is missing, not ready or being deleted.
+    /// It does not answer, cannot keep storing entries, or its pod is missing, not ready or being
+    /// deleted.
     Down,
     /// It answers, and has another leader or too few entries.
     Behind,
@@ -75,7 +76,7 @@ pub(crate) enum Refusal {
     OnlyMember,
     #[error(
         "without {member}, {left} of {voters} voters would serve, and a quorum needs {quorum}: \
-         {} must serve first", unfit.join(", ")
+         {} must serve first, with space on its disk", unfit.join(", ")
     )]
     NoQuorumWithout {
         member: String,
@@ -86,7 +87,7 @@ pub(crate) enum Refusal {
     },
     #[error("{0} is not a voter, so it cannot lead")]
     NotVoter(String),
-    #[error("{0} is down or not ready, so it cannot lead")]
+    #[error("{0} is down, not ready or short of space, so it cannot lead")]
     Down(String),
     #[error("{0} has not caught up with the leader: try again later")]
     Behind(String),
@@ -193,7 +194,8 @@ mod tests {
         let step = survey("fbfff").restart("0", Downtime::Refused);
         assert_eq!(step, Ok(RestartStep::Transfer("2".to_owned())));
         let refusal = survey("fdf").restart("0", Downtime::Refused).unwrap_err().to_string();
-        let text = "without 0, 1 of 3 voters would serve, and a quorum needs 2: 1 must serve first";
+        let text = "without 0, 1 of 3 voters would serve, and a quorum needs 2: 1 must serve \
+                    first, with space on its disk";
         assert_eq!(refusal, text);
     }
 

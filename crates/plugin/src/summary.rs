@@ -232,6 +232,8 @@ fn is_bad(kind: ConditionType, condition: &Condition) -> bool {
         | ConditionType::ScaleComplete
         | ConditionType::Promoted
         | ConditionType::ApprovalNeeded
+        | ConditionType::MajorityAtRisk
+        | ConditionType::NewerBackups
         | ConditionType::FieldsIgnored => false,
     }
 }
@@ -246,6 +248,9 @@ fn next(cluster: &Cluster, kind: ConditionType, condition: &Condition) -> Option
     let silent = cluster.status.members.iter().find(|member| member.last_seen.is_some());
     Some(if is_about_members && cluster.spec.paused {
         cluster.command("resume")
+    } else if is_one_of(&[Reason::Blocked, Reason::CannotStore]) {
+        // The message has the remedy.
+        return None;
     } else if let Some(command) = cluster.obstacle_command().filter(|_| is_about_members) {
         command
     } else if (is_one_of(&[Reason::DataLost]) && cluster.status.obstacle.is_none())
@@ -299,7 +304,7 @@ fn warnings(cluster: &Cluster) -> Vec<Problem> {
         let message = "the operator neither repairs nor changes this cluster";
         warnings.push(problem("Paused", message, Some(cluster.command("resume"))));
     }
-    if cluster.spec.replicas == 0 {
+    if cluster.spec.replicas == 0 && cluster.status.replicas == 0 {
         let message = "the cluster serves nobody; its volumes are kept";
         warnings.push(problem("Hibernated", message, Some(cluster.command("wake"))));
     }
@@ -312,8 +317,12 @@ fn warnings(cluster: &Cluster) -> Vec<Problem> {
     // An old status may be about fields that are gone.
     let ignored = ignored.filter(|it| it.is_true() && cluster.is_observed());
     let restored = cluster.condition(ConditionType::Restored);
+    let risks = [ConditionType::MajorityAtRisk, ConditionType::NewerBackups];
     let others = restored.filter(|it| it.has_reason(Reason::OtherBackups));
-    let conditions = ignored.into_iter().chain(others);
+    let conditions = ignored
+        .into_iter()
+        .chain(others)
+        .chain(risks.into_iter().filter_map(|kind| cluster.condition(kind)));
     warnings.extend(conditions.map(|it| problem(&it.reason, &it.message, None)));
     let warning = cluster.status.backup.warning.as_ref();
     warnings.extend(warning.map(|text| problem("BackupWarning", text, None)));

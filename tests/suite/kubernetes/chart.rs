@@ -72,6 +72,9 @@ const MAY: &[&str] = &[
     "create events.events.k8s.io",
     "list nodes",
     "create networkpolicies.networking.k8s.io",
+    // For dry runs. Whoever may create StatefulSets can create these anyway.
+    "create pods",
+    "create persistentvolumeclaims",
     // Needed on OpenShift to take over objects from another owner.
     "delete secrets",
     "delete statefulsets.apps",
@@ -82,9 +85,7 @@ const MAY_NOT: &[&str] = &[
     "update raftclusters.raft.holdfast.dev",
     "delete raftclusters.raft.holdfast.dev",
     "delete raftbackups.raft.holdfast.dev",
-    "create pods",
     "create pods --subresource=exec",
-    "create persistentvolumeclaims",
     "get configmaps",
     "create deployments.apps",
     "delete nodes",

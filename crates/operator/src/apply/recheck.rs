@@ -11,14 +11,15 @@ use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
 use kube::Api;
 use kube::api::ListParams;
 use planner::crd::RaftCluster;
-use planner::observed::{Ordinal, Uid};
+use planner::observed::{ObservedPod, Ordinal, StorageFault, Uid};
 
 use super::{Executor, StaleObservation};
 use crate::cache::{ClaimRow, Row as _, VolumeRow};
 use crate::observe::volumes::nodes_of;
 
 impl Executor<'_> {
-    /// Fails if the specification has changed since the step was planned.
+    /// Fails if the specification has changed since the step was planned, or if the deletion of a
+    /// volume claim has begun since.
     pub(super) async fn ensure_current(&self) -> Result<()> {
         let found = self.api::<RaftCluster>().get_metadata_opt(&self.site.name).await?;
         let planned_for = &self.cluster.metadata;
@@ -28,6 +29,12 @@ impl Executor<'_> {
                 && found.metadata.deletion_timestamp.is_none()
         });
         ensure!(is_current, StaleObservation("the RaftCluster was changed"));
+        let claims = self.api::<PersistentVolumeClaim>();
+        for (ordinal, _) in self.view.observed.volumes.iter().filter(|(_, it)| !it.is_deleting) {
+            let found = claims.get_metadata_opt(&self.site.claim(*ordinal)).await?;
+            let stays = found.is_some_and(|found| found.metadata.deletion_timestamp.is_none());
+            ensure!(stays, StaleObservation("a volume claim was deleted"));
+        }
         Ok(())
     }
 
@@ -48,17 +55,19 @@ impl Executor<'_> {
         Ok(())
     }
 
-    /// Fails unless the data at an ordinal is lost: the claim or the node is gone, or the process
-    /// has just reported an empty volume.
+    /// Fails unless the data at an ordinal is lost: the claim or the node is gone, the user has
+    /// given it up, or the process has reported an empty volume or damage.
     pub(super) async fn ensure_lost(&self, ordinal: Ordinal) -> Result<()> {
         let pod = self.view.observed.pods.get(&ordinal);
-        if pod.is_some_and(|pod| pod.membership.is_awaiting()) {
+        let is_damaged =
+            |pod: &ObservedPod| matches!(pod.storage.fault, Some((StorageFault::Damaged, _)));
+        if pod.is_some_and(|pod| pod.membership.is_awaiting() || is_damaged(pod)) {
             return Ok(());
         }
         let claims = self.api::<PersistentVolumeClaim>();
         let found = claims.get_opt(&self.site.claim(ordinal)).await?;
         let Some(claim) = found.as_ref().and_then(ClaimRow::of) else { return Ok(()) };
-        if claim.is_deleting || claim.is_lost {
+        if claim.is_deleting || claim.is_lost || claim.is_to_be_replaced {
             return Ok(());
         }
         let Some(volume) = &claim.volume else { return Ok(()) };

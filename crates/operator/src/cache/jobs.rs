@@ -38,6 +38,13 @@ pub(crate) struct JobRow {
     end: Option<JobState>,
 }
 
+impl JobRow {
+    /// Returns whether Kubernetes counts the Job as ended.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.end.is_some()
+    }
+}
+
 impl Row<Job> for JobRow {
     fn of(job: &Job) -> Option<JobRow> {
         let created = job.creation_timestamp()?.0;
@@ -66,7 +73,7 @@ impl Row<Job> for JobRow {
 /// Recent explanations why Jobs do not start, by their UID.
 #[derive(Debug, Default)]
 pub(crate) struct JobProblems {
-    jobs: Mutex<BTreeMap<Uid, (Instant, Option<String>)>>,
+    jobs: Mutex<BTreeMap<Uid, (Instant, JobState)>>,
 }
 
 impl JobProblems {
@@ -81,21 +88,32 @@ impl JobProblems {
         let known = {
             let mut jobs = self.jobs.lock();
             jobs.retain(|_, (asked, _)| asked.elapsed() < ASK_AGAIN);
-            jobs.get(&job.uid).map(|(_, why)| why.clone())
+            jobs.get(&job.uid).map(|(_, state)| state.clone())
         };
-        let why = match known {
-            Some(why) => why,
-            None => {
-                let why = obstacle(client, site, &job.uid).await.unwrap_or_else(|error| {
-                    tracing::debug!(%error, "cannot read pods or events of a Job");
-                    None
-                });
-                self.jobs.lock().insert(job.uid.clone(), (Instant::now(), why.clone()));
-                why
-            }
-        };
-        why.map_or(JobState::Active, JobState::Blocked)
+        if let Some(known) = known {
+            return known;
+        }
+        let state = state_of_pod(client, site, &job.uid).await.unwrap_or_else(|error| {
+            tracing::debug!(%error, "cannot read pods or events of a Job");
+            JobState::Active
+        });
+        // The operator acts on a result at once, so it must not see the same one again.
+        if matches!(state, JobState::Active | JobState::Blocked(_)) {
+            self.jobs.lock().insert(job.uid.clone(), (Instant::now(), state.clone()));
+        }
+        state
     }
+}
+
+/// Returns the result of a pod whose own container has ended, if nothing stops the others.
+pub(crate) fn lingering(pod: &Pod) -> Option<JobState> {
+    let end = own_status(pod)?.state.as_ref()?.terminated.as_ref()?;
+    let mut containers = pod.status.as_ref()?.container_statuses.iter().flatten();
+    let has_sidecar =
+        containers.any(|it| it.state.as_ref().is_some_and(|it| it.terminated.is_none()));
+    let is_stopping = pod.spec.as_ref()?.active_deadline_seconds == Some(1);
+    let at = end.finished_at.as_ref().filter(|_| has_sidecar && !is_stopping)?.0;
+    Some(if end.exit_code == 0 { JobState::Succeeded(at) } else { JobState::Failed(at) })
 }
 
 /// Returns the newest pod of a Job.
@@ -114,17 +132,17 @@ pub(crate) async fn newest_pod(
     Ok(pods.into_iter().max_by_key(|pod| pod.creation_timestamp().map(|time| time.0)))
 }
 
-/// Returns why the pod of a Job cannot be created, scheduled or started.
-async fn obstacle(client: &Client, site: &Site, job: &Uid) -> kube::Result<Option<String>> {
+/// Returns the state of the work of a Job that has no ready pod, and has not ended.
+async fn state_of_pod(client: &Client, site: &Site, job: &Uid) -> kube::Result<JobState> {
     let about = match newest_pod(client, site, job).await? {
         None => job.0.clone(),
         Some(pod) => {
             let state = own_status(&pod).and_then(|status| status.state.as_ref());
             if state.is_some_and(|state| state.waiting.is_none()) {
-                return Ok(None);
+                return Ok(lingering(&pod).unwrap_or(JobState::Active));
             }
             if let Some(problem) = problem(&pod) {
-                return Ok(Some(problem));
+                return Ok(JobState::Blocked(problem));
             }
             // A volume that cannot be mounted shows only in events. The scheduler's are outdated.
             format!("{},reason!=FailedScheduling", pod.uid().unwrap_or_default())
@@ -133,7 +151,7 @@ async fn obstacle(client: &Client, site: &Site, job: &Uid) -> kube::Result<Optio
     let events: Api<Event> = Api::namespaced(client.clone(), &site.namespace);
     let selector = format!("type=Warning,regarding.uid={about}");
     let found = events.list(&ListParams::default().fields(&selector).limit(EVENTS_MAX)).await?;
-    Ok(newest(&found.items, None))
+    Ok(newest(&found.items, None).map_or(JobState::Active, JobState::Blocked))
 }
 
 #[cfg(test)]
@@ -174,5 +192,20 @@ mod tests {
         let at = Timestamp::UNIX_EPOCH;
         assert_eq!(state(failed("DeadlineExceeded"), json!([])).await, JobState::TimedOut(at));
         assert_eq!(state(failed("BackoffLimitExceeded"), json!([])).await, JobState::Failed(at));
+    }
+
+    #[test]
+    fn work_is_over_when_its_own_container_has_ended_beside_a_sidecar() {
+        let at = "2026-01-01T00:00:00Z";
+        let of = |code: i32, sidecar: &str| {
+            let own = json!({"terminated": {"exitCode": code, "finishedAt": at}});
+            let containers = json!([{"name": "agent", "state": {sidecar: {}}},
+                {"name": "holdfast", "state": own}]);
+            let pod = json!({"spec": {}, "status": {"containerStatuses": containers}});
+            lingering(&serde_json::from_value(pod).unwrap())
+        };
+        assert_eq!(of(0, "running"), Some(JobState::Succeeded(at.parse().unwrap())));
+        assert_eq!(of(1, "running"), Some(JobState::Failed(at.parse().unwrap())));
+        assert_eq!(of(0, "terminated"), None, "Kubernetes ends that Job itself");
     }
 }

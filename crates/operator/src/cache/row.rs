@@ -5,16 +5,19 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::api::core::v1::{
-    ContainerStatus, Node, NodeSelectorTerm, PersistentVolume, PersistentVolumeClaim, Pod,
-    PodCondition, Secret,
+    ContainerStateTerminated, ContainerStatus, Node, NodeSelectorTerm, PersistentVolume,
+    PersistentVolumeClaim, Pod, PodCondition, Secret,
 };
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::core::{ObjectMeta, PartialObjectMeta};
 use kube::{Resource, ResourceExt};
+use planner::Version;
+use planner::crd::{REPLACE, in_bytes};
 use planner::observed::{
     ClusterId, Domain, MemberId, Membership, ObservedBudget, ObservedChild, ObservedPod,
-    ObservedRehearsal, ObservedStatefulSet, ObservedStorage, PodState, Uid,
+    ObservedRehearsal, ObservedStatefulSet, ObservedStorage, PodState, Record, StorageFault,
+    StorageReport, Uid,
 };
 
 use super::storage::storage_of;
@@ -37,6 +40,8 @@ pub(crate) struct PodRow {
     pub(crate) address: Option<String>,
     /// Version of the server in the pod.
     pub(crate) version: Option<String>,
+    /// The volume claim with backups that the pod mounts.
+    pub(crate) backup_claim: Option<String>,
 }
 
 /// A volume claim.
@@ -52,6 +57,10 @@ pub(crate) struct ClaimRow {
     pub(crate) member_id: Option<MemberId>,
     /// Whether the record says that this member was chosen to bootstrap the cluster.
     pub(crate) is_founder: bool,
+    /// What was copied from the status.
+    pub(crate) record: Record,
+    /// Whether the user has asked to replace the member.
+    pub(crate) is_to_be_replaced: bool,
     /// UIDs of the `RaftCluster`s with which the claim is deleted.
     pub(crate) clusters: Vec<Uid>,
     /// Whether Kubernetes reports the volume as lost.
@@ -89,10 +98,14 @@ pub(crate) struct NodeRow {
 }
 
 /// A volume.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct VolumeRow {
     /// Nodes that can reach the volume. `None` means all.
     pub(crate) terms: Option<Vec<NodeSelectorTerm>>,
+    /// StorageClass and size in bytes, if a claim can have the volume now.
+    pub(crate) offer: Option<(String, u64)>,
+    /// Whether the volume stays out of use after its claim is deleted.
+    pub(crate) is_retained: bool,
 }
 
 /// The CronJob that rehearses restores.
@@ -195,7 +208,18 @@ impl Row<PersistentVolume> for VolumeRow {
     fn of(volume: &PersistentVolume) -> Option<VolumeRow> {
         let affinity = volume.spec.as_ref().and_then(|spec| spec.node_affinity.as_ref());
         let required = affinity.and_then(|affinity| affinity.required.as_ref());
-        Some(VolumeRow { terms: required.map(|required| required.node_selector_terms.clone()) })
+        let spec = volume.spec.as_ref();
+        let offer = spec.filter(|spec| spec.claim_ref.as_ref().is_none_or(|it| it.uid.is_none()));
+        let offer = offer.and_then(|spec| {
+            let size = in_bytes(&spec.capacity.as_ref()?.get("storage")?.0)?;
+            Some((spec.storage_class_name.clone().unwrap_or_default(), size))
+        });
+        let policy = spec.and_then(|spec| spec.persistent_volume_reclaim_policy.as_deref());
+        Some(VolumeRow {
+            terms: required.map(|required| required.node_selector_terms.clone()),
+            offer,
+            is_retained: policy == Some("Retain"),
+        })
     }
 }
 
@@ -207,12 +231,20 @@ impl Row<PersistentVolumeClaim> for ClaimRow {
         let capacity = status.and_then(|status| status.capacity.as_ref());
         let owners = claim.owner_references().iter();
         let clusters = owners.filter(|owner| owner.kind == "RaftCluster");
+        let former = note("former-cluster-ids").unwrap_or_default();
         Some(ClaimRow {
             uid: Uid(claim.uid()?),
             is_deleting: claim.metadata.deletion_timestamp.is_some(),
             cluster_id: note("cluster-id").and_then(ClusterId::parse),
             member_id: note("member-id").and_then(MemberId::parse),
             is_founder: note("founder").is_some(),
+            record: Record {
+                has_segments: note("storage-format") == Some("Segments"),
+                floor: note("version-floor").and_then(Version::parse),
+                has_token: note("needs-token").is_some(),
+                former: former.split(',').filter_map(ClusterId::parse).collect(),
+            },
+            is_to_be_replaced: claim.annotations().get(REPLACE).is_some_and(|it| it == "true"),
             clusters: clusters.map(|owner| Uid(owner.uid.clone())).collect(),
             is_lost: status.and_then(|status| status.phase.as_deref()) == Some("Lost"),
             volume: volume.filter(|name| !name.is_empty()),
@@ -242,6 +274,8 @@ impl Row<Pod> for PodRow {
             ready.and_then(|found| found.last_transition_time.as_ref().map(|time| time.0));
         let observed = ObservedPod {
             data: None,
+            storage: StorageReport { fault: damage(pod), has_segments: false },
+            created: pod.creation_timestamp().map(|time| time.0),
             uid: Uid(pod.uid()?),
             is_deleting: pod.metadata.deletion_timestamp.is_some(),
             revision: pod.labels().get("controller-revision-hash").cloned().unwrap_or_default(),
@@ -256,7 +290,16 @@ impl Row<Pod> for PodRow {
             membership: Membership::Silent,
         };
         let address = status.and_then(|status| status.pod_ip.clone());
-        Some(PodRow { observed, address, version: pod.annotations().get(&version_key()).cloned() })
+        let mut volumes = pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten());
+        let backups = volumes.find(|volume| volume.name == "backups");
+        let backup_claim =
+            backups.and_then(|it| Some(it.persistent_volume_claim.clone()?.claim_name));
+        Some(PodRow {
+            observed,
+            address,
+            backup_claim,
+            version: pod.annotations().get(&version_key()).cloned(),
+        })
     }
 }
 
@@ -332,13 +375,27 @@ fn silent_node(pod: &Pod) -> Option<String> {
 }
 
 /// Returns how the process ended, if it failed and is not ready again.
-fn last_end(container: &ContainerStatus) -> Option<String> {
+fn failure(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
     let last = container.last_state.as_ref().and_then(|last| last.terminated.as_ref());
     let now = container.state.as_ref().and_then(|state| state.terminated.as_ref());
-    let ended = now.or(last).filter(|ended| !container.ready && ended.exit_code != 0)?;
+    now.or(last).filter(|ended| !container.ready && ended.exit_code != 0)
+}
+
+/// Returns the damage that the member reported when it failed. Several lines are the end of its
+/// log, which Kubernetes may cut in the middle of a user's text.
+fn damage(pod: &Pod) -> Option<(StorageFault, String)> {
+    let message = failure(own_status(pod)?)?.message.as_deref()?;
+    let is_damaged = message.starts_with(etcd_api::DAMAGED) && !message.contains('\n');
+    is_damaged.then(|| (StorageFault::Damaged, one_line(message)))
+}
+
+/// Describes a failure of the process.
+fn last_end(container: &ContainerStatus) -> Option<String> {
+    let ended = failure(container)?;
     let why = ended.reason.as_deref().unwrap_or("Error");
     let text = format!("the process exited with code {} ({why})", ended.exit_code);
-    Some(match ended.message.as_deref().map(one_line).filter(|words| !words.is_empty()) {
+    let lines = ended.message.iter().flat_map(|message| message.lines());
+    Some(match lines.map(one_line).rfind(|words| !words.is_empty()) {
         Some(words) => format!("{text}: {words}"),
         None => format!("{text}; see its log"),
     })

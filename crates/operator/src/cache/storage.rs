@@ -15,11 +15,24 @@ use crate::names::ours;
 pub(crate) struct ClassRow {
     /// Whether its volumes can grow.
     pub(crate) is_expandable: bool,
+    /// Whether someone creates its volumes beforehand, and no driver does on demand.
+    pub(crate) is_static: bool,
+    /// Whether claims that name no class get this one.
+    pub(crate) is_default: bool,
+    /// Whether a claim gets its volume only when a pod uses it.
+    pub(crate) waits_for_pod: bool,
 }
 
 impl Row<StorageClass> for ClassRow {
     fn of(class: &StorageClass) -> Option<ClassRow> {
-        Some(ClassRow { is_expandable: class.allow_volume_expansion.unwrap_or_default() })
+        let is_true = |key: &str| class.annotations().get(key).is_some_and(|it| it == "true");
+        Some(ClassRow {
+            is_expandable: class.allow_volume_expansion.unwrap_or_default(),
+            waits_for_pod: class.volume_binding_mode.as_deref() == Some("WaitForFirstConsumer"),
+            is_static: class.provisioner == "kubernetes.io/no-provisioner",
+            is_default: is_true("storageclass.kubernetes.io/is-default-class")
+                || is_true("storageclass.beta.kubernetes.io/is-default-class"),
+        })
     }
 }
 

@@ -180,7 +180,7 @@ pub(super) fn volumes(backup: &BackupSpec) -> Vec<(Value, Value)> {
 }
 
 /// Returns the volume claim for backups and the path in it, which is empty or begins with `/`.
-fn claim(backup: &BackupSpec) -> Option<(&str, &str)> {
+pub(crate) fn claim(backup: &BackupSpec) -> Option<(&str, &str)> {
     let path = backup.url.strip_prefix("pvc://")?.trim_end_matches('/');
     Some(path.split_at(path.find('/').unwrap_or(path.len())))
 }

@@ -2,13 +2,16 @@
 //!
 //! Any change of the template restarts every member of every cluster. So changes are collected
 //! under a generation number, `status.template`: new clusters get the latest template, existing
-//! ones when their `spec.version` changes. Earlier templates are built exactly as they were.
+//! ones with the next change that restarts all their pods. Earlier templates are built exactly as
+//! they were.
 //!
 //! ```text
 //! 1   as in the first builds of version 0.1.0
 //! 2   user IDs are left to a platform that assigns them; no proxy of a service mesh in front of
 //!     members, which have mutual TLS; Linux nodes only; a default that `spec.resources` leaves out
 //!     still holds
+//! 3   the anti-affinity stays beside other affinities; the pod's status shows the last error of
+//!     versions that write no termination message
 //! ```
 
 use std::collections::BTreeMap;
@@ -20,7 +23,7 @@ use planner::crd::{
     ServerSpec, StorageFormat,
 };
 use planner::observed::Audience;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::{backup, follow};
 use crate::image::LOADED;
@@ -98,6 +101,9 @@ pub(super) fn pod(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
         "volumes": volumes(cluster, site),
         "topologySpreadConstraints": spread(cluster, site),
     });
+    if generation >= 3 {
+        pod["containers"][0]["terminationMessagePolicy"] = json!("FallbackToLogsOnError");
+    }
     let mut set = |key: &str, value: Value| pod[key] = value;
     if let Some(affinity) = affinity(cluster, site) {
         set("affinity", affinity);
@@ -346,16 +352,19 @@ fn volumes(cluster: &RaftCluster, site: &Site) -> Vec<Value> {
 }
 
 fn affinity(cluster: &RaftCluster, site: &Site) -> Option<Value> {
-    if let Some(given) = &cluster.spec.pod_template.affinity {
-        return Some(json!(given));
+    let (template, scheduling) = (&cluster.spec.pod_template, &cluster.spec.scheduling);
+    let given = template.affinity.as_ref().map(|given| json!(given));
+    // Before generation 3, `Required` was refused beside any affinity.
+    let is_added = generation(cluster) >= 3 || scheduling.anti_affinity == AntiAffinity::Required;
+    if template.has_anti_affinity() || (given.is_some() && !is_added) {
+        return given;
     }
-    let scheduling = &cluster.spec.scheduling;
     let term = json!({
         "topologyKey": scheduling.topology_key,
         "labelSelector": {"matchLabels": site.selector()},
     });
     let rule = match scheduling.anti_affinity {
-        AntiAffinity::None => return None,
+        AntiAffinity::None => return given,
         AntiAffinity::Required => {
             json!({"requiredDuringSchedulingIgnoredDuringExecution": [term]})
         }
@@ -365,9 +374,9 @@ fn affinity(cluster: &RaftCluster, site: &Site) -> Option<Value> {
             ],
         }),
     };
-    let mut affinity = Map::new();
-    affinity.insert("podAntiAffinity".to_owned(), rule);
-    Some(Value::Object(affinity))
+    let mut affinity = given.unwrap_or_default();
+    affinity["podAntiAffinity"] = rule;
+    Some(affinity)
 }
 
 fn spread(cluster: &RaftCluster, site: &Site) -> Value {

@@ -36,7 +36,8 @@ fn children_are_as_in_the_golden_files() {
         compare(&child.to_string(), &object);
     }
     compare("budget", &budget(&site, 2));
-    compare("stateful-set-2", &stateful_set(&cluster, &site, "demo-shop-0a1b"));
+    compare("stateful-set-3", &stateful_set(&cluster, &site, "demo-shop-0a1b"));
+    compare("stateful-set-2", &stateful_set(&of_generation_2(&cluster), &site, "demo-shop-0a1b"));
     compare("stateful-set", &stateful_set(&released(&cluster), &site, "demo-shop-0a1b"));
 }
 
@@ -49,7 +50,10 @@ fn members_have_the_token_of_the_operator_once_it_is_in_the_status() {
     assert_eq!(without, stateful_set(&cluster, &site(), "demo-shop-0a1b"));
     let status = RaftClusterStatus { operator_token: Some("2c3d".into()), ..Default::default() };
     cluster.status = Some(status);
-    compare("stateful-set-auth", &stateful_set(&cluster, &site(), "demo-shop-0a1b"));
+    compare(
+        "stateful-set-auth",
+        &stateful_set(&of_generation_2(&cluster), &site(), "demo-shop-0a1b"),
+    );
 }
 
 #[test]
@@ -90,6 +94,34 @@ fn released(cluster: &RaftCluster) -> RaftCluster {
     let status = json!({"token": "demo-shop-0a1b", "versions": {"current": cluster.spec.version}});
     let status = serde_json::from_value(status).expect("it is a status");
     RaftCluster { status: Some(status), ..cluster.clone() }
+}
+
+/// Returns the cluster as version 0.2.0 left it.
+fn of_generation_2(cluster: &RaftCluster) -> RaftCluster {
+    let mut status = cluster.status.clone().unwrap_or_default();
+    (status.token, status.template) = (Some("demo-shop-0a1b".to_owned()), Some(2));
+    RaftCluster { status: Some(status), ..cluster.clone() }
+}
+
+#[test]
+fn members_stay_apart_unless_the_user_decides_otherwise() {
+    let cluster = |affinity: &Value, rule: &str| {
+        let spec =
+            json!({"podTemplate": {"affinity": affinity}, "scheduling": {"antiAffinity": rule}});
+        RaftCluster::new("demo", serde_json::from_value(spec).expect("it is valid"))
+    };
+    let of = |cluster: &RaftCluster| {
+        stateful_set(cluster, &site(), "token")["spec"]["template"]["spec"]["affinity"].clone()
+    };
+    let (nodes, own) = (json!({"nodeAffinity": {}}), json!({"podAntiAffinity": {}}));
+    for rule in ["Preferred", "Required"] {
+        let mut both = of(&cluster(&Value::Null, rule));
+        both["nodeAffinity"] = json!({});
+        assert_eq!(of(&cluster(&nodes, rule)), both);
+    }
+    assert_eq!(of(&cluster(&nodes, "None")), nodes);
+    assert_eq!(of(&cluster(&own, "Preferred")), own);
+    assert_eq!(of(&of_generation_2(&cluster(&nodes, "Preferred"))), nodes, "no pod restarts");
 }
 
 #[test]

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use kube::Client;
 use planner::crd::{RaftCluster, RaftClusterSpec};
 use planner::observed::{
-    BackupReport, Child, LeaderReport, ObservedChild, ObservedRehearsal, Ordinal, RehearsalJob,
+    BackupReport, Child, JobState, LeaderReport, ObservedChild, ObservedRehearsal, Ordinal,
+    RehearsalJob,
 };
 
 use crate::cache::Caches;
@@ -52,13 +53,23 @@ pub(super) async fn rehearsal(
         is_denied: cron_jobs.is_denied() || jobs.is_denied(),
         ..observed.unwrap_or_default()
     };
+    // The CronJob knows nothing of a success beside a sidecar, and that Job is gone.
+    let recorded = status.and_then(|status| status.rehearsed_at.as_ref()).map(|time| time.0);
+    observed.succeeded = observed.succeeded.max(recorded);
     // A Job that is older than the CronJob belongs to an earlier one, and is about to be deleted.
     let is_own = |created| observed.created.is_some_and(|cron_job| cron_job <= created);
     let all = jobs.of_cluster(site).into_iter();
     let own = all.filter(|(_, job)| job.is_rehearsal && is_own(job.created));
     if let Some((name, job)) = own.max_by_key(|(_, job)| job.created) {
         let state = caches.job_problems.state(client, site, &job).await;
-        observed.job = Some(RehearsalJob { name, state });
+        if let JobState::Succeeded(at) = state {
+            observed.succeeded = observed.succeeded.max(Some(at));
+        }
+        let is_over = matches!(state, JobState::Succeeded(_) | JobState::Failed(_));
+        let is_outdated =
+            matches!(state, JobState::Failed(at) | JobState::TimedOut(at) if Some(at) < recorded);
+        let job = RehearsalJob { name, state, is_lingering: is_over && !job.has_ended() };
+        observed.job = Some(job).filter(|job| job.is_lingering || !is_outdated);
     }
     (child, observed)
 }

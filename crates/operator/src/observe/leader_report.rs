@@ -7,7 +7,7 @@ use etcd_api::etcdserverpb::{MemberListResponse, StatusResponse};
 use futures_util::future::join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use planner::observed::{
-    Alarm, ClusterId, Health, LeaderReport, MemberId, ObservedMember, Ordinal,
+    Alarm, ClusterId, Health, LeaderReport, MemberId, ObservedMember, ObservedPod, Ordinal,
 };
 
 use super::pods::Pods;
@@ -60,12 +60,22 @@ pub(super) async fn ask(site: &Site, pods: &mut Pods) -> (Option<LeaderReport>, 
         }
         match answer {
             _ if pods.is_quarantined(ordinal) => {}
-            Answer::Status(status) => drop(statuses.insert(ordinal, *status)),
+            Answer::Status(status) => {
+                pods.judge(ordinal, &status);
+                statuses.insert(ordinal, *status);
+            }
             Answer::Refused if is_ready(pods, ordinal) => {
                 ready.extend(pods.versions.get(&ordinal).map(|version| (ordinal, version.clone())));
             }
             Answer::Refused | Answer::Silent => {}
         }
+    }
+    // While the certificates for clients change, members refuse the operator in the handshake.
+    for (ordinal, _) in
+        pods.observed.iter().filter(|(_, it)| it.tls_error.is_some() && it.is_ready())
+    {
+        distrusting.insert(*ordinal);
+        ready.extend(pods.versions.get(ordinal).map(|version| (*ordinal, version.clone())));
     }
     let leader_report =
         list.and_then(|list| leader_report(site, &list, &statuses, &pods.versions, &ready));
@@ -78,7 +88,7 @@ pub(super) async fn ask(site: &Site, pods: &mut Pods) -> (Option<LeaderReport>, 
 /// Returns whether a pod's probe succeeds. It makes a linearizable read, so the member then follows
 /// the leader, and is hardly behind.
 fn is_ready(pods: &Pods, ordinal: Ordinal) -> bool {
-    pods.observed.get(&ordinal).is_some_and(|pod| pod.ready_since.is_some() && !pod.is_deleting)
+    pods.observed.get(&ordinal).is_some_and(ObservedPod::is_ready)
 }
 
 /// Requests the member list. A member that does not know the operator's token may know its
@@ -156,13 +166,17 @@ fn leader_report(
             (MemberId(member.id), observed)
         })
         .collect();
+    let errors = &leading.unwrap_or(newest).errors;
+    // The alarm with which a promoted copy freezes its source has another ID.
+    let is_own = errors.contains(&format!("memberID:{leader} alarm:CORRUPT"));
+    let lost = (is_own && members.len() == 1).then_some(Alarm::LogLost);
     let leader = MemberId(leader);
     members.contains_key(&leader).then_some(LeaderReport {
         cluster_id: ClusterId(cluster_id),
         leader,
         term,
         members,
-        alarm: leading.unwrap_or(newest).errors.iter().filter_map(|text| alarm(text)).max(),
+        alarm: errors.iter().filter_map(|text| alarm(text)).chain(lost).max(),
     })
 }
 

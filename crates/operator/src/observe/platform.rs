@@ -3,19 +3,21 @@
 
 use std::collections::BTreeMap;
 
-use kube::Client;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use kube::{Api, Client};
 use planner::crd::{ImageStatus, RaftCluster};
 use planner::observed::{
     Audience, Child, Location, Observed, ObservedChild, ObservedPlatform, ObservedPod,
-    ObservedVolume, PodState, Uid,
+    ObservedVolume, Ordinal, PodState, Uid,
 };
 use serde_json::Value;
 
-use crate::cache::{Caches, DOCKER_CONFIG};
+use crate::cache::{Caches, ClaimRow, DOCKER_CONFIG, Row as _};
 use crate::certificates;
 use crate::children::{self, inherited};
 use crate::image::{self, DefaultImage};
 use crate::names::{CertificateSource, Site, source};
+use crate::placement::Placement;
 
 const POLICIES: [Child; 2] = [Child::NetworkPolicy, Child::JobNetworkPolicy];
 
@@ -34,7 +36,7 @@ pub(super) async fn observe(
     (cluster, site, default): (&RaftCluster, &Site, &DefaultImage),
     image: ImageStatus,
     wanted: &mut BTreeMap<Child, Value>,
-) -> (ObservedPlatform, BTreeMap<Child, ObservedChild>) {
+) -> kube::Result<(ObservedPlatform, BTreeMap<Child, ObservedChild>)> {
     let mut without_effect = Vec::from_iter(default.without_effect(cluster));
     let mut children = BTreeMap::new();
     for child in POLICIES {
@@ -71,7 +73,50 @@ pub(super) async fn observe(
             "spec.service.extraNames has {name}, but the certificate in Secret {secret} does not"
         ));
     }
-    (ObservedPlatform { image: Some(image), without_effect, ..Default::default() }, children)
+    let platform = ObservedPlatform {
+        image: Some(image),
+        without_effect,
+        zones: zones(caches, site),
+        deleted_backup_claim: deleted_backup_claim((client, caches), cluster, site).await?,
+        ..Default::default()
+    };
+    Ok((platform, children))
+}
+
+fn zones(caches: &Caches, site: &Site) -> BTreeMap<Ordinal, String> {
+    let zoned = caches.pods.of_cluster(site).into_iter().filter_map(|(name, pod)| {
+        let mut labels = caches.nodes.named(&pod.observed.node?)?.labels;
+        Some((Ordinal::of_pod(&name, &site.name)?, labels.remove("topology.kubernetes.io/zone")?))
+    });
+    zoned.collect()
+}
+
+/// The claim for backups is the user's, and lacks the label by which claims are watched.
+async fn deleted_backup_claim(
+    (client, caches): (&Client, &Caches),
+    cluster: &RaftCluster,
+    site: &Site,
+) -> kube::Result<Option<(String, Vec<Ordinal>)>> {
+    let mut mounted: BTreeMap<String, Vec<Ordinal>> = BTreeMap::new();
+    for (name, pod) in caches.pods.of_cluster(site) {
+        if let Some(claim) = pod.backup_claim {
+            mounted.entry(claim).or_default().extend(Ordinal::of_pod(&name, &site.name));
+        }
+    }
+    let wanted = cluster.spec.backup.as_ref().and_then(children::backup::claim);
+    let claims: Api<PersistentVolumeClaim> = Api::namespaced(client.clone(), &site.namespace);
+    for (name, pods) in mounted {
+        let Some(claim) = claims.get_opt(&name).await?.as_ref().and_then(ClaimRow::of) else {
+            continue;
+        };
+        let volume = claim.volume.and_then(|volume| caches.volumes.named(&volume));
+        let is_saved =
+            volume.is_some_and(|it| it.is_retained) && wanted.is_none_or(|it| it.0 != name);
+        if claim.is_deleting && !is_saved {
+            return Ok(Some((name, pods)));
+        }
+    }
+    Ok(None)
 }
 
 /// Returns kind, name and record of the objects that lack `spec.inheritedMetadata`.
@@ -92,7 +137,7 @@ pub(super) fn outdated_metadata(
 }
 
 /// Names the causes of pods that do not start, where Kubernetes' own words do not.
-pub(super) fn explain(caches: &Caches, observed: &mut Observed) {
+pub(super) fn explain((caches, site): (&Caches, &Site), set: &Value, observed: &mut Observed) {
     for (ordinal, pod) in &observed.pods {
         let volume = observed.volumes.get(ordinal).filter(|volume| lacks_class(volume));
         let image = || image::missing(pod, observed.platform.image.as_ref()?);
@@ -102,9 +147,21 @@ pub(super) fn explain(caches: &Caches, observed: &mut Observed) {
             Some(format!("the operator has no credentials for its registry ({why}); {said}"))
         };
         let class = volume.map(|_| no_default_class(&caches.classes.keys()));
-        let problem = class.or_else(image).or_else(login);
+        let stranded =
+            || pod.node.is_none().then(|| Placement::of(set, caches).stranded(site, *ordinal))?;
+        let problem = class.or_else(image).or_else(login).or_else(stranded);
+        let problem = problem.or_else(|| unjudged_failure(site, *ordinal, pod));
         observed.problems.extend(problem.map(|problem| (*ordinal, problem)));
     }
+}
+
+/// Names the remedy for a process that fails without a termination message, as versions before
+/// 0.3.0 do. Its last log line, if Kubernetes shows one, may advise a replacement.
+fn unjudged_failure(site: &Site, ordinal: Ordinal, pod: &ObservedPod) -> Option<String> {
+    let is_open =
+        |it: &&String| it.ends_with("(Error); see its log") || it.contains("replace this");
+    let problem = pod.problem.as_ref().filter(is_open).filter(|_| pod.storage.fault.is_none())?;
+    Some(format!("{problem}; if its files are damaged, run {}", site.replace_command(ordinal)))
 }
 
 fn cannot_pull(pod: &ObservedPod) -> bool {

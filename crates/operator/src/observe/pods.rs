@@ -1,16 +1,18 @@
 //! Observes pods, and asks each process for its state.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_api::holdfast::{ComparisonVerdict, StateResponse};
+use etcd_api::DISK_FULL;
+use etcd_api::etcdserverpb::StatusResponse;
+use etcd_api::holdfast::{ComparisonVerdict, StateResponse, Storage};
 use futures_util::future::join_all;
 use planner::crd::RaftCluster;
 use planner::observed::{
     ClusterId, DataReport, DataVerdict, Domain, LogReport, MemberId, Membership, ObservedPod,
-    Ordinal,
+    Ordinal, StorageFault, StorageReport,
 };
 
-use crate::cache::{Caches, error_line};
+use crate::cache::{Caches, error_line, one_line};
 use crate::errors::describe;
 use crate::members::recover::log_report;
 use crate::members::{Member, TlsFailure};
@@ -30,6 +32,8 @@ pub(super) struct Pods {
     pub(super) reports: BTreeMap<Ordinal, LogReport>,
     /// The field `summary` of the members that give one.
     pub(super) summaries: BTreeMap<Ordinal, u64>,
+    /// The pods that answer without a judgement of their storage.
+    pub(super) unjudged: BTreeSet<Ordinal>,
 }
 
 impl Pods {
@@ -52,6 +56,15 @@ impl Pods {
         data.is_some_and(|data| data.is_quarantined)
     }
 
+    /// Judges the storage of a member by its status, if its version does not do that itself.
+    pub(super) fn judge(&mut self, ordinal: Ordinal, status: &StatusResponse) {
+        if let Some(pod) = self.observed.get_mut(&ordinal)
+            && self.unjudged.contains(&ordinal)
+        {
+            pod.storage = storage(&Storage::of_older_member(status, pod.is_ready()));
+        }
+    }
+
     /// Asks these pods for their state.
     pub(super) async fn ask(&mut self, reached: BTreeMap<Ordinal, Member>) {
         let asked = reached.into_iter().map(|(ordinal, member)| async move {
@@ -66,6 +79,8 @@ impl Pods {
                     self.reports.extend(log_report(&state).map(|report| (ordinal, report)));
                     self.summaries.extend((state.summary != 0).then_some((ordinal, state.summary)));
                     observed.data = data_report(&state, self.versions.get(&ordinal));
+                    observed.storage = state.storage.as_ref().map(storage).unwrap_or_default();
+                    self.unjudged.extend(state.storage.is_none().then_some(ordinal));
                     observed.membership = membership(state);
                     self.members.insert(ordinal, member);
                 }
@@ -75,6 +90,19 @@ impl Pods {
                 }
             }
         }
+    }
+}
+
+fn storage(told: &Storage) -> StorageReport {
+    let kind = if told.is_blocked { StorageFault::Blocked } else { StorageFault::Short };
+    // The details change with every attempt, and would change the status as often.
+    let why = match told.problem.starts_with(DISK_FULL) {
+        true => format!("{DISK_FULL}: raise spec.storage.size"),
+        false => one_line(&told.problem),
+    };
+    StorageReport {
+        fault: (!why.is_empty()).then_some((kind, why)),
+        has_segments: told.has_segments,
     }
 }
 

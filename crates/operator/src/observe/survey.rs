@@ -85,7 +85,8 @@ fn circumstances(pods: &Pods, access: &Access) -> u64 {
 fn answers(survey: &Survey, circumstances: u64) -> Option<Answers> {
     let report = survey.leader_report.as_ref().filter(|_| survey.distrusting.is_empty())?;
     let leader = report.members.get(&report.leader)?.ordinal?;
-    let all_serve = report.members.values().all(|member| member.health.is_serving());
+    let all_serve = report.members.values().all(|member| member.health.is_serving())
+        && survey.pods.observed.values().all(|pod| pod.storage.fault.is_none());
     (all_serve && report.members.len() == survey.pods.observed.len()).then_some(Answers {
         circumstances,
         leader,

@@ -76,6 +76,8 @@ fn observed(claim: ClaimRow, caches: &Caches, site: &Site) -> ObservedVolume {
             is_owned: claim.clusters.iter().any(|cluster| cluster.0 == site.uid),
             is_founder: claim.is_founder,
         },
+        record: claim.record.clone(),
+        is_to_be_replaced: claim.is_to_be_replaced,
         location: location(&claim, caches),
         storage: ObservedStorage {
             is_expandable: is_expandable(claim.storage.class.as_deref(), caches),
@@ -149,7 +151,8 @@ mod tests {
     use super::*;
 
     fn nodes(terms: Value, selected: Option<&str>) -> Option<Vec<String>> {
-        let volume = VolumeRow { terms: serde_json::from_value(terms).unwrap() };
+        let volume =
+            VolumeRow { terms: serde_json::from_value(terms).unwrap(), ..VolumeRow::default() };
         nodes_of(&volume, selected).map(|nodes| nodes.into_iter().collect())
     }
 

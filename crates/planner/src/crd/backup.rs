@@ -105,12 +105,12 @@ pub struct EncryptionKeyRef {
     /// Name of a Secret in the namespace of the cluster with a key of 32 bytes, in hexadecimal or
     /// base64.
     #[schemars(length(max = 253))]
-    #[schemars(extend("x-kubernetes-validations" = rules(rule::BACKUP_KEYS)))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::ENCRYPTION_SECRET)))]
     pub name: String,
     /// Key of the Secret's entry.
     #[serde(default = "EncryptionKeyRef::key")]
     #[schemars(length(max = 253))]
-    #[schemars(extend("x-kubernetes-validations" = rules(rule::PASSWORD_KEY)))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::ENCRYPTION_KEY)))]
     pub key: String,
 }
 

@@ -11,7 +11,7 @@ pub enum ConditionType {
     /// All requested voters serve, and the cluster matches its specification. The column STATUS
     /// shows the reason.
     Ready,
-    /// Clients are served: a quorum follows the leader.
+    /// Clients are served: there is a leader, and a majority that can store entries.
     Available,
     /// An operation is in progress.
     Progressing,
@@ -49,11 +49,17 @@ pub enum ConditionType {
     ApprovalNeeded,
     /// Fields of the specification have no effect. Only present while there are such fields.
     FieldsIgnored,
+    /// The failure of one node or zone would stop the cluster. Only present while that is so, and
+    /// never for a single member.
+    MajorityAtRisk,
+    /// The cluster's own backups have writes of another history than the one that `spec.restore`
+    /// has brought back. Only present until that field is changed to `{}` or removed.
+    NewerBackups,
 }
 
 impl ConditionType {
     /// All condition types, in the order of the status.
-    pub const ALL: [ConditionType; 19] = [
+    pub const ALL: [ConditionType; 21] = [
         ConditionType::Ready,
         ConditionType::Available,
         ConditionType::Progressing,
@@ -73,6 +79,8 @@ impl ConditionType {
         ConditionType::Stalled,
         ConditionType::ApprovalNeeded,
         ConditionType::FieldsIgnored,
+        ConditionType::MajorityAtRisk,
+        ConditionType::NewerBackups,
     ];
 }
 
@@ -130,7 +138,7 @@ pub enum Reason {
     NoLeader,
     /// Nothing is left to do (`Progressing`), or nothing blocks the operator (`Stalled`).
     Reconciled,
-    /// The operation takes longer than `progressDeadlineSeconds`.
+    /// An operation or a failure lasts longer than `progressDeadlineSeconds`.
     DeadlineExceeded,
     /// A voter does not answer, or cannot start.
     MemberDown,
@@ -153,7 +161,7 @@ pub enum Reason {
     AsRequested,
     /// Every member has its volume.
     Bound,
-    /// A volume is missing, or was on a node that is gone.
+    /// A volume is missing or being deleted, or was on a node that is gone.
     VolumeLost,
     /// A volume has not been provisioned yet.
     VolumePending,
@@ -254,4 +262,13 @@ pub enum Reason {
     Disputed,
     /// There is only one voter, or too few members have compared their data.
     NotCompared,
+    /// Members answer, but cannot store entries, now or soon. The message says why.
+    CannotStore,
+    /// The next step would lose data, or Kubernetes would refuse its result. The operator holds it
+    /// back, and the message names the remedy.
+    Blocked,
+    /// One node holds a majority of the voters.
+    SameNode,
+    /// One zone holds a majority of the voters.
+    SameZone,
 }

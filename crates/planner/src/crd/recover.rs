@@ -20,8 +20,8 @@ pub struct ObstacleStatus {
     pub reason: ObstacleReason,
     /// Cause and remedy.
     pub text: String,
-    /// The members that may return and whose nodes do not answer, or the survivor that `spec.lost`
-    /// names.
+    /// The members that may return although their nodes do not answer or their data is damaged,
+    /// or the survivor that `spec.lost` names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub members: Vec<String>,
 }

@@ -18,7 +18,7 @@ pub struct RevertSpec {
     /// Revision to return to, instead of a moment.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 19))]
-    #[schemars(extend("x-kubernetes-validations" = rules(rule::RESTORE_REVISION)))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::REVERT_REVISION)))]
     pub revision: Option<String>,
     /// Only keys that begin with this. Default: all keys.
     #[serde(default, skip_serializing_if = "String::is_empty")]

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 pub(super) use backup::{
     BACKUP, KMS_KEY, RAFT_BACKUP, RESTORE, RESTORE_BACKUP, RESTORE_HISTORY, RESTORE_ID,
-    RESTORE_NAME, RESTORE_REVISION, REVERT, REVERT_PREFIX,
+    RESTORE_NAME, RESTORE_REVISION, REVERT, REVERT_PREFIX, REVERT_REVISION,
 };
 pub(super) use changes::changes;
 pub(super) use platform::{
@@ -104,10 +104,11 @@ pub(super) const SPEC: &[Rule] = &[
          write; raise the memory limit or lower server.quotaBytes",
     ),
     (
-        "!has(self.podTemplate.affinity) || self.scheduling.antiAffinity != 'Required'",
-        "podTemplate.affinity replaces the rule that scheduling.antiAffinity: Required generates: \
-         write that rule into podTemplate.affinity and remove antiAffinity, or remove \
-         podTemplate.affinity",
+        "!has(self.podTemplate.affinity) || !has(self.podTemplate.affinity.podAntiAffinity) || \
+         self.scheduling.antiAffinity != 'Required'",
+        "podTemplate.affinity.podAntiAffinity replaces the rule that scheduling.antiAffinity: \
+         Required generates: write that rule into podAntiAffinity and remove antiAffinity, or \
+         remove podAntiAffinity",
     ),
     (
         "!has(self.auth) || !self.auth.enabled || has(self.auth.rootPasswordSecretRef) || \
@@ -372,6 +373,20 @@ pub(super) const BACKUP_KEYS: &[Rule] = &[(
     is_subdomain!("self"),
     "secretRef.name is not a valid name of a Secret: use a Secret in the cluster's namespace with \
      access keys for the storage service",
+)];
+
+/// `spec.backup.encryptionKeyRef.name`.
+pub(super) const ENCRYPTION_SECRET: &[Rule] = &[(
+    is_subdomain!("self"),
+    "encryptionKeyRef.name is not a valid name of a Secret: use a Secret in the cluster's \
+     namespace with the key that encrypts the backups",
+)];
+
+/// `spec.backup.encryptionKeyRef.key`.
+pub(super) const ENCRYPTION_KEY: &[Rule] = &[(
+    "self.matches('^[-._a-zA-Z0-9]+$')",
+    "encryptionKeyRef.key is not a valid key of a Secret: use letters, digits, dots, hyphens and \
+     underscores",
 )];
 
 /// `spec.backup.auth.aws.roleARN`.

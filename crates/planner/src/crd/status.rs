@@ -15,7 +15,7 @@ use super::image::ImageStatus;
 use super::recover::{ObstacleStatus, ProposalStatus, RecoveryStatus};
 use super::restore::{OriginStatus, RestoreStatus};
 use super::revert::RevertStatus;
-use super::storage::StorageFormat;
+use super::storage::{Retention, StorageFormat};
 
 /// Status of the cluster. 64-bit numbers are strings, because JSON would round them.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -61,8 +61,8 @@ pub struct RaftClusterStatus {
     /// The image that the members run, or with which the first changed member has started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<ImageStatus>,
-    /// Generation of the pod template. It is raised only when `spec.version` changes, so that an
-    /// upgrade of the operator does not restart pods.
+    /// Generation of the pod template. It is raised only with a change that restarts all pods, so
+    /// that an upgrade of the operator does not restart pods.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub template: Option<u32>,
     /// The operation in progress.
@@ -105,8 +105,7 @@ pub struct RaftClusterStatus {
     pub members: Vec<MemberStatus>,
     /// Volumes of the members.
     pub volumes: VolumeStatus,
-    /// `Segments` once a member is known to have them. Absent for a cluster with snapshots, and for
-    /// one that was found on existing volumes.
+    /// `Segments` once a member is known to have them. Absent for a cluster with snapshots.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub storage_format: Option<StorageFormat>,
     /// When certificates expire.
@@ -130,7 +129,7 @@ pub struct DivergenceStatus {
 
 impl RaftClusterStatus {
     /// Latest generation of the pod template.
-    pub const TEMPLATE: u32 = 2;
+    pub const TEMPLATE: u32 = 3;
 
     /// Returns the generation of the pod template for a cluster whose specification asks for
     /// `version`.
@@ -138,7 +137,13 @@ impl RaftClusterStatus {
     pub fn template_for(&self, version: &str) -> u32 {
         let is_new = self.token.is_none();
         let is_upgraded = self.versions.current.as_ref().is_some_and(|current| current != version);
-        if is_new || is_upgraded { Self::TEMPLATE } else { self.template.unwrap_or(1) }
+        // An earlier operator may have begun the upgrade, and restarted some pods for it.
+        let has_begun = self.versions.target.as_deref() == Some(version);
+        if is_new || (is_upgraded && !has_begun) {
+            Self::TEMPLATE
+        } else {
+            self.template.unwrap_or(1)
+        }
     }
 }
 
@@ -287,6 +292,9 @@ pub struct MemberStatus {
     /// `update.maxLearnerLagEntries`, else rounded down to a power of two.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lag: Option<u32>,
+    /// Why the member does not run or cannot store entries, if that is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
     /// Node on which the pod runs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node_name: Option<String>,
@@ -322,7 +330,7 @@ pub enum MemberPhase {
     Syncing,
     /// The member serves.
     Ready,
-    /// The member does not answer.
+    /// The member does not answer, or stores no entries.
     Unhealthy,
     /// The member's data is lost, and a new member will replace it.
     Replacing,
@@ -350,6 +358,10 @@ pub struct VolumeStatus {
     /// When `spec.storage.storageClassName` changed. Absent once all members have moved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub moving_since: Option<Time>,
+    /// What happens to the volumes if the RaftCluster is deleted now. After a change of
+    /// `spec.storage.retention.whenDeleted`, wait until this shows it.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
+    pub when_deleted: Option<Retention>,
     /// Actual size of each volume, by pod name.
     #[schemars(extend("maxProperties" = 16))]
     pub actual: BTreeMap<String, String>,

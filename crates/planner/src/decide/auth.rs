@@ -35,9 +35,7 @@ pub(super) fn token(view: &View<'_>) -> Next {
 /// Returns whether members must have a token: because of `spec.auth`, because users may come from a
 /// source, or because they had one.
 fn is_token_wanted(view: &View<'_>) -> bool {
-    view.spec.auth.is_some()
-        || view.spec.follow.is_some()
-        || view.observed.cluster.status.operator_token.is_some()
+    view.spec.auth.is_some() || view.spec.follow.is_some() || view.record().has_token
 }
 
 /// Returns whether the wanted pods do not yet have the operator's token, because they are built
@@ -157,6 +155,8 @@ pub(super) fn is_refused(view: &View<'_>, step: &Step) -> bool {
         | Step::Certificate(_)
         | Step::Client(_)
         | Step::UpdateMetadata
+        | Step::Retention(_)
+        | Step::EndJob { .. }
         | Step::ApplyStatefulSet { .. }
         | Step::DeleteStatefulSet(_)
         | Step::MarkVolume { .. }

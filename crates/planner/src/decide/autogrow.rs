@@ -20,7 +20,8 @@ pub(crate) fn growth(view: &View<'_>) -> Option<VolumeGrowth> {
     let limit = in_bytes(&view.spec.storage.max_size.as_ref()?.0)?;
     let before = view.observed.cluster.status.volumes.growth.clone();
     let size = size(view, before.as_ref())?;
-    let volumes: Vec<&ObservedVolume> = view.wanted().filter_map(|at| view.volume(at)).collect();
+    let running = view.wanted().filter(|ordinal| !view.is_absent(*ordinal));
+    let volumes: Vec<&ObservedVolume> = running.filter_map(|at| view.volume(at)).collect();
     let has_size = |volume: &ObservedVolume| {
         volume.size.as_deref().and_then(in_bytes).is_some_and(|capacity| size <= capacity)
             && !volume.is_growing()

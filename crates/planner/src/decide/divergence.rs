@@ -17,8 +17,8 @@ pub(super) fn wait(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Option<St
     let name = view.pod_name(ordinal);
     if let Some(obstacle) = obstacle(view, ordinal, id) {
         return Some(format!(
-            "{name} has other data than its cluster: {obstacle}; to replace it now, delete its \
-             volume claim"
+            "{name} has other data than its cluster: {obstacle}; to replace it now, run {}",
+            view.replace_command(ordinal)
         ));
     }
     let recorded = view.observed.cluster.status.last_divergence.as_ref();
@@ -39,7 +39,7 @@ fn obstacle(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Option<String> {
     let last = last.filter(|last| last.member_id != id.to_string());
     Some(if !view.spec.repair.enabled {
         "it stays, because spec.repair.enabled is false".to_owned()
-    } else if !others().all(|member| view.is_caught_up(member)) {
+    } else if !others().all(|member| view.is_healthy(member)) {
         "waiting until all other voters are healthy".to_owned()
     } else if !reports().all(|data| data.is_some_and(|data| data.version == *version)) {
         "waiting until all members run the same version".to_owned()

@@ -1,9 +1,9 @@
 //! Decides what follows from the format in which the members store their data.
 //!
 //! With snapshots a store must fit into memory, and versions before 0.2.0 can read it. With
-//! segments neither holds. The status records that a cluster has segments: it was founded with
-//! them, or a member has run with `spec.storage.format: Segments`. Every other cluster with data
-//! counts as one with snapshots.
+//! segments neither holds. The status and the volume claims record that a cluster has segments: a
+//! member says so, it was founded with them, or a member has run with `spec.storage.format:
+//! Segments`. Every other cluster with data counts as one with snapshots.
 
 use super::{autogrow, versions};
 use crate::Capability::Segments;
@@ -15,8 +15,8 @@ const SPARE_BYTES: u64 = 256 << 20;
 
 /// Returns whether some member is known to have segments.
 pub(crate) fn has_segments(view: &View<'_>) -> bool {
-    let status = &view.observed.cluster.status;
-    if status.storage_format == Some(StorageFormat::Segments) {
+    let mut pods = view.members().filter_map(|(ordinal, ..)| view.pod(ordinal));
+    if view.record().has_segments || pods.any(|pod| pod.storage.has_segments) {
         return true;
     }
     if view.identity == Identity::NotFormed || Segments.is_missing_in(&view.spec.version) {
@@ -60,6 +60,7 @@ pub(super) fn objection(view: &View<'_>) -> Option<(Reason, String)> {
         ),
         None if view.identity != Identity::NotFormed
             && !has_segments(view)
+            && !is_starting(view)
             && lacks_memory(view) =>
         {
             (
@@ -72,6 +73,12 @@ pub(super) fn objection(view: &View<'_>) -> Option<(Reason, String)> {
         Some(StorageFormat::Segments | StorageFormat::Snapshots) | None => return None,
     };
     Some((reason, text.to_owned()))
+}
+
+/// Returns whether members are about to start on kept volumes. If no claim has a record, only they
+/// can tell their format.
+fn is_starting(view: &View<'_>) -> bool {
+    view.leader_report().is_none() && view.observed.cluster.status.quorum.is_none()
 }
 
 fn lacks_memory(view: &View<'_>) -> bool {

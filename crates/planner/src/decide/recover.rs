@@ -291,7 +291,7 @@ pub(crate) fn step(view: &View<'_>) -> Next {
         return Next::WaitFor(lost.uncertainty(view).text);
     }
     if !recovery.started {
-        return Next::WaitFor("waiting until the start is in the status".to_owned());
+        return Next::WaitFor("preparing the recovered cluster".to_owned());
     }
     if let Some(step) = stop_lost_pod(view) {
         return Next::Step(step);

@@ -75,7 +75,8 @@ pub(super) fn next_member(view: &View<'_>) -> Next {
     }
     let leader = view.leader_report().map(|leader_report| leader_report.leader);
     let misplaced = view.members().rev().filter(|(ordinal, ..)| is_due(view, *ordinal));
-    let next = misplaced.min_by_key(|(_, id, _)| Some(*id) == leader);
+    // The move may be the cure for a member in trouble, and the others wait for it.
+    let next = misplaced.min_by_key(|(at, id, _)| (view.fault(*at).is_none(), Some(*id) == leader));
     let Some((ordinal, id, member)) = next else { return Next::Nothing };
     let (name, class) = (view.pod_name(ordinal), wanted_class(view).to_owned());
     if member.is_learner || !view.can_spare_member(id) || !are_others_healthy(view, ordinal) {
@@ -100,8 +101,7 @@ pub(super) fn next_member(view: &View<'_>) -> Next {
 fn are_others_healthy(view: &View<'_>, ordinal: Ordinal) -> bool {
     let is_healthy = |other: Ordinal| {
         let pod = view.pod(other);
-        view.member(other)
-            .is_some_and(|(_, member)| !member.is_learner && view.is_caught_up(member))
+        view.member(other).is_some_and(|(_, member)| !member.is_learner && view.is_healthy(member))
             && pod.is_some_and(|pod| pod.ready_since.is_some() && !pod.is_deleting)
             && view.loss(other).is_none()
     };

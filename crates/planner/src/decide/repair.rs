@@ -1,70 +1,121 @@
 //! Replaces members whose data is lost: removes the member, and frees its ordinal for the next one.
 
-use super::{divergence, recover};
-use crate::observed::{Location, Loss, Membership, ObservedPod, ObservedVolume, Ordinal, View};
+use super::{divergence, harm, recover, versions};
+use crate::crd::in_bytes;
+use crate::observed::{
+    DataVerdict, Location, Loss, MemberId, Membership, ObservedMember, ObservedPod, ObservedVolume,
+    Ordinal, StorageFault, View,
+};
 use crate::step::{Next, Step};
 
 /// Removes a member whose data is lost, if the others form a quorum without it.
 pub(super) fn lost_member(view: &View<'_>) -> Next {
-    let mut wait = Next::Nothing;
-    for (ordinal, id, member) in view.members() {
-        let Some(loss) = view.loss(ordinal) else { continue };
-        let name = view.pod_name(ordinal);
-        if !member.has_started && loss == Loss::Gone {
-            // The member never had data. The next pod with this ordinal takes over its ID.
-            continue;
-        }
-        if loss == Loss::Diverged
-            && let Some(reason) = divergence::wait(view, ordinal, id)
-        {
-            wait = Next::WaitFor(reason);
-            continue;
-        }
-        if !view.spec.repair.enabled {
-            wait = Next::WaitFor(format!(
-                "{name} lost its data and is not replaced: spec.repair.enabled is false"
-            ));
-            continue;
-        }
-        let is_due = match loss {
-            Loss::BeingDeleted | Loss::Diverged => true,
-            Loss::Gone => view.silent_since(ordinal, id).is_some_and(|since| {
-                view.has_passed(since, view.spec.repair.replace_after_seconds)
-            }),
-        };
-        if !is_due && member.is_learner {
-            // It may be starting: its volume is empty until the leader has contacted it.
-            continue;
-        }
-        if !is_due {
-            let seconds = view.spec.repair.replace_after_seconds;
-            wait = Next::WaitFor(format!(
-                "{name} lost its data: waiting until it has been missing for {seconds} s before \
-                 replacing it"
-            ));
-            continue;
-        }
-        if !member.is_learner && !view.can_spare_member(id) {
-            wait = Next::WaitFor(format!(
-                "{name} lost its data: waiting until the other members form a quorum without it"
-            ));
-            continue;
-        }
-        if !member.is_learner && member.health.is_serving() && !do_others_vote(view, ordinal) {
-            wait = Next::WaitFor(format!(
-                "the volume of {name} is being deleted: waiting for the other members to become \
-                 voters"
-            ));
-            continue;
-        }
-        let leads = view.leader_report().is_some_and(|leader_report| leader_report.leader == id);
-        if let (true, Some((to, successor)), false) = (leads, view.successor(id), view.is_overdue())
-        {
-            return Next::Step(Step::TransferLeadership { from: ordinal, to, successor });
-        }
-        return Next::Step(Step::RemoveMember(ordinal, id));
+    let mut members: Vec<_> = view.members().collect();
+    members.sort_by_key(|(.., member)| view.stores(member));
+    let lost = members.into_iter().rev().filter_map(|it| Some(removal(view, it, view.loss(it.0)?)));
+    // A member that must wait holds up no other.
+    let urgency = |next: &Next| match next {
+        Next::Step(step) if harm::objection(view, step).is_none() => 3,
+        Next::Step(_) | Next::WaitForUser(_) | Next::Delegate(..) => 2,
+        Next::WaitFor(_) => 1,
+        Next::Nothing => 0,
+    };
+    lost.max_by_key(urgency).unwrap_or(Next::Nothing)
+}
+
+fn removal(
+    view: &View<'_>,
+    (ordinal, id, member): (Ordinal, MemberId, &ObservedMember),
+    loss: Loss,
+) -> Next {
+    let is_unbound = view.volume(ordinal).is_some_and(|it| it.location == Location::Unbound);
+    if !member.has_started && loss == Loss::Gone && !is_unbound {
+        // The member never had data. The next pod with this ordinal takes over its ID.
+        return Next::Nothing;
     }
-    wait
+    if loss == Loss::Diverged
+        && let Some(reason) = divergence::wait(view, ordinal, id)
+    {
+        return Next::WaitFor(reason);
+    }
+    let wait = |text: &str| Next::WaitFor(format!("{}: {text}", finding(view, ordinal, loss)));
+    let ask = |text: &str| Next::WaitForUser(format!("{}: {text}", finding(view, ordinal, loss)));
+    if view.spec.replicas == 1 && view.voters().all(|(voter, _)| voter == id) && ordinal.0 == 0 {
+        return ask(&format!("run {}, so that others have its data", view.scale_command()));
+    }
+    if !view.spec.repair.enabled && loss != Loss::Requested {
+        let command = view.replace_command(ordinal);
+        return ask(&format!("spec.repair.enabled is false, so run {command} to replace it"));
+    }
+    let seconds = view.spec.repair.replace_after_seconds;
+    let is_due = match loss {
+        Loss::BeingDeleted | Loss::Diverged | Loss::Requested => true,
+        Loss::Gone | Loss::Damaged => {
+            view.silent_since(ordinal, id).is_some_and(|since| view.has_passed(since, seconds))
+        }
+    };
+    if member.is_learner {
+        // It may be starting: its volume is empty until the leader has contacted it.
+        return if is_due { Next::Step(Step::RemoveMember(ordinal, id)) } else { Next::Nothing };
+    }
+    if !is_due {
+        return wait(&format!(
+            "waiting until it has been missing for {seconds} s before replacing it"
+        ));
+    }
+    if !view.can_spare_member(id) {
+        return wait(&view.quorum_awaited(ordinal));
+    }
+    if loss == Loss::Damaged && !are_others_sound(view) {
+        return wait("waiting until the other members are healthy");
+    }
+    if loss == Loss::Damaged
+        && let Some(doubt) = doubt(view)
+    {
+        return ask(&format!(
+            "{doubt}; to replace it anyway, run {}",
+            view.replace_command(ordinal)
+        ));
+    }
+    if member.health.is_serving() && !do_others_vote(view, ordinal) {
+        return wait("waiting for the other members to become voters");
+    }
+    if member.health.is_serving() && view.revision().is_none() {
+        return wait("waiting until the StatefulSet matches the specification");
+    }
+    let leads = view.leader_report().is_some_and(|leader_report| leader_report.leader == id);
+    match view.successor(id).filter(|_| leads && !view.is_overdue()) {
+        Some((to, successor)) => {
+            Next::Step(Step::TransferLeadership { from: ordinal, to, successor })
+        }
+        None => Next::Step(Step::RemoveMember(ordinal, id)),
+    }
+}
+
+fn finding(view: &View<'_>, ordinal: Ordinal, loss: Loss) -> String {
+    let name = view.pod_name(ordinal);
+    match loss {
+        Loss::Gone | Loss::Diverged => format!("{name} lost its data"),
+        Loss::BeingDeleted => format!("the volume of {name} is being deleted"),
+        Loss::Damaged => format!("the data of {name} is damaged"),
+        Loss::Requested => format!("{name} is to be replaced"),
+    }
+}
+
+/// Says why files that are reported as damaged may still be needed.
+fn doubt(view: &View<'_>) -> Option<&'static str> {
+    let mut reports = view.observed.pods.values().filter_map(|pod| pod.data.as_ref());
+    if reports.any(|data| data.verdict == DataVerdict::Disputed) {
+        return Some("the others disagree about their data");
+    }
+    let is_changing = versions::running(view).iter().any(|it| it.to_string() != view.spec.version);
+    is_changing.then_some("the change of the version may be the cause")
+}
+
+/// Returns whether every voter is healthy, except those that are to be replaced.
+fn are_others_sound(view: &View<'_>) -> bool {
+    let mut voters = view.members().filter(|(.., member)| !member.is_learner);
+    voters.all(|(ordinal, _, member)| view.is_healthy(member) || view.loss(ordinal).is_some())
 }
 
 /// Returns whether all other requested ordinals have a voter. A member that still serves is a copy
@@ -134,7 +185,7 @@ pub(super) fn leftover_volume(view: &View<'_>) -> Next {
         let marked = volume.mark.member_id;
         let is_needed = marked.is_some_and(|id| leader_report.members.contains_key(&id))
             || held.is_some_and(|id| leader_report.members.contains_key(&id));
-        let is_used = marked.is_some() || held.is_some();
+        let is_used = marked.is_some() || held.is_some() || is_unusable(view, ordinal, volume);
         if is_needed || !(is_used || volume.location == Location::Gone || volume.is_deleting) {
             continue;
         }
@@ -145,7 +196,20 @@ pub(super) fn leftover_volume(view: &View<'_>) -> Next {
             return Next::Step(Step::DeletePod(ordinal, pod.uid.clone()));
         }
         let name = view.pod_name(ordinal);
-        wait = Next::WaitFor(format!("waiting until the volume of {name} is deleted"));
+        let remedy = match pod.is_some_and(|pod| pod.is_node_silent) {
+            true => ": its node does not answer; start the node, or delete it",
+            false => "",
+        };
+        wait = Next::WaitFor(format!("waiting until the volume of {name} is deleted{remedy}"));
     }
     wait
+}
+
+/// Returns whether no member can join on a volume: it is damaged, the user has given it up, or the
+/// claim waits for a larger volume than the specification asks for now.
+fn is_unusable(view: &View<'_>, ordinal: Ordinal, volume: &ObservedVolume) -> bool {
+    let is_too_large = volume.location == Location::Unbound
+        && in_bytes(&view.spec.storage.size.0) < volume.storage.requested
+        && view.revision().is_some();
+    volume.is_to_be_replaced || view.fault(ordinal) == Some(StorageFault::Damaged) || is_too_large
 }

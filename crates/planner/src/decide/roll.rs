@@ -1,30 +1,63 @@
 //! Rolls out changes: restarts outdated pods one at a time, the leader's last.
 
-use super::{auth, canary, divergence};
+use super::{auth, canary, divergence, harm, scale};
 use crate::crd::{OperationType, UpdateStrategy};
-use crate::observed::{MemberId, ObservedMember, ObservedPod, Ordinal, View};
+use crate::observed::{
+    Identity, MemberId, ObservedMember, ObservedPod, ObservedVolume, Ordinal, View,
+};
 use crate::step::{Next, Step};
 
-/// Restarts an outdated pod whose process does not run.
+/// Restarts an outdated pod in which no member runs.
 pub(super) fn broken_pod(view: &View<'_>) -> Next {
-    if is_supervised(view) {
-        return Next::Nothing;
-    }
-    let mut broken = view.outdated().rev().filter(|(ordinal, pod)| {
-        !pod.is_deleting && !pod.state.is_running() && keeps_volume(view, *ordinal)
+    let is_unused = |pod: &ObservedPod| {
+        (pod.membership.is_awaiting() || view.identity == Identity::NotFormed)
+            && !pod.is_restoring
+            && view.observed.cluster.status.recovery.is_none()
+    };
+    let broken = view.outdated().filter(|(ordinal, pod)| {
+        !pod.is_deleting
+            && (!pod.state.is_running() || is_unused(pod))
+            && keeps_volume(view, *ordinal)
     });
-    match broken.next() {
-        Some((ordinal, pod)) => Next::Step(Step::DeletePod(ordinal, pod.uid.clone())),
+    match first_restart(view, broken) {
+        Some((ordinal, _)) if is_supervised(view) => supervised(view, ordinal),
+        Some((_, step)) => Next::Step(step),
         None => Next::Nothing,
     }
 }
 
+/// Chooses among pods that may restart in any order. One that is held back holds up no other.
+fn first_restart<'a>(
+    view: &View<'_>,
+    pods: impl Iterator<Item = (Ordinal, &'a ObservedPod)>,
+) -> Option<(Ordinal, Step)> {
+    let steps = pods.map(|(ordinal, pod)| (ordinal, Step::DeletePod(ordinal, pod.uid.clone())));
+    steps.max_by_key(|(_, step)| harm::objection(view, step).is_none())
+}
+
+/// Says why no further process may be stopped for the new pod template: the last pod that was
+/// stopped is not back, or the template has been tried and has not run anywhere.
+pub(super) fn unproven(view: &View<'_>) -> Option<String> {
+    let replicas = view.observed.stateful_set.as_ref().map_or(0, |set| set.replicas);
+    let is_away = |ordinal: &Ordinal| {
+        view.pod(*ordinal).is_none_or(|pod| pod.is_deleting) && view.problem(*ordinal).is_none()
+    };
+    let updated =
+        || view.observed.pods.iter().filter(|(_, it)| view.revision() == Some(&it.revision));
+    let has_run = updated().any(|(_, pod)| pod.state.is_running() && pod.problem.is_none());
+    let failing = updated().map(|(ordinal, _)| *ordinal).next().filter(|_| !has_run);
+    (0..replicas).map(Ordinal).find(is_away).or(failing).map(|ordinal| view.awaited(ordinal))
+}
+
 /// Restarts an outdated pod of a cluster whose members all refuse the operator, to give it the
-/// operator's token. There is no member list, so all voters must be ready: their probes fail
-/// without a quorum.
+/// operator's token or certificate. There is no member list, so all voters must be ready: their
+/// probes fail without a quorum.
 pub(super) fn refused_pod(view: &View<'_>) -> Next {
     let is_lacking = view.observed.auth.token.is_some() && auth::is_denied(view);
-    if !is_lacking || view.leader_report().is_some() {
+    // If an updated pod fails the handshake too, the new certificate is the cause.
+    let is_distrusted = view.outdated().filter(|(_, pod)| pod.tls_error.is_some()).count()
+        == view.observed.pods.len();
+    if !(is_lacking || is_distrusted) || view.leader_report().is_some() {
         return Next::Nothing;
     }
     let leader = view.observed.cluster.status.leader.as_ref().map(|leader| &leader.name);
@@ -57,32 +90,36 @@ pub(super) fn next_pod(view: &View<'_>) -> Next {
     if let Some(wait) = divergence::stopped_upgrade(view) {
         return Next::WaitFor(wait);
     }
-    if is_supervised(view) {
-        return supervised(view, last.0);
-    }
     // Pods that do not serve can restart at any time.
-    let mut useless =
-        view.outdated().rev().filter(|(ordinal, pod)| is_useless(view, *ordinal, pod));
-    if let Some((ordinal, pod)) = useless.next() {
-        return Next::Step(Step::DeletePod(ordinal, pod.uid.clone()));
+    let useless = view.outdated().filter(|(ordinal, pod)| is_useless(view, *ordinal, pod));
+    match first_restart(view, useless) {
+        Some((ordinal, _)) if is_supervised(view) => return supervised(view, ordinal),
+        Some((_, step)) => return Next::Step(step),
+        None => {}
     }
-    if let Some(wait) = unsettled(view).or_else(|| canary::trial(view)) {
+    if !is_supervised(view)
+        && let Some(wait) = unsettled(view).or_else(|| canary::trial(view))
+    {
         return Next::WaitFor(wait);
     }
     let leader = view.leader_report().map(|leader_report| leader_report.leader);
     let leads = |ordinal: Ordinal| view.member(ordinal).is_some_and(|(id, _)| Some(id) == leader);
     let follower = view.outdated().rev().find(|(ordinal, _)| !leads(*ordinal));
-    let (ordinal, pod) = follower.unwrap_or(last);
+    // A member in trouble comes first: the update may be its cure.
+    let troubled = view.outdated().filter(|(at, pod)| view.fault(*at).is_some() || !pod.is_ready());
+    let troubled =
+        troubled.max_by_key(|(at, _)| view.member(*at).is_none_or(|it| view.can_restart(it.0)));
+    let (ordinal, pod) = troubled.or(follower).unwrap_or(last);
     let name = view.pod_name(ordinal);
     if let Some((id, member)) = view.member(ordinal)
         && !member.is_learner
     {
         if !view.can_restart(id) {
-            return Next::WaitFor(format!(
-                "waiting until the other members form a quorum without {name}"
-            ));
+            return Next::WaitFor(view.quorum_awaited(ordinal));
         }
         if leads(ordinal)
+            && !is_supervised(view)
+            && view.can_commit()
             && !view.is_overdue()
             && !auth::refuses(view, ordinal)
             && let Some((to, successor)) = view.successor(id)
@@ -95,6 +132,9 @@ pub(super) fn next_pod(view: &View<'_>) -> Next {
             "waiting until {name} is replaced: its volume is being deleted"
         ));
     }
+    if is_supervised(view) {
+        return supervised(view, ordinal);
+    }
     Next::Step(Step::DeletePod(ordinal, pod.uid.clone()))
 }
 
@@ -105,8 +145,7 @@ fn last_restart(view: &View<'_>) -> Next {
         return Next::Nothing;
     }
     let is_back = |(ordinal, _, member): &(Ordinal, MemberId, &ObservedMember)| {
-        let is_ready = |pod: &ObservedPod| pod.ready_since.is_some() && !pod.is_deleting;
-        member.health.is_serving() && view.pod(*ordinal).is_some_and(is_ready)
+        view.stores(member) && view.pod(*ordinal).is_some_and(ObservedPod::is_ready)
     };
     match view.members().find(|member| !is_back(member)) {
         Some((ordinal, ..)) if view.problem(ordinal).is_some() => {
@@ -127,34 +166,46 @@ fn is_stable(view: &View<'_>, pod: &ObservedPod) -> bool {
 }
 
 fn supervised(view: &View<'_>, ordinal: Ordinal) -> Next {
+    let Some(pod) = view.pod(ordinal) else { return Next::Nothing };
     let name = view.pod_name(ordinal);
-    Next::WaitFor(format!(
-        "waiting for you to delete pod {name} (spec.update.strategy is Supervised)"
-    ))
+    Next::Delegate(
+        Step::DeletePod(ordinal, pod.uid.clone()),
+        format!("waiting for you to delete pod {name} (spec.update.strategy is Supervised)"),
+    )
 }
 
-fn is_supervised(view: &View<'_>) -> bool {
+pub(super) fn is_supervised(view: &View<'_>) -> bool {
     match view.spec.update.strategy {
         UpdateStrategy::Automatic => false,
         UpdateStrategy::Supervised => true,
     }
 }
 
-/// Returns whether a pod can go without loss: it is not ready, and its member does not serve.
+/// Returns whether a pod can go without loss: it is not ready, and its member stores nothing. A
+/// member that answers still helps with reads, so those go one at a time.
 fn is_useless(view: &View<'_>, ordinal: Ordinal, pod: &ObservedPod) -> bool {
     let serves = view.member(ordinal).is_some_and(|(_, member)| member.health.is_serving());
-    !pod.is_deleting && pod.ready_since.is_none() && !serves && keeps_volume(view, ordinal)
+    let is_next = !serves || unproven(view).is_none();
+    !pod.is_deleting && !view.is_working(ordinal) && is_next && keeps_volume(view, ordinal)
 }
 
-/// Returns whether the volume remains when the pod is deleted.
-fn keeps_volume(view: &View<'_>, ordinal: Ordinal) -> bool {
-    view.member(ordinal).is_none() || view.volume(ordinal).is_none_or(|volume| !volume.is_deleting)
+/// Returns whether no member loses its volume when the pod is deleted.
+pub(super) fn keeps_volume(view: &View<'_>, ordinal: Ordinal) -> bool {
+    let is_member = |volume: &ObservedVolume| match view.leader_report() {
+        Some(_) => view.member(ordinal).is_some(),
+        None => volume.mark.member_id.is_some(),
+    };
+    view.volume(ordinal).is_none_or(|volume| !volume.is_deleting || !is_member(volume))
 }
 
 /// Returns what the next restart must wait for, if anything.
 fn unsettled(view: &View<'_>) -> Option<String> {
-    // Without rights, the operator cannot promote a learner. The restart gives it the rights.
-    if view.learners().next().is_some() && !auth::is_denied(view) {
+    // The restart may be what a learner needs: rights for the operator, space on a disk, or a way
+    // to the leader.
+    let cannot_join = auth::is_denied(view)
+        || !view.can_commit()
+        || view.members().any(|it| scale::is_stuck(view, it));
+    if view.learners().next().is_some() && !cannot_join {
         return Some("waiting for the learner to become a voter".to_owned());
     }
     let replicas = view.observed.stateful_set.as_ref().map_or(0, |set| set.replicas);
@@ -164,9 +215,9 @@ fn unsettled(view: &View<'_>) -> Option<String> {
         // update.
         let runs = view.pod(ordinal).is_some_and(|pod| pod.state.is_running());
         let member = view.member(ordinal);
-        // Only voters become ready, and without rights the operator cannot make it one.
+        // Only voters become ready.
         let votes = member.is_some_and(|(_, member)| !member.is_learner);
-        if (member.is_none() && !runs) || (!votes && auth::is_denied(view)) {
+        if (member.is_none() && !runs) || (!votes && cannot_join) {
             continue;
         }
         let Some(pod) = view.pod(ordinal).filter(|pod| !pod.is_deleting) else {
@@ -180,7 +231,7 @@ fn unsettled(view: &View<'_>) -> Option<String> {
         }
         let is_fit = view.member(ordinal).is_none_or(|(_, member)| view.is_caught_up(member));
         let is_stable = is_stable(view, pod);
-        if !is_stable || !is_fit {
+        if !is_stable || !is_fit || pod.tls_error.is_some() {
             return Some(match view.problem(ordinal) {
                 Some(_) => view.awaited(ordinal),
                 None => format!("waiting for the restarted pod {name} to be ready and stable"),

@@ -1,7 +1,8 @@
 //! Adds and removes members, one at a time.
 
+use super::last_copy;
 use crate::crd::Retention;
-use crate::observed::{Mark, Ordinal, View};
+use crate::observed::{Mark, MemberId, ObservedMember, Ordinal, View};
 use crate::step::{Next, Step};
 
 /// Promotes the learner once it has caught up. Removes it if it is no longer wanted, or if it has
@@ -17,14 +18,12 @@ pub(super) fn learner(view: &View<'_>) -> Next {
         let is_marked = view
             .volume(ordinal)
             .is_some_and(|volume| volume.mark.member_id == Some(id) && !volume.is_deleting);
-        if member.has_started && is_marked && view.is_caught_up(member) {
+        if member.has_started && is_marked && view.is_healthy(member) {
             return Next::Step(Step::Promote(ordinal, id));
         }
-        let is_silent = !member.health.is_serving()
-            && view.silent_since(ordinal, id).is_some_and(|since| {
-                view.has_passed(since, view.spec.repair.replace_after_seconds)
-            });
-        if is_silent && vacant(view).any(|at| view.can_join(at)) {
+        // The lowest ordinal that can join is added next, and that must be another one.
+        let is_next = |at: Ordinal| view.can_join(at) && (at < ordinal || !view.can_join(ordinal));
+        if is_stuck(view, (ordinal, id, member)) && vacant(view).any(is_next) {
             return Next::Step(Step::RemoveMember(ordinal, id));
         }
         let name = view.pod_name(ordinal);
@@ -34,6 +33,17 @@ pub(super) fn learner(view: &View<'_>) -> Next {
         });
     }
     wait
+}
+
+/// Returns whether a member is a learner that has been silent for `repair.replaceAfterSeconds`.
+pub(super) fn is_stuck(
+    view: &View<'_>,
+    (ordinal, id, member): (Ordinal, MemberId, &ObservedMember),
+) -> bool {
+    let is_long_ago = |since| view.has_passed(since, view.spec.repair.replace_after_seconds);
+    member.is_learner
+        && !member.health.is_serving()
+        && view.silent_since(ordinal, id).is_some_and(is_long_ago)
 }
 
 /// Returns the requested ordinals that have no member.
@@ -63,21 +73,19 @@ pub(super) fn next_member(view: &View<'_>) -> Next {
     Next::Step(Step::AddLearner(ordinal))
 }
 
-/// Removes the highest member that is no longer wanted. Its pod is removed afterwards.
+/// Removes the highest member that is no longer wanted, and that the others can do without. Its pod
+/// is removed afterwards.
 pub(super) fn surplus_member(view: &View<'_>) -> Next {
     if view.spec.replicas == 0 {
         return Next::Nothing;
     }
-    let last = view.members().next_back();
-    let Some((ordinal, id, _)) = last.filter(|(ordinal, ..)| view.spec.replicas <= ordinal.0)
-    else {
+    let surplus = view.members().filter(|(ordinal, ..)| view.spec.replicas <= ordinal.0);
+    let Some((ordinal, id, _)) = surplus.max_by_key(|(_, id, _)| view.can_spare_member(*id)) else {
         return Next::Nothing;
     };
     let name = view.pod_name(ordinal);
     if !view.can_spare_member(id) {
-        return Next::WaitFor(format!(
-            "waiting until the other members form a quorum without {name}"
-        ));
+        return Next::WaitFor(view.quorum_awaited(ordinal));
     }
     let leads = view.leader_report().is_some_and(|leader_report| leader_report.leader == id);
     if leads && !view.is_overdue() {
@@ -100,7 +108,7 @@ pub(super) fn surplus_volume(view: &View<'_>) -> Next {
     };
     let is_wished = match view.spec.storage.retention.when_scaled {
         Retention::Retain => false,
-        Retention::Delete => view.spec.replicas != 0,
+        Retention::Delete => view.spec.replicas != 0 && last_copy::data_in_danger(view).is_none(),
     };
     let pods = set.replicas.max(view.pods_wanted());
     for (ordinal, volume) in view.observed.volumes.iter().rev() {

@@ -2,8 +2,8 @@
 //!
 //! A version reads the data of the next minor version, and no later ones. Log entries and snapshots
 //! pass from member to member as they were written, so what counts is the highest version that has
-//! ever run in the cluster. The status remembers it. Segments are an exception: no version before
-//! 0.2.0 reads them.
+//! ever run in the cluster. The status and the volume claims remember it. Segments are an
+//! exception: no version before 0.2.0 reads them.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ pub(crate) fn running(view: &View<'_>) -> BTreeSet<Version> {
 
 /// Returns the oldest version that can read the data.
 pub(crate) fn floor(view: &View<'_>) -> Option<Version> {
-    let known = view.observed.cluster.status.versions.floor.as_deref().and_then(Version::parse);
+    let known = view.record().floor;
     let started = Version::parse(&view.spec.version).filter(|_| has_started(view));
     let highest = running(view).last().copied().max(started);
     let oldest = highest.map(|it| Version { minor: it.minor.saturating_sub(1), patch: 0, ..it });

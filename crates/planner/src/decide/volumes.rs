@@ -55,7 +55,7 @@ pub(crate) fn is_growing(view: &View<'_>) -> bool {
 
 /// Returns the progress of the first volume that is smaller than requested. `None` if there is
 /// none. The next volume grows only afterwards, so that a size that the driver cannot provide, or a
-/// file system that breaks, concerns one member.
+/// file system that breaks, concerns one healthy member.
 pub(crate) fn progress(view: &View<'_>) -> Option<Progress> {
     // Volumes that were adopted by an operator that could not grow them stay as they are until the
     // specification changes.
@@ -68,12 +68,26 @@ pub(crate) fn progress(view: &View<'_>) -> Option<Progress> {
         Some(leader) => view.member(ordinal).is_some_and(|(id, _)| id == leader),
         None => known == Some(&view.pod_name(ordinal)),
     };
-    let mut ordinals: Vec<Ordinal> = view.wanted().rev().collect();
-    ordinals.sort_by_key(|ordinal| leads(*ordinal));
+    // A member that is to leave may have to store its own removal.
+    let mut ordinals: Vec<Ordinal> =
+        view.wanted().rev().chain(view.surplus().filter(|at| view.fault(*at).is_some())).collect();
+    // Members in trouble come first: more space may be their cure.
+    let is_well = |ordinal: Ordinal| view.fault(ordinal).is_none() && !view.is_absent(ordinal);
+    ordinals.sort_by_key(|ordinal| (is_well(*ordinal), leads(*ordinal)));
     let volumes = ordinals.into_iter().filter_map(|ordinal| Some((ordinal, view.volume(ordinal)?)));
-    let mut usable =
+    let usable =
         volumes.filter(|(_, volume)| volume.location == Location::Present && !volume.is_deleting);
-    usable.find_map(|(ordinal, volume)| progress_of(view, ordinal, volume, size))
+    let pending = usable.filter_map(|(ordinal, volume)| {
+        let progress = progress_of(view, ordinal, volume, size)?;
+        // A file system grows only on a node that mounts it, and each class has its own rules.
+        let is_passed = match progress {
+            Progress::Step(_) => false,
+            Progress::Growing(_) => !is_well(ordinal),
+            Progress::Refused(_) => volume.storage.is_expandable == Some(false),
+        };
+        Some((is_passed, progress))
+    });
+    pending.min_by_key(|(is_passed, _)| *is_passed).map(|(_, progress)| progress)
 }
 
 fn progress_of(

@@ -86,6 +86,8 @@ pub struct RehearsalJob {
     pub name: String,
     /// State of the Job.
     pub state: JobState,
+    /// Whether its work is over, and a sidecar keeps its pod running.
+    pub is_lingering: bool,
 }
 
 impl ObservedRehearsal {

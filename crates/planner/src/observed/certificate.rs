@@ -30,16 +30,24 @@ pub struct ObservedPki {
     pub authorities: Vec<Validity>,
     /// When the bundle last changed. `None` if it does not exist.
     pub bundle_since: Option<Timestamp>,
-    /// Whether the Secret with the authorities is deleted with the cluster, and has all its keys.
+    /// Whether the cluster owns the Secret with the authorities, and it has all its keys.
     /// True if it does not exist.
     pub is_owned: bool,
+    /// The volume claims that also own that Secret. Kubernetes keeps it while one of them exists.
+    pub claims: Vec<Uid>,
     /// The certificate, if it exists.
     pub leaf: Option<ObservedLeaf>,
 }
 
 impl Default for ObservedPki {
     fn default() -> ObservedPki {
-        ObservedPki { authorities: Vec::new(), bundle_since: None, is_owned: true, leaf: None }
+        ObservedPki {
+            authorities: Vec::new(),
+            bundle_since: None,
+            is_owned: true,
+            claims: Vec::new(),
+            leaf: None,
+        }
     }
 }
 

@@ -26,6 +26,8 @@ pub enum Alarm {
     NoSpace,
     /// `CORRUPT`: reads and writes are refused.
     Corrupt,
+    /// `CORRUPT`, raised by the only member because its log was deleted. It cannot start again.
+    LogLost,
 }
 
 /// An entry of the member list.

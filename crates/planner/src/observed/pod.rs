@@ -36,6 +36,38 @@ pub struct ObservedPod {
     pub is_restoring: bool,
     /// What the process says about its data. `None` if it is silent, or older than 0.3.0.
     pub data: Option<DataReport>,
+    /// What the member says about its storage, or said when it last failed.
+    pub storage: StorageReport,
+    /// When the pod was created.
+    pub created: Option<Timestamp>,
+}
+
+/// A member's own judgement of its storage.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct StorageReport {
+    /// What keeps it from storing entries, with its explanation.
+    pub fault: Option<(StorageFault, String)>,
+    /// Whether it says that it has segments. Versions before 0.3.0 do not say.
+    pub has_segments: bool,
+}
+
+/// What keeps a member from storing entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum StorageFault {
+    /// It still stores entries, but is running out of space or another resource.
+    Short,
+    /// It runs, and stores nothing.
+    Blocked,
+    /// It cannot start with its files.
+    Damaged,
+}
+
+impl ObservedPod {
+    /// Returns whether the pod's probe succeeds, and the pod stays.
+    #[must_use]
+    pub fn is_ready(&self) -> bool {
+        self.ready_since.is_some() && !self.is_deleting
+    }
 }
 
 /// What a member knows from comparing its data with that of the others.

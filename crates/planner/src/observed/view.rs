@@ -8,12 +8,15 @@ use super::Observed;
 use super::backup::BackupReport;
 use super::id::{ClusterId, MemberId, Ordinal};
 use super::member::{LeaderReport, ObservedMember};
-use super::pod::{Membership, ObservedPod};
-use super::volume::{Location, ObservedVolume, Resize};
+use super::pod::{Membership, ObservedPod, StorageFault};
+use super::volume::{Location, ObservedVolume, Record, Resize};
 use crate::crd::{MemberStatus, RaftClusterSpec, RaftClusterStatus};
 
 /// Seconds that a node may take to grow a file system that is in use.
 const NODE_PATIENCE_SECONDS: u32 = 120;
+
+/// Seconds that an ordinary restart of a pod may take.
+const RESTART_SECONDS: u32 = 45;
 
 /// The observed state together with the specification.
 pub(crate) struct View<'a> {
@@ -47,6 +50,10 @@ pub(crate) enum Loss {
     BeingDeleted,
     /// The data differs from that of the others, and the member has stopped serving it.
     Diverged,
+    /// The member says that it cannot start with its files.
+    Damaged,
+    /// The user has asked to replace the member.
+    Requested,
 }
 
 /// Returns the size of a quorum of `voters`.
@@ -108,6 +115,11 @@ impl<'a> View<'a> {
         (0..self.spec.replicas).map(Ordinal)
     }
 
+    /// Returns the ordinals of the pods that the specification does not ask for.
+    pub(crate) fn surplus(&self) -> impl Iterator<Item = Ordinal> {
+        self.observed.pods.range(Ordinal(self.spec.replicas)..).map(|(ordinal, _)| *ordinal)
+    }
+
     /// Returns all voters, including those without an ordinal in this cluster.
     pub(crate) fn voters(&self) -> impl Iterator<Item = (MemberId, &'a ObservedMember)> {
         let members =
@@ -121,44 +133,6 @@ impl<'a> View<'a> {
         members.filter(|(_, member)| member.is_learner).map(|(id, member)| (*id, member))
     }
 
-    /// Returns whether a member is at most `maxLearnerLagEntries` behind.
-    pub(crate) fn is_caught_up(&self, member: &ObservedMember) -> bool {
-        let lag_max = u64::from(self.spec.update.max_learner_lag_entries);
-        member.health.lag_entries().is_some_and(|lag| lag <= lag_max)
-    }
-
-    /// Returns how many voters serve and have caught up, not counting `victim`.
-    pub(crate) fn fit_voters_without(&self, victim: MemberId) -> usize {
-        let others = self.voters().filter(|(id, _)| *id != victim);
-        others.filter(|(_, member)| self.is_caught_up(member)).count()
-    }
-
-    /// Returns whether the other voters still form a quorum after `victim` has been removed for
-    /// good.
-    pub(crate) fn can_spare_member(&self, victim: MemberId) -> bool {
-        let others = self.voters().filter(|(id, _)| *id != victim).count();
-        others > 0 && quorum(others) <= self.fit_voters_without(victim)
-    }
-
-    /// Returns whether the other voters form a quorum while `victim` restarts. A single member may
-    /// always restart, because waiting would not help.
-    pub(crate) fn can_restart(&self, victim: MemberId) -> bool {
-        let voters = self.voters().count();
-        voters == 1 || quorum(voters) <= self.fit_voters_without(victim)
-    }
-
-    /// Returns the next leader if `leader` must go: a voter that has caught up and stays in the
-    /// cluster.
-    pub(crate) fn successor(&self, leader: MemberId) -> Option<(Ordinal, MemberId)> {
-        let mut successors = self.members().filter(|(ordinal, id, member)| {
-            *id != leader
-                && !member.is_learner
-                && self.is_caught_up(member)
-                && ordinal.0 < self.spec.replicas
-        });
-        successors.next().map(|(ordinal, id, _)| (ordinal, id))
-    }
-
     /// Returns the previous status of a pod.
     pub(crate) fn before(&self, ordinal: Ordinal) -> Option<&'a MemberStatus> {
         self.observed.cluster.status.members.iter().find(|member| member.ordinal == ordinal.0)
@@ -169,6 +143,16 @@ impl<'a> View<'a> {
         let before = self.before(ordinal)?;
         let is_same = before.member_id.as_deref() == Some(id.to_string().as_str());
         if is_same { before.last_seen.as_ref().map(|time| time.0) } else { None }
+    }
+
+    /// Returns whether no process has run at an ordinal for longer than a restart takes.
+    pub(crate) fn is_absent(&self, ordinal: Ordinal) -> bool {
+        let runs = |pod: &ObservedPod| pod.state.is_running() && !pod.is_node_silent;
+        let has_lasted = |before: &MemberStatus| match &before.last_seen {
+            Some(seen) => self.has_passed(seen.0, RESTART_SECONDS),
+            None => before.member_id.is_none(),
+        };
+        !self.pod(ordinal).is_some_and(runs) && self.before(ordinal).is_some_and(has_lasted)
     }
 
     /// Returns whether the pod at an ordinal can be added to the cluster: it waits on an empty
@@ -190,10 +174,11 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Returns why a pod does not exist, does not run or cannot be reached, if that is known.
+    /// Returns why a pod does not exist, does not run, cannot be reached or cannot store entries.
     pub(crate) fn problem(&self, ordinal: Ordinal) -> Option<&'a str> {
         let pod = self.pod(ordinal);
-        let problem = pod.and_then(|pod| pod.tls_error.as_ref());
+        let fault = pod.and_then(|pod| pod.storage.fault.as_ref()).map(|(_, why)| why);
+        let problem = fault.or_else(|| pod.and_then(|pod| pod.tls_error.as_ref()));
         let problem = problem.or_else(|| self.observed.problems.get(&ordinal));
         problem.or_else(|| pod.and_then(|pod| pod.problem.as_ref())).map(String::as_str)
     }
@@ -215,6 +200,9 @@ impl<'a> View<'a> {
     /// Returns whether and how the data of the member at an ordinal is lost.
     pub(crate) fn loss(&self, ordinal: Ordinal) -> Option<Loss> {
         let (_, member) = self.member(ordinal)?;
+        if self.volume(ordinal).is_some_and(|volume| volume.is_to_be_replaced) {
+            return Some(Loss::Requested);
+        }
         let is_empty = self.pod(ordinal).is_some_and(|pod| pod.membership.is_awaiting());
         if is_empty && member.has_started && !member.health.is_serving() {
             return Some(Loss::Gone);
@@ -223,11 +211,13 @@ impl<'a> View<'a> {
             return (!member.health.is_serving()).then_some(Loss::Gone);
         };
         match volume.location {
-            Location::Gone if !member.health.is_serving() => Some(Loss::Gone),
+            Location::Gone | Location::Unbound if !member.health.is_serving() => Some(Loss::Gone),
             Location::Gone | Location::Unbound | Location::Present => {
                 let is_quarantined = self.data(ordinal).is_some_and(|data| data.is_quarantined);
                 let diverged = is_quarantined.then_some(Loss::Diverged);
-                volume.is_deleting.then_some(Loss::BeingDeleted).or(diverged)
+                let is_damaged = self.fault(ordinal) == Some(StorageFault::Damaged);
+                let damaged = is_damaged.then_some(Loss::Damaged);
+                volume.is_deleting.then_some(Loss::BeingDeleted).or(diverged).or(damaged)
             }
         }
     }
@@ -250,8 +240,46 @@ impl<'a> View<'a> {
     /// Returns the revision of up-to-date pods. `None` while the StatefulSet is not as wanted, or
     /// not yet processed by Kubernetes.
     pub(crate) fn revision(&self) -> Option<&'a str> {
-        let set = self.observed.stateful_set.as_ref()?;
+        let set = self.observed.stateful_set.as_ref().filter(|_| !self.is_template_due())?;
         if set.digest == self.observed.wanted_pods { set.revision.as_deref() } else { None }
+    }
+
+    /// Returns whether the cluster gets the latest generation of the pod template now, because the
+    /// user has asked for a change that replaces every pod anyway.
+    pub(crate) fn is_template_due(&self) -> bool {
+        let Observed { stateful_set: Some(set), pods, cluster, .. } = self.observed else {
+            return false;
+        };
+        let is_applied = set.digest == self.observed.wanted_pods;
+        let is_unused = |revision: &String| pods.values().all(|pod| pod.revision != *revision);
+        let is_changed = match pods.is_empty() {
+            true => !is_applied && set.replicas == 0,
+            false => is_applied && set.revision.as_ref().is_some_and(is_unused),
+        };
+        is_changed && cluster.status.template_for(&self.spec.version) < RaftClusterStatus::TEMPLATE
+    }
+
+    /// Returns what the status and the cluster's volume claims have recorded.
+    pub(crate) fn record(&self) -> Record {
+        let volumes = self.observed.volumes.values();
+        let own = volumes
+            .filter(|it| it.mark.cluster_id.map(Identity::Known).as_ref() == Some(&self.identity));
+        own.map(|it| &it.record).fold(Record::of(&self.observed.cluster.status), Record::merge)
+    }
+
+    /// Returns a command of kubectl for the cluster's namespace, as messages show it.
+    pub(crate) fn kubectl(&self, arguments: &str) -> String {
+        format!("`kubectl {arguments} -n {}`", self.observed.cluster.namespace)
+    }
+
+    /// Returns the command that gives a single member two others.
+    pub(crate) fn scale_command(&self) -> String {
+        self.kubectl(&format!("scale raftcluster {} --replicas 3", self.observed.cluster.name))
+    }
+
+    /// Returns the command that replaces a member.
+    pub(crate) fn replace_command(&self, ordinal: Ordinal) -> String {
+        ordinal.replace_command(&self.observed.cluster.namespace, &self.observed.cluster.name)
     }
 
     /// Returns the outdated pods, which must be restarted.
@@ -349,7 +377,8 @@ fn drop_former(observed: &Observed, ids: &mut BTreeSet<ClusterId>) {
     {
         ids.remove(&lost);
     }
-    ids.retain(|id| !is_former(status, *id));
+    let is_recorded = |id| observed.volumes.values().any(|it| it.record.former.contains(&id));
+    ids.retain(|id| !(is_former(status, *id) || lost.is_none() && is_recorded(*id)));
 }
 
 /// Returns whether an ID is that of a lost cluster.
@@ -368,8 +397,9 @@ pub(crate) fn has_former_data(view: &View<'_>, ordinal: Ordinal) -> bool {
 fn awaits_restart(view: &View<'_>, ordinal: Ordinal) -> bool {
     let Some(volume) = view.volume(ordinal) else { return false };
     let Resize::AwaitsNode(since) = volume.storage.resize else { return false };
-    // A pod that became ready later has mounted the volume since then.
-    let is_older = |ready: Timestamp| ready < since;
+    // A later pod has mounted the volume since then.
+    let is_older = |started: Timestamp| started < since;
+    let pod = view.pod(ordinal).filter(|pod| pod.node.is_some());
     view.has_passed(since, NODE_PATIENCE_SECONDS)
-        && view.pod(ordinal).and_then(|pod| pod.ready_since).is_some_and(is_older)
+        && pod.and_then(|pod| pod.created.or(pod.ready_since)).is_some_and(is_older)
 }

@@ -1,11 +1,13 @@
 //! Observed volume claims and their volumes.
 
+use std::collections::BTreeSet;
 use std::hash::Hash;
 
 use k8s_openapi::jiff::Timestamp;
 
 use super::id::{ClusterId, MemberId, Uid};
-use crate::crd::in_bytes;
+use crate::Version;
+use crate::crd::{RaftClusterStatus, StorageFormat, in_bytes};
 
 /// An observed volume claim, with the volume that it is bound to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -21,6 +23,10 @@ pub struct ObservedVolume {
     pub is_leftover: bool,
     /// What the operator recorded on the claim.
     pub mark: Mark,
+    /// What the operator copied to the claim from the status.
+    pub record: Record,
+    /// Whether the user has asked to replace the member, by an annotation of the claim.
+    pub is_to_be_replaced: bool,
     /// Whether the data can be reached.
     pub location: Location,
     /// Size of the volume, if known.
@@ -42,6 +48,47 @@ pub struct Mark {
     /// Whether this member was chosen to bootstrap the cluster. Written before the member is asked
     /// to, so that no other one is chosen afterwards.
     pub is_founder: bool,
+}
+
+/// The part of the status that a new `RaftCluster` needs to start members on kept volumes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Record {
+    /// Whether the members have segments.
+    pub has_segments: bool,
+    /// The oldest version that can read the data.
+    pub floor: Option<Version>,
+    /// Whether the operator needs a token, because authentication may be on.
+    pub has_token: bool,
+    /// The lost clusters that this one continues. Other kept volumes may still have their data.
+    pub former: BTreeSet<ClusterId>,
+}
+
+impl Record {
+    /// Returns what a status knows.
+    #[must_use]
+    pub fn of(status: &RaftClusterStatus) -> Record {
+        Record {
+            has_segments: status.storage_format == Some(StorageFormat::Segments),
+            floor: status.versions.floor.as_deref().and_then(Version::parse),
+            has_token: status.operator_token.is_some(),
+            former: status
+                .former_cluster_ids
+                .iter()
+                .filter_map(|id| ClusterId::parse(id))
+                .collect(),
+        }
+    }
+
+    /// Returns what either record knows.
+    #[must_use]
+    pub fn merge(self, other: &Record) -> Record {
+        Record {
+            has_segments: self.has_segments || other.has_segments,
+            floor: self.floor.max(other.floor),
+            has_token: self.has_token || other.has_token,
+            former: &self.former | &other.former,
+        }
+    }
 }
 
 /// Whether the data of a volume can be reached.

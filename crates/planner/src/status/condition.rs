@@ -2,20 +2,19 @@
 
 mod tls;
 
-use std::collections::BTreeMap;
-
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::{alarm, auth, backup, data, follow, ignored, recover, restore, revert, volumes};
+use super::{
+    alarm, auth, backup, data, follow, ignored, recover, restore, revert, spread, volumes,
+};
 use crate::crd::{
-    AntiAffinity, Condition, ConditionStatus, ConditionType, MemberPhase, MemberRole,
-    OperationType, RaftClusterStatus, Reason, RevertPhase, UpdateStrategy,
+    Condition, ConditionStatus, ConditionType, MemberPhase, MemberRole, OperationType,
+    RaftClusterStatus, Reason, RevertPhase, UpdateStrategy,
 };
 use crate::decide::refuse::Refusal;
 use crate::decide::{self, Decision};
-use crate::observed::{
-    Domain, Identity, LogReport, Membership, ObservedPod, Ordinal, View, quorum,
-};
+use crate::observed::{Identity, LogReport, Membership, ObservedPod, Ordinal, View, quorum};
+use crate::step::Next;
 
 /// Maximum number of pods whose problems are named in one message.
 const PROBLEMS_MAX: usize = 3;
@@ -31,11 +30,15 @@ pub(super) fn conditions(
     status: &RaftClusterStatus,
 ) -> Vec<Condition> {
     let from_parts = |(state, reason, text)| State(state, reason, text);
-    let State(state, reason, text) = available(view);
+    let State(state, reason, mut text) = available(view);
+    if let Next::WaitFor(restart) = decide::leaderless::next_pod(view) {
+        text = format!("{text}; {restart}");
+    }
     let available = from_parts(recover::explain(view, status, (state, reason, text)));
+    let ready = ready(view, decision, status, &available);
     let state_of = |kind| {
         Some(match kind {
-            ConditionType::Ready => ready(view, decision, status, &available),
+            ConditionType::Ready => ready.clone(),
             ConditionType::Available => available.clone(),
             ConditionType::Progressing => progressing(view, decision, status),
             ConditionType::Degraded => degraded(view, status),
@@ -54,11 +57,17 @@ pub(super) fn conditions(
             ConditionType::Reverted => from_parts(revert::condition(status)?),
             ConditionType::ClusterIDConsistent => consistent(decision),
             ConditionType::DataConsistent => from_parts(data::condition(view)?),
-            ConditionType::Stalled => stalled(view, decision, status, &available),
+            ConditionType::Stalled => stalled(view, decision, status, (&available, &ready)),
             ConditionType::ApprovalNeeded => {
                 yes(Reason::WaitingForUser, awaited_approval(view, status)?)
             }
             ConditionType::FieldsIgnored => yes(Reason::NoEffect, &ignored::message(view, status)?),
+            ConditionType::NewerBackups => {
+                yes(Reason::OtherBackups, &restore::newer_backups(view, status)?)
+            }
+            ConditionType::MajorityAtRisk => {
+                spread::majority(view).map(|(reason, text)| yes(reason, &text))?
+            }
         })
     };
     let before = &view.observed.cluster.status.conditions;
@@ -110,6 +119,17 @@ fn ready(
     if let Some(text) = alarm::message(view) {
         return no(Reason::AlarmRaised, &text);
     }
+    if decide::retention::is_pending(view) {
+        return no(Reason::Updating, "storage.retention.whenDeleted: Retain is not in force yet");
+    }
+    let blocked = decision.objection.clone().or_else(|| {
+        // With more members, the operator replaces them by itself.
+        decide::last_copy::danger(view)
+            .filter(|_| view.spec.replicas <= 1 || status.operation.is_none())
+    });
+    if let Some(text) = blocked.filter(|_| view.can_commit() || view.spec.replicas == 0) {
+        return no(Reason::Blocked, &text);
+    }
     let is_complete = view.spec.replicas == status.ready_members;
     if view.spec.paused {
         let text = "spec.paused is true: the operator changes nothing";
@@ -136,10 +156,10 @@ fn ready(
         return State(ConditionStatus::False, *why, text.clone());
     }
     let Some(operation) = operation else {
-        return if is_complete {
-            yes(Reason::Healthy, "all members serve")
-        } else {
-            no(Reason::Repairing, &missing(view, status))
+        return match shortage(view) {
+            _ if !is_complete => no(Reason::Repairing, &missing(view, status)),
+            Some(text) => no(Reason::CannotStore, &text),
+            None => yes(Reason::Healthy, "all members serve"),
         };
     };
     let reason = match operation.r#type {
@@ -161,12 +181,20 @@ fn missing(view: &View<'_>, status: &RaftClusterStatus) -> String {
         Some(problem) => format!("{} ({problem})", member.name),
         None => member.name.clone(),
     });
-    format!("not serving: {}", names.collect::<Vec<String>>().join(", "))
+    let serving = status.members.iter().filter(|member| member.ready && is_fit(member.phase));
+    let others = serving.filter_map(|it| Some(format!("; {}: {}", it.name, it.problem.as_ref()?)));
+    format!("not serving: {}{}", Vec::from_iter(names).join(", "), String::from_iter(others))
+}
+
+/// Names the members that cannot store entries, now or soon.
+fn shortage(view: &View<'_>) -> Option<String> {
+    let is_short = view.members().any(|(ordinal, ..)| view.fault(ordinal).is_some());
+    is_short.then(|| format!("not all members can keep storing entries{}", pod_problems(view)))
 }
 
 /// Lists the known problems of pods, to be appended to a message.
 fn pod_problems(view: &View<'_>) -> String {
-    let problems = view.wanted().filter_map(|ordinal| {
+    let problems = view.wanted().chain(view.surplus()).filter_map(|ordinal| {
         let problem = view.problem(ordinal)?;
         Some(format!("; {}: {problem}", view.pod_name(ordinal)))
     });
@@ -186,8 +214,13 @@ fn is_fit(phase: MemberPhase) -> bool {
 }
 
 fn available(view: &View<'_>) -> State {
-    if view.leader_report().is_some() {
+    if view.can_commit() && !view.is_out_of_space() {
         return yes(Reason::QuorumHealthy, "a quorum follows the leader");
+    }
+    if view.leader_report().is_some() {
+        let text =
+            format!("there is a leader, but no majority can store entries{}", pod_problems(view));
+        return no(Reason::CannotStore, &text);
     }
     if view.spec.replicas == 0 {
         return no(Reason::Hibernated, "spec.replicas is 0: the cluster hibernates");
@@ -275,6 +308,9 @@ fn progressing(view: &View<'_>, decision: &Decision, status: &RaftClusterStatus)
     if view.spec.paused {
         return no(Reason::Paused, "spec.paused is true");
     }
+    if let (Some(text), None) = (&decision.objection, &decision.step) {
+        return no(Reason::Blocked, text);
+    }
     let Some(operation) = &status.operation else {
         return no(Reason::Reconciled, "the cluster matches its specification");
     };
@@ -305,6 +341,9 @@ fn degraded(view: &View<'_>, status: &RaftClusterStatus) -> State {
     if view.voters().any(|(_, member)| !member.health.is_serving()) {
         return yes(Reason::MemberDown, &missing(view, status));
     }
+    if let Some(text) = shortage(view) {
+        return yes(Reason::CannotStore, &text);
+    }
     let overdue =
         status.operation.as_ref().is_some_and(|operation| operation.deadline.0 < view.observed.now);
     let learner = status.members.iter().find(|member| member.role == MemberRole::Learner);
@@ -319,47 +358,10 @@ fn degraded(view: &View<'_>, status: &RaftClusterStatus) -> State {
     if absent.any(|ordinal| overdue || view.problem(ordinal).is_some()) {
         return yes(Reason::MemberDown, &missing(view, status));
     }
-    match spread(view) {
+    match spread::violation(view) {
         Some(text) => yes(Reason::SpreadViolated, &text),
         None => no(Reason::AllMembersServe, "all voters serve"),
     }
-}
-
-/// Describes members that share a topology domain, or could come to share one, although
-/// `antiAffinity` is `Required`. Kubernetes treats each node without the label as a domain of its
-/// own.
-fn spread(view: &View<'_>) -> Option<String> {
-    let scheduling = &view.spec.scheduling;
-    match scheduling.anti_affinity {
-        AntiAffinity::Required if view.spec.pod_template.affinity.is_none() => {}
-        AntiAffinity::Required | AntiAffinity::Preferred | AntiAffinity::None => return None,
-    }
-    let key = &scheduling.topology_key;
-    let mut taken = BTreeMap::new();
-    for (ordinal, pod) in &view.observed.pods {
-        let name = view.pod_name(*ordinal);
-        match &pod.domain {
-            Domain::Unknown => {}
-            Domain::Unlabelled => {
-                return Some(format!(
-                    "scheduling.antiAffinity is Required, but node {} of {name} has no label \
-                     {key}: members may share a node; label the nodes, or set \
-                     scheduling.topologyKey to a label that they have",
-                    pod.node.as_deref().unwrap_or_default()
-                ));
-            }
-            Domain::Is(value) => {
-                if let Some(other) = taken.insert(value, name.clone()) {
-                    return Some(format!(
-                        "scheduling.antiAffinity is Required, but {other} and {name} both run \
-                         where {key} is {value}: delete one of the pods to move it, with its \
-                         volume claim if the volume is tied to the node"
-                    ));
-                }
-            }
-        }
-    }
-    None
 }
 
 fn updated(view: &View<'_>, decision: &Decision) -> State {
@@ -379,7 +381,11 @@ fn updated(view: &View<'_>, decision: &Decision) -> State {
         (false, _) => format!("pods that need a restart: {}", outdated.join(", ")),
     };
     match view.spec.update.strategy {
-        UpdateStrategy::Supervised => no(Reason::WaitingForUser, &text),
+        _ if let Some(why) = &decision.objection => no(Reason::Blocked, why),
+        UpdateStrategy::Supervised => {
+            let wait = decision.waits.first().map(|wait| format!("; {wait}")).unwrap_or_default();
+            no(Reason::WaitingForUser, &(text + &wait))
+        }
         UpdateStrategy::Automatic if decision.step.is_none() => {
             let wait = decision.waits.first().map_or("", String::as_str);
             let text = if wait == text { text } else { format!("{text}; {wait}") };
@@ -414,7 +420,7 @@ fn stalled(
     view: &View<'_>,
     decision: &Decision,
     status: &RaftClusterStatus,
-    State(_, why, text): &State,
+    (State(_, why, text), ready): (&State, &State),
 ) -> State {
     if let Some(refusal) = &decision.refusal {
         return yes(refusal.reason(), refusal.message());
@@ -422,12 +428,27 @@ fn stalled(
     if *why == Reason::DataLost {
         return yes(*why, text);
     }
+    if let Some(text) = &decision.objection {
+        return yes(Reason::Blocked, text);
+    }
     match &status.operation {
         Some(operation) if operation.deadline.0 < view.observed.now && !view.spec.paused => {
             yes(Reason::DeadlineExceeded, &operation.message)
         }
+        None if ready.0 == ConditionStatus::False && is_long_unready(view) => {
+            yes(Reason::DeadlineExceeded, &ready.2)
+        }
         Some(_) | None => no(Reason::Reconciled, "the operator can continue"),
     }
+}
+
+/// Returns whether a managed cluster has not been ready for `progressDeadlineSeconds`.
+fn is_long_unready(view: &View<'_>) -> bool {
+    let is_old = |it: &Condition| {
+        (it.r#type, it.status) == (ConditionType::Ready, ConditionStatus::False)
+            && view.has_passed(it.last_transition_time.0, view.spec.progress_deadline_seconds)
+    };
+    !view.spec.paused && view.observed.cluster.status.conditions.iter().any(is_old)
 }
 
 fn consistent(decision: &Decision) -> State {

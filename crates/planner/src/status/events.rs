@@ -15,8 +15,14 @@ const WARNINGS: &[(ConditionType, Reason, EventReason)] = &[
     (ConditionType::Restored, Reason::RestoreFailed, EventReason::RestoreFailed),
     (ConditionType::Restored, Reason::VolumesKept, EventReason::NotRestored),
     (ConditionType::Restored, Reason::OtherBackups, EventReason::NotRestored),
+    (ConditionType::NewerBackups, Reason::OtherBackups, EventReason::NotRestored),
     (ConditionType::Restored, Reason::Unsupported, EventReason::NotRestored),
     (ConditionType::Degraded, Reason::AlarmRaised, EventReason::AlarmRaised),
+    (ConditionType::Degraded, Reason::CannotStore, EventReason::CannotStore),
+    (ConditionType::MajorityAtRisk, Reason::SameNode, EventReason::MajorityAtRisk),
+    (ConditionType::MajorityAtRisk, Reason::SameZone, EventReason::MajorityAtRisk),
+    (ConditionType::StorageReady, Reason::VolumeLost, EventReason::VolumeLost),
+    (ConditionType::Stalled, Reason::Blocked, EventReason::RefusedUnsafeAction),
     (ConditionType::Degraded, Reason::LearnerStuck, EventReason::LearnerStuck),
     (ConditionType::Degraded, Reason::SpreadViolated, EventReason::SpreadViolated),
     (ConditionType::DataConsistent, Reason::Diverged, EventReason::DataDiffers),
@@ -224,6 +230,8 @@ fn step_event(view: &View<'_>, step: &Step) -> Option<Event> {
         | Step::Certificate(_)
         | Step::Client(_)
         | Step::UpdateMetadata
+        | Step::Retention(_)
+        | Step::EndJob { .. }
         | Step::ApplyStatefulSet { .. }
         | Step::DeleteStatefulSet(_)
         | Step::MarkVolume { .. }

@@ -18,6 +18,18 @@ pub(super) fn message(view: &View<'_>, status: &RaftClusterStatus) -> Option<Str
     let mut found: Vec<String> = overridden(view.spec).map(str::to_owned).collect();
     found.extend(view.observed.platform.without_effect.iter().cloned());
     found.extend(format::small_volumes(view));
+    let given = &view.spec.pod_template;
+    if given.affinity.is_some()
+        && !given.has_anti_affinity()
+        && view.spec.scheduling.anti_affinity == AntiAffinity::Preferred
+        && status.template < Some(3)
+    {
+        let command = view.kubectl(&format!("raft restart {}", view.observed.cluster.name));
+        found.push(format!(
+            "spec.scheduling.antiAffinity has no effect beside podTemplate.affinity until the next \
+             update of the pods: run {command}"
+        ));
+    }
     for child in ACCESS {
         let error = view.error_of(&Step::ApplyChild(child));
         found.extend(error.map(|error| format!("Kubernetes refuses the {child}: {error}")));
@@ -45,16 +57,16 @@ pub(super) fn message(view: &View<'_>, status: &RaftClusterStatus) -> Option<Str
 /// Describes the fields that other fields make useless.
 fn overridden(spec: &RaftClusterSpec) -> impl Iterator<Item = &'static str> {
     let (backup, update) = (spec.backup.as_ref(), &spec.update);
-    let has_no_rule =
-        spec.pod_template.affinity.is_some() || spec.scheduling.anti_affinity == AntiAffinity::None;
+    let has_no_rule = spec.pod_template.has_anti_affinity()
+        || spec.scheduling.anti_affinity == AntiAffinity::None;
     let has_pauses = update.canary_seconds != 0
         || update.stabilization_seconds != UpdateSpec::default().stabilization_seconds;
     let is_plain = |endpoint: &String| endpoint.starts_with("http://");
     let checks = [
         (
             has_no_rule && spec.scheduling.topology_key != SchedulingSpec::default().topology_key,
-            "spec.scheduling.topologyKey has no effect with podTemplate.affinity or antiAffinity: \
-             None",
+            "spec.scheduling.topologyKey has no effect with a podAntiAffinity of your own, or \
+             with antiAffinity: None",
         ),
         (
             spec.pod_template.metadata.annotations.contains_key(DEFAULT_CONTAINER),

@@ -15,12 +15,8 @@ pub(super) fn operation(view: &View<'_>, decision: &Decision) -> Option<Operatio
         return before.cloned();
     }
     let kind = kind(view, decision, before.map(|before| before.r#type))?;
-    // The error of the last step says more than the name of the next one.
-    let doing = decision
-        .step
-        .as_ref()
-        .map(|step| view.observed.last_error.clone().unwrap_or_else(|| step.to_string()));
-    let message = doing.or_else(|| decision.waits.first().cloned());
+    let doing = decision.step.as_ref().map(|step| super::progress::line(view, step));
+    let message = doing.or_else(|| decision.objection.as_ref().or(decision.waits.first()).cloned());
     let same = before.filter(|before| before.r#type == kind);
     let started_at = same.map_or(Time(view.observed.now), |before| before.started_at.clone());
     let span = SignedDuration::from_secs(i64::from(view.spec.progress_deadline_seconds));
@@ -141,6 +137,8 @@ fn of(step: &Step) -> Option<Ordinal> {
         | Step::Certificate(_)
         | Step::Client(_)
         | Step::UpdateMetadata
+        | Step::Retention(_)
+        | Step::EndJob { .. }
         | Step::Auth(_)
         | Step::Follow(_)
         | Step::Recover(_)

@@ -4,13 +4,18 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use crate::crd::{ConditionStatus, MemberStatus, RaftClusterStatus, Reason, RecoveryStatus};
 use crate::decide::recover::{Assessment, assess, continued, new_id, obstacle, step};
-use crate::observed::{Membership, ObservedPod, Ordinal, View, has_former_data, recovery_due_at};
+use crate::observed::{
+    Membership, ObservedPod, Ordinal, StorageFault, View, has_former_data, recovery_due_at,
+};
 use crate::step::{Event, EventReason, Next, PublishAfter, Severity};
 
 /// Fills in the fields of the status about a recovery.
 pub(super) fn report(view: &View<'_>, status: &mut RaftClusterStatus) {
     let before = &view.observed.cluster.status;
     status.former_cluster_ids.clone_from(&before.former_cluster_ids);
+    if before.cluster_id.is_none() {
+        status.former_cluster_ids = view.record().former.iter().map(ToString::to_string).collect();
+    }
     if let Some(id) = new_id(view) {
         status.former_cluster_ids.extend(before.cluster_id.clone());
         status.cluster_id = Some(id.to_string());
@@ -69,7 +74,7 @@ pub(super) fn explain(
     }
     if let Some(recovery) = &view.observed.cluster.status.recovery {
         let text = match step(view) {
-            Next::WaitFor(wait) => wait,
+            Next::WaitFor(wait) | Next::WaitForUser(wait) | Next::Delegate(_, wait) => wait,
             Next::Step(_) | Next::Nothing => {
                 format!("{} continues alone as a new cluster", recovery.member)
             }
@@ -77,6 +82,9 @@ pub(super) fn explain(
         return (ConditionStatus::False, Reason::Recovering, text);
     }
     let text = match assess(view) {
+        Assessment::Futile(_) if let Some(remedy) = damage_remedy(view) => {
+            format!("{text}; {remedy}")
+        }
         Assessment::None | Assessment::Futile(_) => {
             match (reason, recovery_due_at(view.spec, status)) {
                 (Reason::QuorumLost | Reason::DataLost, Some(due)) if view.observed.now < due => {
@@ -98,6 +106,21 @@ pub(super) fn explain(
         },
     };
     (state, reason, text)
+}
+
+/// Names the way to the backups if all members with data report damage.
+fn damage_remedy(view: &View<'_>) -> Option<String> {
+    let members = view.observed.cluster.status.members.iter().filter(|it| it.member_id.is_some());
+    let damaged = members.map(|it| {
+        (view.fault(Ordinal(it.ordinal)) == Some(StorageFault::Damaged))
+            .then(|| format!(" pvc/data-{0} pod/{0}", it.name))
+    });
+    let objects = damaged.collect::<Option<String>>().filter(|_| view.spec.backup.is_some())?;
+    Some(format!(
+        "to give up the damaged files and continue with the backups, run {} and then {}",
+        view.kubectl(&format!("delete{objects}")),
+        view.kubectl(&format!("raft recover {}", view.observed.cluster.name))
+    ))
 }
 
 /// Returns the events for changes of the status.

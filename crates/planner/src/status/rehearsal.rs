@@ -16,7 +16,7 @@ pub(super) fn problem(view: &View<'_>) -> Option<(Reason, String)> {
     let observed = &view.observed.rehearsal;
     let cron_job = format!("CronJob {}-rehearsal", view.observed.cluster.name);
     let blocked = |text: String| Some((Reason::RehearsalBlocked, text));
-    if let Some(RehearsalJob { name, state }) = &observed.job {
+    if let Some(RehearsalJob { name, state, .. }) = &observed.job {
         match state {
             JobState::Blocked(why) => {
                 return blocked(format!("the rehearsal, Job {name}, cannot start: {why}"));

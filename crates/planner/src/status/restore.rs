@@ -4,9 +4,9 @@ use crate::crd::{
     ConditionStatus, OriginStatus, OtherHistory, RaftClusterStatus, Reason, RestorePhase,
     RestoreStatus,
 };
-use crate::decide::{Decision, recover};
+use crate::decide::{Decision, recover, restore};
 use crate::observed::{Identity, Membership, View};
-use crate::step::{Event, EventReason, PublishAfter, Severity, Step};
+use crate::step::{Content, Event, EventReason, PublishAfter, Severity, Step};
 
 /// Maximum number of other histories that one message names.
 const OTHERS_MAX: usize = 3;
@@ -91,6 +91,34 @@ fn began_with(origin: &OriginStatus) -> String {
         None => "the data of a surviving member".to_owned(),
     };
     format!("the cluster began with {source}: history {history}, revision {revision}, {keys} keys")
+}
+
+/// Returns the message of the condition `NewerBackups`, if an earlier cluster of this name has
+/// stored writes that an explicit `spec.restore` has left out.
+pub(super) fn newer_backups(view: &View<'_>, status: &RaftClusterStatus) -> Option<String> {
+    let is_explicit = restore::content(view) == Content::Backup
+        && status.restore.as_ref()?.phase == RestorePhase::Applied
+        && status.former_cluster_ids.is_empty();
+    let (origin, backup) =
+        status.origin.as_ref().zip(status.backup.as_ref()).filter(|_| is_explicit)?;
+    // An earlier restore of the same state counts as a predecessor, and is among the ranges.
+    let related = backup
+        .ranges
+        .iter()
+        .filter(|it| it.first_revision != it.last_revision)
+        .map(|it| (it.until.0, &it.history));
+    let others = backup.others.iter().filter_map(|it| Some((it.until.as_ref()?.0, &it.history)));
+    let is_left_out = |id: &String| *id != origin.history && Some(id) != backup.history.as_ref();
+    let (until, history) = related.chain(others).filter(|(_, id)| is_left_out(id)).max()?;
+    let is_newer = origin.time.as_ref().is_some_and(|time| time.0 < until);
+    (is_newer || restore::names_other(view)).then(|| {
+        format!(
+            "the cluster began as spec.restore asks, and lacks the writes in its own backups, \
+             which reach until {until:.0}. To restore those, delete the RaftCluster and its volume \
+             claims, and create it with restore: {{history: \"{history}\"}}. To go on without \
+             them, set restore: {{}}"
+        )
+    })
 }
 
 /// Describes the backups that a cluster without an origin does not continue.

@@ -1,9 +1,10 @@
 //! Computes the condition `StorageReady` and the events about volumes.
 
 use crate::crd::{ConditionStatus, RaftClusterStatus, Reason, in_bytes, quantity_of};
+use crate::decide::last_copy;
 use crate::decide::volumes::{Progress, progress};
 use crate::observed::{Location, ObservedVolume, View};
-use crate::step::{Event, EventReason, PublishAfter, Severity, StorageStep};
+use crate::step::{Event, EventReason, PublishAfter, Severity, Step, StorageStep};
 
 /// Returns the event when members begin to move.
 fn move_event(
@@ -31,6 +32,9 @@ fn move_event(
 /// Returns the condition `StorageReady`.
 pub(super) fn condition(view: &View<'_>) -> (ConditionStatus, Reason, String) {
     let no = |reason, text| (ConditionStatus::False, reason, text);
+    if let Some(text) = last_copy::danger(view) {
+        return no(Reason::VolumeLost, text);
+    }
     let members = view.members().map(|(ordinal, _, member)| (ordinal, member.has_started));
     let lost = members.filter(|(ordinal, has_started)| {
         let volume = view.volume(*ordinal);
@@ -56,7 +60,9 @@ pub(super) fn condition(view: &View<'_>) -> (ConditionStatus, Reason, String) {
         return no(Reason::VolumePending, text);
     }
     match progress(view) {
-        Some(Progress::Step(step)) => no(Reason::Resizing, step.to_string()),
+        Some(Progress::Step(step)) => {
+            no(Reason::Resizing, super::progress::line(view, &Step::Storage(step)))
+        }
         Some(Progress::Growing(text)) => no(Reason::Resizing, text),
         Some(Progress::Refused(text)) => no(Reason::ResizeRefused, text),
         None => {

@@ -135,6 +135,12 @@ pub enum EventReason {
     RevertFinished,
     /// Members share a topology domain although `antiAffinity` is `Required`.
     SpreadViolated,
+    /// One node or zone holds a majority of the voters.
+    MajorityAtRisk,
+    /// A member cannot store entries, now or soon.
+    CannotStore,
+    /// A volume is lost or being deleted. If it is the last copy, the message says how to save it.
+    VolumeLost,
     /// The specification asks for something unsafe, which the operator refuses.
     RefusedUnsafeAction,
     /// The operator could not observe the cluster, or a step failed.
@@ -195,6 +201,9 @@ impl EventReason {
             EventReason::RevertProposed => "RevertProposed",
             EventReason::RevertFinished => "RevertFinished",
             EventReason::SpreadViolated => "SpreadViolated",
+            EventReason::MajorityAtRisk => "MajorityAtRisk",
+            EventReason::CannotStore => "CannotStore",
+            EventReason::VolumeLost => "VolumeLost",
             EventReason::RefusedUnsafeAction => "RefusedUnsafeAction",
             EventReason::ReconcileFailed => "ReconcileFailed",
         }

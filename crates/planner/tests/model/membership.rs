@@ -68,6 +68,8 @@ impl World {
             | Step::Certificate(_)
             | Step::Client(_)
             | Step::UpdateMetadata
+            | Step::Retention(_)
+            | Step::EndJob { .. }
             | Step::Auth(_)
             | Step::Follow(_)
             | Step::Storage(_)

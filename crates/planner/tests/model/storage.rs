@@ -5,7 +5,7 @@ use planner::crd::{in_bytes, quantity_of};
 use planner::observed::{
     Location, Mark, MemberId, ObservedStorage, ObservedVolume, Ordinal, Resize, Uid,
 };
-use planner::step::{Step, StorageStep};
+use planner::step::{RetentionStep, Step, StorageStep};
 
 use super::world::World;
 
@@ -51,6 +51,8 @@ impl World {
             is_labelled: true,
             is_leftover: false,
             mark: Mark::default(),
+            record: Default::default(),
+            is_to_be_replaced: false,
             location: if class == "absent" { Location::Unbound } else { Location::Present },
             size: Some(size.to_owned()),
             storage,
@@ -102,6 +104,18 @@ impl World {
                 volume.storage.requested = Some(*size);
                 volume.storage.refused = Some(refused.clone());
                 true
+            }
+        }
+    }
+
+    pub(super) fn retain(&mut self, step: &RetentionStep) {
+        for volume in self.objects.volumes.values_mut() {
+            match step {
+                RetentionStep::KeepVolume(_, uid) => volume.mark.is_owned &= volume.uid != *uid,
+                RetentionStep::Record(_, uid, record) if volume.uid == *uid => {
+                    volume.record = record.clone()
+                }
+                RetentionStep::Record(..) | RetentionStep::KeepAuthorities(..) => {}
             }
         }
     }

@@ -272,6 +272,8 @@ impl World {
             mount(self.objects.volumes.get_mut(&ordinal).unwrap());
             let pod = ObservedPod {
                 data: None,
+                storage: Default::default(),
+                created: None,
                 uid: self.uid(),
                 is_deleting: false,
                 revision: set.revision.clone().unwrap(),
@@ -382,7 +384,9 @@ impl World {
                     Some(ObservedBudget { uid, available_min: Some(*available_min) });
             }
             Step::DeleteBudget(_) => self.objects.budget = None,
-            Step::Certificate(_) | Step::Client(_) | Step::UpdateMetadata => {}
+            Step::Certificate(_) | Step::Client(_) | Step::UpdateMetadata | Step::EndJob { .. } => {
+            }
+            Step::Retention(step) => self.retain(step),
             Step::Auth(step) => return self.change_auth(*step),
             Step::Follow(step) => return self.end_following(*step),
             Step::Recover(step) => return self.recover(step),

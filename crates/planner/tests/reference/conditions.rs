@@ -55,29 +55,29 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
             &[Healthy, Paused, Hibernated],
             &[Bootstrapping, Scaling, Updating, Resizing, Repairing, NoLeader, QuorumLost, DataLost,
               Recovering, Hibernated, Paused, Unreachable, OperatorDenied, InvalidSpec, Mismatch,
-              UnsupportedVersion, DowngradeForbidden, AlarmRaised],
+              UnsupportedVersion, DowngradeForbidden, AlarmRaised, CannotStore, Blocked],
             &[Unreachable],
         ],
         ConditionType::Available => [
             &[QuorumHealthy],
-            &[Bootstrapping, NoLeader, QuorumLost, DataLost, Recovering, Hibernated],
+            &[Bootstrapping, NoLeader, QuorumLost, DataLost, Recovering, Hibernated, CannotStore],
             &[Unreachable, OperatorDenied],
         ],
         ConditionType::Progressing => [
             &[Bootstrapping, ScalingOut, ScalingIn, Updating, Resizing, Repairing],
             &[Reconciled, Paused, DeadlineExceeded, InvalidSpec, Mismatch, UnsupportedVersion,
-              DowngradeForbidden],
+              DowngradeForbidden, Blocked],
             &[],
         ],
         ConditionType::Degraded => [
-            &[AlarmRaised, MemberDown, LearnerStuck, SpreadViolated],
+            &[AlarmRaised, MemberDown, CannotStore, LearnerStuck, SpreadViolated],
             &[AllMembersServe, NoLeader],
             &[OperatorDenied],
         ],
         ConditionType::MembersUpdated => [
             &[AllUpdated],
             &[Updating, WaitingForQuorum, WaitingForUser, UnsupportedVersion, DowngradeForbidden,
-              InvalidSpec],
+              InvalidSpec, Blocked],
             &[],
         ],
         ConditionType::ScaleComplete => [
@@ -122,12 +122,14 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
         ConditionType::DataConsistent => [&[Equal], &[Diverged, Disputed], &[NotCompared]],
         ConditionType::Stalled => [
             &[DeadlineExceeded, DataLost, InvalidSpec, Mismatch, UnsupportedVersion,
-              DowngradeForbidden],
+              DowngradeForbidden, Blocked],
             &[Reconciled],
             &[],
         ],
         ConditionType::ApprovalNeeded => [&[WaitingForUser], &[], &[]],
         ConditionType::FieldsIgnored => [&[NoEffect], &[], &[]],
+        ConditionType::NewerBackups => [&[OtherBackups], &[], &[]],
+        ConditionType::MajorityAtRisk => [&[SameNode, SameZone], &[], &[]],
     }
 }
 

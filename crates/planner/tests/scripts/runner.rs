@@ -144,6 +144,8 @@ impl ScriptRunner {
             node: Some(format!("node-{ordinal}")),
             is_restoring: false,
             data: None,
+            storage: Default::default(),
+            created: None,
             membership: Membership::Awaiting("no peer knows a leader".to_owned()),
         }
     }
@@ -275,7 +277,7 @@ impl ScriptRunner {
                         pod.membership = Membership::Silent;
                         pod.ready_since = None;
                     }
-                    other => pod.data = Some(reports::data(other, &self.spec.version)),
+                    other => reports::tell(pod, other, &self.spec.version),
                 }
             }
         }
@@ -456,7 +458,7 @@ impl ScriptRunner {
     }
 
     fn plan(&mut self) -> String {
-        let made = plan(&self.spec, &self.observed);
+        let made = self.plan_after_records();
         let mut text = match &made.step {
             Some(step) => format!("step: {step}\n"),
             None => "step: none\n".to_owned(),
@@ -485,6 +487,8 @@ impl ScriptRunner {
                 | ConditionType::Reverted
                 | ConditionType::DataConsistent
                 | ConditionType::ApprovalNeeded
+                | ConditionType::MajorityAtRisk
+                | ConditionType::NewerBackups
                 | ConditionType::FieldsIgnored => false,
             };
             if !is_usual {
@@ -567,19 +571,17 @@ impl Runner for ScriptRunner {
             "client" => self.client_secret(first, words[1].1),
             "authority" => self.client_authority(first),
             "restorable" => return Ok(self.restorable()),
+            "platform" => words.iter().for_each(|word| self.platform(*word)),
             "alarm" => self.alarm(first),
             "claim" => self.claim(first, words[1].1),
-            "calm" => return Ok(plan(&self.spec, &self.observed).is_calm.to_string()),
+            "calm" => return Ok(self.plan_after_records().is_calm.to_string()),
             "founded" => self.founded(),
             "obstacle" => return Ok(self.obstacle()),
             "leads-since" => return Ok(self.leads_since()),
             "token" => return Ok(self.observed.cluster.token()),
             "forget" => self.observed.cluster.status = RaftClusterStatus::default(),
             "delete" => self.observed.cluster.is_deleting = true,
-            "no-objects" => {
-                self.observed.stateful_set = None;
-                self.observed.pods.clear();
-            }
+            "no-objects" => (self.observed.stateful_set, self.observed.pods) = Default::default(),
             "after" => {
                 let span = SignedDuration::from_secs(i64::from(number()));
                 self.observed.now = self.observed.now.checked_add(span)?;

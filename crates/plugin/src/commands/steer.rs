@@ -4,17 +4,17 @@ use anyhow::{Context as _, Result, anyhow, bail};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt as _;
-use kube::api::PostParams;
+use kube::api::{DeleteParams, PostParams, Preconditions};
 use planner::crd::ConditionType;
 use serde_json::{Value, json};
 
 use crate::api::{self, Kubernetes, Progress, explain, has_code, object_name};
-use crate::change;
 use crate::cluster::Cluster;
 use crate::flags::{Change, Lead, ObjectFormat, Restart, Waiting, Wake};
 use crate::members::{self, Members};
 use crate::output::{self, note, print};
 use crate::quorum::{Downtime, RestartStep};
+use crate::{change, preflight};
 
 /// How often the leadership is moved away from a member before its restart is given up.
 const TRANSFERS_MAX: u32 = 3;
@@ -36,6 +36,9 @@ async fn settle(
     let look = async || {
         let cluster = kubernetes.again(cluster).await?;
         let is_done = cluster.is_observed() && is_done(&cluster);
+        if let Some(objection) = change::objection(&cluster).filter(|_| !is_done) {
+            bail!("{objection}");
+        }
         let text = match cluster.spec.replicas {
             0 if cluster.is_observed() => "waiting for the members to stop".to_owned(),
             _ => cluster.activity(),
@@ -128,15 +131,28 @@ pub(super) async fn restart(kubernetes: &Kubernetes, flags: &Restart) -> Result<
     steer(kubernetes, &flags.change, decide, goal).await
 }
 
-/// Evicts a member's pod if the others are a quorum, and returns it.
+/// Evicts a member's pod if the others are a quorum or nobody is served, and returns it.
 async fn evict(
     kubernetes: &Kubernetes,
     cluster: &Cluster,
     name: &str,
     downtime: Downtime,
 ) -> Result<Pod> {
+    cluster.ensure_awake()?;
+    let members = Members::prepare(kubernetes, cluster, None, None).await?;
+    let is_led = members.know_a_leader().await;
+    let pods = members::pods(kubernetes, cluster).await?;
+    let pod = pods.iter().find(|pod| pod.name_any() == name).context("its pod does not exist")?;
+    preflight::ensure_lasting(kubernetes, cluster, pod).await?;
+    preflight::ensure_returning(kubernetes, cluster, pod).await?;
+    if !is_led && !pods.iter().any(members::is_ready) && cluster.status.recovery.is_none() {
+        // The PodDisruptionBudget refuses every eviction now.
+        let preconditions = Preconditions { uid: pod.uid(), resource_version: None };
+        let parameters = DeleteParams::default().preconditions(preconditions);
+        kubernetes.api::<Pod>().delete(name, &parameters).await.map_err(explain)?;
+        return Ok(pod.clone());
+    }
     change::ensure_operator_rests(cluster, name)?;
-    let members = Members::open(kubernetes, cluster, None, None).await?;
     for _ in 0..=TRANSFERS_MAX {
         let now = members.survey(kubernetes, cluster).await?;
         if let RestartStep::Transfer(successor) = now.survey.restart(name, downtime)? {
@@ -176,7 +192,13 @@ async fn await_return(
     if flags.waiting.wait {
         let look = async || {
             let pod = kubernetes.api::<Pod>().get_opt(&name).await.map_err(explain)?;
-            let is_back = pod.is_some_and(|it| it.uid() != evicted.uid() && members::is_ready(&it));
+            // Without a leader, no pod becomes ready.
+            let is_up = if cluster.is(ConditionType::Available) {
+                members::is_ready
+            } else {
+                members::runs
+            };
+            let is_back = pod.is_some_and(|it| it.uid() != evicted.uid() && is_up(&it));
             let waiting = || Progress::Waiting(format!("waiting for the new pod {name}"));
             Ok(if is_back { Progress::Done(()) } else { waiting() })
         };

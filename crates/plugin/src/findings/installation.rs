@@ -49,6 +49,8 @@ pub(crate) const USER_RIGHTS: &[Right] = &[
     ("get", "", "secrets", "ctl, env, top, ui, lead and restart"),
     ("get", "", "pods/portforward", "ctl, top, ui, lead and restart"),
     ("create", "", "pods/eviction", "restart"),
+    ("delete", "", "pods", "restart without a leader"),
+    ("patch", "", "persistentvolumeclaims", "replace"),
     ("get", "", "pods/log", "report"),
 ];
 

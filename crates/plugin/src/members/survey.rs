@@ -6,6 +6,8 @@ use anyhow::{Context as _, Result, anyhow, bail};
 use etcd_api::etcdserverpb::cluster_client::ClusterClient;
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::{MemberListRequest, MoveLeaderRequest, StatusResponse};
+use etcd_api::holdfast::admission_client::AdmissionClient;
+use etcd_api::holdfast::{StateRequest, Storage};
 use futures_util::future::join_all;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt as _;
@@ -32,7 +34,19 @@ fn position(status: &StatusResponse) -> Position {
     }
 }
 
+/// Asks a member whether it can store entries.
+async fn storage((channel, origin): Link, status: &StatusResponse) -> Result<Storage> {
+    let state = AdmissionClient::with_origin(channel, origin).state(StateRequest {}).await?;
+    Ok(state.into_inner().storage.unwrap_or_else(|| Storage::of_older_member(status, true)))
+}
+
 impl Members {
+    /// Returns whether some member that answers knows a leader.
+    pub(crate) async fn know_a_leader(&self) -> bool {
+        let asked = join_all(self.forwards.iter().map(|forward| self.ask(forward))).await;
+        asked.into_iter().flatten().any(|(_, status)| status.is_some_and(|it| it.leader != 0))
+    }
+
     /// Finds the leader, lets it confirm the member list, and asks how far the others are.
     pub(crate) async fn survey(
         &self,
@@ -61,7 +75,9 @@ impl Members {
         // The others are asked again, so that writes since the leader's answer are no lag.
         let again = answers.iter().map(async |(pod, (link, _))| {
             let status = in_time(async { Ok(status(link.clone()).await?) }).await;
-            Some((pod.as_str(), position(&status.ok()?)))
+            let status = status.ok()?;
+            let storage = in_time(storage(link.clone(), &status)).await.ok()?;
+            storage.problem.is_empty().then(|| (pod.as_str(), position(&status)))
         });
         let positions: BTreeMap<_, _> = join_all(again).await.into_iter().flatten().collect();
         let pods = pods(kubernetes, cluster).await?;

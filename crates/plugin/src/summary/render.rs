@@ -1,5 +1,6 @@
 //! Renders summaries as text.
 
+use etcd_api::DISK_FULL;
 use jiff::Timestamp;
 
 use super::{BackupSummary, Problem, Restorable, Summary};
@@ -66,6 +67,10 @@ fn member(member: &Member, summary: &Summary, detail: Detail, now: Timestamp) ->
             format!("had a leader {} ago", span(since, now))
         }
         (Some(since), _) => format!("silent for {}", span(since, now)),
+        (None, None) if member.phase == "Unhealthy" => "stores nothing".to_owned(),
+        (None, Some(_)) if member.problem.as_ref().is_some_and(|it| it.starts_with(DISK_FULL)) => {
+            DISK_FULL.to_owned()
+        }
         (None, Some(lag)) => format!("lag {lag}"),
         (None, None) => String::new(),
     };

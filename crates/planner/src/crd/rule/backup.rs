@@ -62,6 +62,12 @@ pub(in crate::crd) const REVERT_PREFIX: &[Rule] = &[(
     "revert.prefix contains $(, which cannot be passed on: use `holdfast backup revert` instead",
 )];
 
+/// `spec.revert.revision`.
+pub(in crate::crd) const REVERT_REVISION: &[Rule] = &[(
+    "self.matches('^[1-9][0-9]{0,18}$')",
+    "revert.revision is not a number: write an earlier revision of this cluster, in quotes",
+)];
+
 /// `spec.restore`.
 pub(in crate::crd) const RESTORE: &[Rule] = &[
     (

@@ -14,6 +14,7 @@ fn life(from: i64, until: i64) -> Validity {
 /// Returns one authority with a certificate that is valid for an hour.
 fn settled() -> ObservedPki {
     ObservedPki {
+        claims: Vec::new(),
         authorities: vec![life(0, 6000)],
         bundle_since: Some(at(0)),
         is_owned: true,

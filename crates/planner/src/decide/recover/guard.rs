@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use crate::crd::{ObstacleReason, ObstacleStatus};
-use crate::observed::{Location, MemberId, NodeState, ObservedVolume, Ordinal, View, quorum};
+use crate::observed::{
+    Location, MemberId, NodeState, ObservedVolume, Ordinal, StorageFault, View, quorum,
+};
 
 /// Why a member certainly does not return with its data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,6 +92,15 @@ impl Guard {
 
     /// Says which members must return or be declared lost.
     pub(super) fn uncertainty(&self, view: &View<'_>, possibility: &str) -> ObstacleStatus {
+        let is_damaged = |at: &Ordinal| view.fault(*at) == Some(StorageFault::Damaged);
+        let damaged = self.missing.iter().filter_map(|(_, at)| *at).filter(is_damaged);
+        let members = Vec::from_iter(damaged.map(|ordinal| view.pod_name(ordinal)));
+        if self.surplus().max(1) <= members.len() {
+            let (name, lost) = (&view.observed.cluster.name, members.join(","));
+            let command = view.kubectl(&format!("raft recover {name} --lost {lost}"));
+            let text = format!("{possibility}, if you give up the damaged members: run {command}");
+            return ObstacleStatus { reason: ObstacleReason::MembersMayReturn, text, members };
+        }
         let members = self.missing.iter().map(|(id, ordinal)| {
             let Some(ordinal) = ordinal else { return format!("member {id}") };
             let node = view.before(*ordinal).and_then(|before| before.data_node.as_ref());

@@ -127,7 +127,7 @@ pub(super) fn continued(view: &View<'_>, recovery: &RecoveryStatus) -> Option<Re
 /// Continues an approved recovery.
 pub(super) fn step(view: &View<'_>, recovery: &RecoveryStatus) -> Next {
     if !recovery.started || continued(view, recovery).as_ref() != Some(recovery) {
-        return Next::WaitFor("waiting until the start is in the status".to_owned());
+        return Next::WaitFor("preparing the recovered cluster".to_owned());
     }
     let name = &recovery.member;
     let (Some((ordinal, volume)), Some(revision), &Identity::Known(cluster_id)) =

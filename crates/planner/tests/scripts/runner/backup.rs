@@ -45,8 +45,11 @@ impl ScriptRunner {
         match (key, value) {
             (Some("job"), state) => {
                 let state = self.job_state(state);
-                self.observed.rehearsal.job = Some(RehearsalJob { name: "trial".into(), state });
+                self.observed.rehearsal.job =
+                    Some(RehearsalJob { name: "trial".into(), state, is_lingering: false });
             }
+            (None, "lingers") => self.observed.rehearsal.job.as_mut().unwrap().is_lingering = true,
+            (None, "succeeded") => self.observed.rehearsal.succeeded = now,
             (None, "created") => self.observed.rehearsal.created = now,
             (None, "began") => {
                 self.observed.rehearsal.began = now;

@@ -22,6 +22,7 @@ impl ScriptRunner {
     pub(super) fn client_authority(&mut self, word: &str) {
         let count = if word == "settled" { 1 } else { 2 };
         let observed = ObservedPki {
+            claims: Vec::new(),
             authorities: vec![self.validity(1); count],
             bundle_since: (word == "added").then_some(self.observed.now),
             is_owned: true,

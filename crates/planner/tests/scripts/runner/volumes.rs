@@ -4,10 +4,29 @@ use planner::crd::quantity_of;
 use planner::observed::{
     ClusterId, Location, Mark, MemberId, ObservedStorage, ObservedVolume, Ordinal, Resize, Uid,
 };
+use planner::step::{RetentionStep, Step};
+use planner::{Plan, plan};
 
 use super::{CLUSTER, ScriptRunner, id};
 
 impl ScriptRunner {
+    /// Plans. The steps that only keep records on claims and Secrets are executed, and not shown.
+    pub(super) fn plan_after_records(&mut self) -> Plan {
+        loop {
+            let made = plan(&self.spec, &self.observed);
+            match &made.step {
+                Some(Step::Retention(RetentionStep::Record(ordinal, _, record))) => {
+                    self.observed.volumes.get_mut(ordinal).unwrap().record = record.clone();
+                }
+                Some(Step::Retention(RetentionStep::KeepAuthorities(audience, claims))) => {
+                    let pki = self.observed.certificates.get_mut(audience).unwrap();
+                    pki.claims = claims.iter().map(|(_, uid)| uid.clone()).collect();
+                }
+                Some(_) | None => return made,
+            }
+        }
+    }
+
     pub(super) fn volume(&mut self, ordinal: u32, word: &str) {
         let at = Ordinal(ordinal);
         if word == "absent" {
@@ -29,6 +48,7 @@ impl ScriptRunner {
             "recovered" => volume.mark.cluster_id = self.observed.pods[&at].membership.cluster_id(),
             "stranger" => volume.mark.member_id = Some(MemberId(0xff)),
             "foreign" => volume.mark.cluster_id = Some(ClusterId(0xdead)),
+            "to-be-replaced" => volume.is_to_be_replaced = true,
             "owned" => volume.mark.is_owned = true,
             "nearly-full" => volume.storage.is_nearly_full = true,
             "rigid" => volume.storage.is_expandable = Some(false),
@@ -50,6 +70,8 @@ pub(super) fn new_volume(ordinal: u32) -> ObservedVolume {
         is_labelled: true,
         is_leftover: false,
         mark: Mark::default(),
+        record: Default::default(),
+        is_to_be_replaced: false,
         location: Location::Present,
         size: Some("8Gi".to_owned()),
         storage: ObservedStorage {

@@ -1,0 +1,205 @@
+//! The model's controllers: garbage collector, StatefulSet, scheduler, storage driver and kubelet.
+
+use k8s_openapi::jiff::SignedDuration;
+use serde_json::{Value, json};
+
+use super::world::{
+    CLAIMS, Disk, ORDINALS, PODS, SETS, Space, VOLUMES, World, claim_name, is_deleting, merge,
+    owners, pod_name,
+};
+use crate::children::digest;
+
+const HOSTNAME: &str = "kubernetes.io/hostname";
+
+/// Nodes, whose names begin with that of their pool.
+const NODES: [&str; 6] = ["a0", "a1", "a2", "b0", "b1", "b2"];
+
+/// Returns the claim for backups that a pod mounts.
+pub(super) fn backup_claim(pod: &Value) -> Option<&str> {
+    let mut volumes = pod["spec"]["volumes"].as_array()?.iter();
+    volumes.find_map(|it| it["persistentVolumeClaim"]["claimName"].as_str())
+}
+
+impl World {
+    pub(super) fn install(&mut self) {
+        for node in NODES {
+            let labels = json!({HOSTNAME: node, "pool": node[..1], "kubernetes.io/os": "linux"});
+            self.put("nodes", node, json!({"metadata": {"labels": labels}}));
+        }
+        for class in ["slow", "fast"] {
+            let object = json!({"provisioner": "example.com/disk", "allowVolumeExpansion": true});
+            self.put("storageclasses", class, object);
+        }
+        for claim in ["backups", "spare"] {
+            self.put(CLAIMS, claim, json!({"spec": {"volumeName": claim}}));
+        }
+    }
+
+    /// Lets ten seconds pass.
+    pub(super) fn tick(&mut self) {
+        self.now += SignedDuration::from_secs(10);
+        self.collect_garbage();
+        self.run_set();
+        for ordinal in ORDINALS {
+            self.schedule(ordinal);
+            self.resize(ordinal, !self.platform.grows_offline && self.has_node(ordinal));
+        }
+        self.run_members();
+        for ordinal in ORDINALS {
+            self.report(ordinal);
+        }
+    }
+
+    /// Returns whether the pod at an ordinal is on a node and stays. It then keeps its claims.
+    pub(super) fn has_node(&self, ordinal: u32) -> bool {
+        self.pod(ordinal).is_some_and(|it| !is_deleting(it) && it["spec"]["nodeName"].is_string())
+    }
+
+    pub(super) fn is_mounted(&self, claim: &str) -> bool {
+        let mounts = |at| self.has_node(at) && self.pod(at).and_then(backup_claim) == Some(claim);
+        ORDINALS.into_iter().any(mounts)
+    }
+
+    fn collect_garbage(&mut self) {
+        let uids = Vec::from_iter(self.objects.values().map(|it| &it["metadata"]["uid"]));
+        let orphaned = self.objects.iter().filter_map(|(key, object)| {
+            let all = object["metadata"]["ownerReferences"].as_array()?;
+            let left = Vec::from_iter(all.iter().filter(|it| uids.contains(&&it["uid"])));
+            (left.len() < all.len())
+                .then(|| (key.clone(), json!({"metadata": {"ownerReferences": left}})))
+        });
+        for ((kind, name), patch) in Vec::from_iter(orphaned) {
+            match owners(&patch).is_empty() {
+                true => self.delete(&kind, &name),
+                false => self.patch(&kind, &name, &patch),
+            }
+        }
+        for ordinal in ORDINALS {
+            if self.pod(ordinal).is_some_and(is_deleting) {
+                self.remove(PODS, &pod_name(ordinal));
+            }
+            if self.claim(ordinal).is_some_and(is_deleting) && !self.has_node(ordinal) {
+                self.remove(CLAIMS, &claim_name(ordinal));
+                self.remove(VOLUMES, &claim_name(ordinal));
+                self.disks.remove(&ordinal);
+            }
+        }
+        if self.get(CLAIMS, "backups").is_some_and(is_deleting) && !self.is_mounted("backups") {
+            self.remove(CLAIMS, "backups");
+        }
+    }
+
+    fn run_set(&mut self) {
+        let Some(set) = self.get(SETS, "demo") else { return };
+        let generation = &set["metadata"]["generation"];
+        if set["status"]["observedGeneration"] != *generation {
+            let revision = digest(&set["spec"]["template"]);
+            let status = json!({"observedGeneration": generation, "updateRevision": revision});
+            self.patch(SETS, "demo", &json!({"status": status}));
+        }
+        for ordinal in ORDINALS {
+            let set = self.get(SETS, "demo").unwrap();
+            let is_wanted = Some(ordinal.into()) < set["spec"]["replicas"].as_u64();
+            if !is_wanted || (self.pod(ordinal).is_some() && self.claim(ordinal).is_some()) {
+                continue;
+            }
+            let mut pod = set["spec"]["template"].clone();
+            let labels = json!({"controller-revision-hash": set["status"]["updateRevision"]});
+            merge(&mut pod, &json!({"metadata": {"labels": labels}}));
+            if self.claim(ordinal).is_none() {
+                let claim = set["spec"]["volumeClaimTemplates"][0].clone();
+                self.put(CLAIMS, &claim_name(ordinal), claim);
+            }
+            if self.pod(ordinal).is_none() && self.admits(&pod) {
+                self.put(PODS, &pod_name(ordinal), pod);
+            }
+        }
+    }
+
+    /// Returns a node for a pod. With `is_tied`, the node must reach the present volume.
+    pub(super) fn node_for(
+        &self,
+        ordinal: u32,
+        pod: &Value,
+        is_tied: bool,
+    ) -> Option<&'static str> {
+        let pool = pod["spec"]["nodeSelector"]["pool"].as_str().unwrap_or_default();
+        let volume = self.get(VOLUMES, &claim_name(ordinal)).filter(|_| is_tied);
+        let tie = volume.and_then(|volume| volume["metadata"]["labels"][HOSTNAME].as_str());
+        let mut nodes = NODES.into_iter().filter(|node| node.ends_with(&(ordinal % 3).to_string()));
+        nodes.find(|node| node.starts_with(pool) && tie.is_none_or(|tie| tie == *node))
+    }
+
+    pub(super) fn can_mount_backups(&self, pod: &Value) -> bool {
+        backup_claim(pod).is_none_or(|it| self.get(CLAIMS, it).is_some_and(|it| !is_deleting(it)))
+    }
+
+    pub(super) fn can_provision(&self, claim: &Value) -> bool {
+        self.get("storageclasses", claim["spec"]["storageClassName"].as_str().unwrap()).is_some()
+    }
+
+    fn schedule(&mut self, ordinal: u32) {
+        let (Some(pod), Some(claim)) = (self.pod(ordinal), self.claim(ordinal)) else { return };
+        if self.has_node(ordinal)
+            || self.faults.unschedulable.contains(&ordinal)
+            || !self.can_provision(claim)
+            || !self.can_mount_backups(pod)
+        {
+            return;
+        }
+        let Some(node) = self.node_for(ordinal, pod, true) else { return };
+        if !self.disks.contains_key(&ordinal) {
+            let name = claim_name(ordinal);
+            let only = json!({"key": HOSTNAME, "operator": "In", "values": [node]});
+            let term = json!({"matchExpressions": [only]});
+            let local = json!({"metadata": {"labels": {HOSTNAME: node}},
+                "spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}});
+            self.put(
+                VOLUMES,
+                &name,
+                if self.platform.has_local_volumes { local } else { json!({}) },
+            );
+            self.patch(CLAIMS, &name, &json!({"spec": {"volumeName": name}}));
+            self.disks.insert(ordinal, Disk::default());
+        }
+        self.patch(PODS, &pod_name(ordinal), &json!({"spec": {"nodeName": node}}));
+        self.resize(ordinal, true);
+    }
+
+    fn resize(&mut self, ordinal: u32, is_possible: bool) {
+        let Some(claim) = self.claim(ordinal) else { return };
+        let asked = &claim["spec"]["resources"]["requests"];
+        if !self.disks.contains_key(&ordinal) || *asked == claim["status"]["capacity"] {
+            return;
+        }
+        if is_possible {
+            let grown = json!({"status": {"capacity": asked, "conditions": null}});
+            self.patch(CLAIMS, &claim_name(ordinal), &grown);
+            self.disks.get_mut(&ordinal).unwrap().space = Space::Plenty;
+        } else if claim["status"]["conditions"].is_null() {
+            let pending = json!({"type": "FileSystemResizePending", "status": "True",
+                "lastTransitionTime": self.now.to_string()});
+            self.patch(CLAIMS, &claim_name(ordinal), &json!({"status": {"conditions": [pending]}}));
+        }
+    }
+
+    /// Writes the status of a pod.
+    fn report(&mut self, ordinal: u32) {
+        let Some(pod) = self.pod(ordinal) else { return };
+        let status = if self.has_node(ordinal) {
+            let is_ready = self.is_ready(ordinal);
+            let mut container = self.failure(ordinal).unwrap_or(json!({"state": {"running": {}}}));
+            merge(&mut container, &json!({"name": "holdfast", "ready": is_ready}));
+            if pod["status"]["containerStatuses"][0] == container {
+                return;
+            }
+            let ready = json!({"type": "Ready", "status": if is_ready { "True" } else { "False" },
+                "lastTransitionTime": self.now.to_string()});
+            json!({"podIP": "127.0.0.1", "containerStatuses": [container], "conditions": [ready]})
+        } else {
+            json!({"conditions": [{"type": "PodScheduled", "status": "False",
+                "reason": "Unschedulable", "message": "no node fits"}]})
+        };
+        self.patch(PODS, &pod_name(ordinal), &json!({"status": status}));
+    }
+}

@@ -1,0 +1,112 @@
+//! The model's members: who runs, leads and stores entries.
+
+use serde_json::{Value, json};
+
+use super::world::{Listed, ORDINALS, Space, World};
+use crate::names::ours;
+
+impl World {
+    /// Returns whether a pod runs a version that does not judge its own storage.
+    pub(super) fn is_older(&self, ordinal: u32) -> bool {
+        self.pod(ordinal)
+            .is_some_and(|it| it["metadata"]["annotations"][ours("version")] == "0.2.0")
+    }
+
+    /// Returns the status of a container that has a node and does not run.
+    pub(super) fn failure(&self, ordinal: u32) -> Option<Value> {
+        let (pod, disk) = (self.pod(ordinal)?, self.disks.get(&ordinal)?);
+        if pod["spec"]["containers"][0]["image"].as_str()?.starts_with("typo") {
+            return Some(
+                json!({"state": {"waiting": {"reason": "ErrImagePull", "message": "no"}}}),
+            );
+        }
+        let end = if self.faults.crashing.contains(&ordinal) {
+            json!({"exitCode": 137, "reason": "OOMKilled"})
+        } else if disk.is_damaged {
+            let message = format!("{}: a checksum differs", etcd_api::DAMAGED);
+            json!({"exitCode": 1, "message": (!self.is_older(ordinal)).then_some(message)})
+        } else if disk.member.is_some_and(|id| !self.members.contains_key(&id)) {
+            json!({"exitCode": 0})
+        } else {
+            return None;
+        };
+        Some(json!({"state": {"waiting": {"reason": "CrashLoopBackOff"}},
+            "lastState": {"terminated": end}}))
+    }
+
+    pub(super) fn runs(&self, ordinal: u32) -> bool {
+        self.has_node(ordinal) && self.failure(ordinal).is_none()
+    }
+
+    /// Returns whether a pod has the label without which a NetworkPolicy keeps it from its peers.
+    fn has_network(&self, ordinal: u32) -> bool {
+        self.pod(ordinal).is_some_and(|pod| pod["metadata"]["labels"]["network"] != "typo")
+    }
+
+    pub(super) fn voters(&self) -> impl Iterator<Item = (u64, u32)> {
+        self.members.iter().filter(|(_, it)| !it.is_learner).map(|(id, it)| (*id, it.ordinal))
+    }
+
+    pub(super) fn quorum(&self) -> usize {
+        self.voters().count() / 2 + 1
+    }
+
+    /// Returns the voters that reach each other, and have at least this much space.
+    pub(super) fn connected(&self, space: Space) -> Vec<(u64, u32)> {
+        let is_up = |(id, at): &(u64, u32)| {
+            self.disks.get(at).is_some_and(|it| it.member == Some(*id) && space <= it.space)
+                && self.runs(*at)
+                && (self.has_network(*at) || self.quorum() == 1)
+        };
+        self.voters().filter(is_up).collect()
+    }
+
+    pub(super) fn can_write(&self) -> bool {
+        self.quorum() <= self.connected(Space::Short).len()
+    }
+
+    /// Returns whether a new member could get the data without a restart of the others.
+    pub(super) fn can_be_copied(&self) -> bool {
+        self.can_write() && self.connected(Space::Short).iter().all(|it| self.has_network(it.1))
+    }
+
+    /// Returns whether the process at an ordinal leads, or reaches the leader.
+    pub(super) fn has_leader(&self, ordinal: u32) -> bool {
+        let Some(leader) = self.leader.and_then(|id| self.members.get(&id)) else { return false };
+        let is_linked = self.has_network(ordinal) && self.has_network(leader.ordinal);
+        self.runs(ordinal) && (leader.ordinal == ordinal || is_linked)
+    }
+
+    /// A follower with a full disk cannot apply what is committed, so its probe fails.
+    pub(super) fn is_ready(&self, ordinal: u32) -> bool {
+        let disk = self.disks[&ordinal];
+        let is_current =
+            disk.space != Space::Full || (disk.member == self.leader && !self.is_older(ordinal));
+        self.has_leader(ordinal) && is_current && self.voters().any(|it| Some(it.0) == disk.member)
+    }
+
+    /// Members with a full disk keep a leader in office, but elect none.
+    pub(super) fn elect(&mut self) {
+        let electors = self.connected(if self.can_write() { Space::Short } else { Space::Full });
+        if electors.len() < self.quorum() || !electors.iter().any(|it| Some(it.0) == self.leader) {
+            self.leader = electors.last().map(|it| it.0).filter(|_| self.can_write());
+            self.term += 1;
+        }
+    }
+
+    pub(super) fn run_members(&mut self) {
+        self.elect();
+        for ordinal in ORDINALS {
+            let is_empty = self.disks.get(&ordinal).is_some_and(|disk| disk.member.is_none());
+            let is_free = |it: &Listed| it.ordinal == ordinal && !it.has_started;
+            if is_empty
+                && self.has_leader(ordinal)
+                && self.can_write()
+                && let Some((id, listed)) = self.members.iter_mut().find(|(_, it)| is_free(it))
+            {
+                listed.has_started = true;
+                self.disks.get_mut(&ordinal).unwrap().member = Some(*id);
+            }
+        }
+    }
+}

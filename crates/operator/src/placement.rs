@@ -1,0 +1,119 @@
+//! Finds out which nodes the wanted pods may run on, and which volumes those nodes can reach.
+//!
+//! Only labels count, and not taints or free resources. So "no" is certain, and "yes" is not.
+//! Without the right to read nodes, every answer is "yes".
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::{NodeSelectorRequirement, NodeSelectorTerm};
+use planner::observed::Ordinal;
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::cache::{Caches, VolumeRow};
+use crate::names::Site;
+
+type Labels = BTreeMap<String, String>;
+
+/// What the pods of a StatefulSet require of a node.
+pub(crate) struct Placement<'a> {
+    caches: &'a Caches,
+    selector: Labels,
+    terms: Option<Vec<NodeSelectorTerm>>,
+}
+
+impl<'a> Placement<'a> {
+    pub(crate) fn of(set: &Value, caches: &'a Caches) -> Placement<'a> {
+        let pod = &set["spec"]["template"]["spec"];
+        let affinity = &pod["affinity"]["nodeAffinity"];
+        let terms =
+            &affinity["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"];
+        let selector = Labels::deserialize(&pod["nodeSelector"]).unwrap_or_default();
+        Placement { caches, selector, terms: Vec::deserialize(terms).ok() }
+    }
+
+    /// Returns whether some node matches the pods.
+    pub(crate) fn has_node(&self) -> bool {
+        self.reaches(&VolumeRow::default())
+    }
+
+    /// Returns whether some node matches the pods and can reach a volume.
+    pub(crate) fn reaches(&self, volume: &VolumeRow) -> bool {
+        !self.caches.nodes.is_complete()
+            || self.caches.nodes.any(|name, node| {
+                self.selector.iter().all(|(key, value)| node.labels.get(key) == Some(value))
+                    && matches(self.terms.as_deref(), name, &node.labels)
+                    && matches(volume.terms.as_deref(), name, &node.labels)
+            })
+    }
+
+    /// Returns the volume of a member, if it has one.
+    pub(crate) fn volume(&self, site: &Site, ordinal: Ordinal) -> Option<VolumeRow> {
+        self.caches.volumes.named(&self.caches.claims.get(site, &site.claim(ordinal))?.volume?)
+    }
+
+    /// Returns cause and remedy if nodes match the pods, and none reaches a member's volume.
+    pub(crate) fn stranded(&self, site: &Site, ordinal: Ordinal) -> Option<String> {
+        let (pod, command) = (ordinal.pod_name(&site.name), site.replace_command(ordinal));
+        (!self.reaches(&self.volume(site, ordinal)?) && self.has_node()).then(|| {
+            format!(
+                "no node that spec.podTemplate allows can reach the volume of {pod}: add such a \
+                 node, or run {command}, which deletes its volume claim and copies the data from \
+                 the other members"
+            )
+        })
+    }
+}
+
+/// Returns whether a node matches one of the terms. An empty term matches no node.
+fn matches(terms: Option<&[NodeSelectorTerm]>, name: &str, labels: &Labels) -> bool {
+    let is_met = |term: &NodeSelectorTerm| {
+        let by_label = term.match_expressions.iter().flatten();
+        let by_label = by_label.map(|it| holds(it, labels.get(&it.key).map(String::as_str)));
+        let by_name = term.match_fields.iter().flatten().map(|it| holds(it, Some(name)));
+        by_label.chain(by_name).reduce(|all, one| all && one).unwrap_or(false)
+    };
+    terms.is_none_or(|terms| terms.iter().any(is_met))
+}
+
+fn holds(asked: &NodeSelectorRequirement, value: Option<&str>) -> bool {
+    let values = asked.values.as_deref().unwrap_or_default();
+    let is_in = values.iter().any(|it| Some(it.as_str()) == value);
+    let order = || Some(value?.parse::<i64>().ok()?.cmp(&values.first()?.parse().ok()?));
+    match asked.operator.as_str() {
+        "In" => is_in,
+        "NotIn" => !is_in,
+        "Exists" => value.is_some(),
+        "DoesNotExist" => value.is_none(),
+        "Gt" => order().is_some_and(|order| order.is_gt()),
+        "Lt" => order().is_some_and(|order| order.is_lt()),
+        // A later Kubernetes may know it.
+        _ => true,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn terms_select_nodes_as_the_scheduler_does() {
+        let labels = Labels::from([("pool".into(), "a".into()), ("cores".into(), "10".into())]);
+        let fits = |terms: &str| {
+            let terms: Vec<NodeSelectorTerm> = serde_yaml::from_str(terms).unwrap();
+            matches(Some(&terms), "node-1", &labels)
+        };
+        for (expressions, expected) in [
+            ("{key: pool, operator: In, values: [b, a]}", true),
+            ("{key: pool, operator: NotIn, values: [a]}", false),
+            ("{key: zone, operator: NotIn, values: [a]}", true),
+            ("{key: cores, operator: Gt, values: ['9']}", true),
+            ("{key: cores, operator: Lt, values: ['9']}", false),
+            ("{key: pool, operator: Exists}, {key: cores, operator: DoesNotExist}", false),
+        ] {
+            let terms = format!("[{{}}, {{matchExpressions: [{expressions}]}}]");
+            assert_eq!(fits(&terms), expected, "{expressions}");
+        }
+        assert!(fits("[{matchFields: [{key: metadata.name, operator: In, values: [node-1]}]}]"));
+    }
+}

@@ -1,0 +1,203 @@
+//! Checks the requirements of a step with Kubernetes, before something that works is given up.
+
+use std::fmt::Debug;
+
+use anyhow::Result;
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, ResourceQuota, Secret};
+use kube::api::{Api, ListParams, PostParams};
+use kube::core::NamespaceResourceScope;
+use kube::{Client, Resource, ResourceExt as _};
+use planner::Plan;
+use planner::crd::{RaftClusterSpec, in_bytes};
+use planner::observed::{ExternalCertificate, Ordinal, Requirement};
+use planner::replacement::{self, quota};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use crate::cache::{Caches, ClaimRow, Row as _, one_line};
+use crate::names::{MANAGER, Site};
+use crate::observe::View;
+use crate::placement::Placement;
+
+/// Plans until the requirements of the step are met, or there is no step.
+///
+/// # Errors
+///
+/// If the API server does not answer.
+pub(crate) async fn plan(
+    (client, caches, site): (&Client, &Caches, &Site),
+    spec: &RaftClusterSpec,
+    view: &mut View,
+) -> Result<Plan> {
+    'planning: loop {
+        let plan = planner::plan(spec, &view.observed);
+        for requirement in &plan.requirements {
+            let preflight = Preflight { client, caches, site, spec, view };
+            if let Some(why) = preflight.check(*requirement).await? {
+                view.observed.platform.unmet.insert(*requirement, why);
+                continue 'planning;
+            }
+        }
+        return Ok(plan);
+    }
+}
+
+struct Preflight<'a> {
+    client: &'a Client,
+    caches: &'a Caches,
+    site: &'a Site,
+    spec: &'a RaftClusterSpec,
+    view: &'a View,
+}
+
+impl Preflight<'_> {
+    /// Returns cause and remedy if a requirement is not met.
+    async fn check(&self, requirement: Requirement) -> Result<Option<String>> {
+        let placement = Placement::of(&self.view.wanted_pods, self.caches);
+        let why = match requirement {
+            Requirement::Reach(ordinal) => return Ok(placement.stranded(self.site, ordinal)),
+            Requirement::Node => (!placement.has_node())
+                .then(|| "no node matches the node selector and affinity of the pods".to_owned()),
+            Requirement::StatefulSet => {
+                self.dry_run::<StatefulSet>(self.view.wanted_pods.clone()).await?
+            }
+            Requirement::Pod(ordinal) => match self.missing_mount().await? {
+                None => self.dry_run::<Pod>(self.pod(ordinal)).await?,
+                missing => missing,
+            },
+            Requirement::Volume(ordinal) => match self.missing_volume(&placement, ordinal) {
+                None => self.dry_run::<PersistentVolumeClaim>(self.claim(ordinal)).await?,
+                missing => missing,
+            },
+        };
+        let remedy = "The members stay as they are until you correct this or the specification";
+        Ok(why.map(|why| format!("{why}. {remedy}")))
+    }
+
+    fn api<K: Resource<DynamicType = (), Scope = NamespaceResourceScope>>(&self) -> Api<K> {
+        Api::namespaced(self.client.clone(), &self.site.namespace)
+    }
+
+    /// Returns why the API server would refuse an object, once the present one is gone.
+    async fn dry_run<K>(&self, object: Value) -> Result<Option<String>>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>,
+        K: Clone + Serialize + DeserializeOwned + Debug,
+    {
+        let object: K = serde_json::from_value(object)?;
+        let parameters = PostParams { dry_run: true, field_manager: Some(MANAGER.into()) };
+        let status = match self.api::<K>().create(&parameters, &object).await {
+            Ok(_) => return Ok(None),
+            Err(kube::Error::Api(status)) if status.code != 429 => status,
+            Err(error) => return Err(error.into()),
+        };
+        if status.reason == "AlreadyExists" {
+            return Ok(None);
+        }
+        // The role is that of version 0.2.0, or `rbac.dryRuns` is off.
+        if replacement::lacks_right(status.code, &status.message) {
+            tracing::warn!(error = status.message, "dry run skipped: the role does not allow it");
+            return Ok(None);
+        }
+        let present = self.api::<K>().get_opt(&object.name_any()).await?.map(|it| json!(it));
+        let why = match present.filter(|it| quota::fits_instead(&status.message, it)) {
+            Some(present) => self.other_quota(&present, json!(object)).await?,
+            None => Some(one_line(&status.message)),
+        };
+        Ok(why.map(|why| format!("Kubernetes would refuse the new {}: {why}", K::kind(&()))))
+    }
+
+    /// The API server names only the first quota that is exceeded, so the others are read.
+    async fn other_quota(&self, present: &Value, wanted: Value) -> Result<Option<String>> {
+        match self.api::<ResourceQuota>().list(&ListParams::default()).await {
+            Ok(all) => Ok(all.iter().find_map(|it| quota::exceeded(it, present, &wanted))),
+            Err(kube::Error::Api(status)) if status.code == 403 => Ok(None),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    fn pod(&self, ordinal: Ordinal) -> Value {
+        let uid = self.view.observed.stateful_set.as_ref().map(|set| set.uid.0.as_str());
+        replacement::pod(&self.view.wanted_pods, uid, &ordinal.pod_name(&self.site.name))
+    }
+
+    /// Returns a claim as the StatefulSet would create it.
+    fn claim(&self, ordinal: Ordinal) -> Value {
+        let mut claim = self.view.wanted_pods["spec"]["volumeClaimTemplates"][0].clone();
+        claim["metadata"]["name"] = json!(self.site.claim(ordinal));
+        claim
+    }
+
+    /// Names what the wanted pods cannot mount or use. The API server accepts such pods.
+    async fn missing_mount(&self) -> Result<Option<String>> {
+        for certificate in self.view.observed.issued.values() {
+            if let ExternalCertificate::Flawed(name, flaw) = certificate {
+                return Ok(Some(format!("new pods cannot use Secret {name}: {flaw}")));
+            }
+        }
+        for secret in replacement::secrets(&self.view.wanted_pods) {
+            if let Some(flaw) = secret.flaw(self.api::<Secret>().get_opt(secret.name).await?) {
+                return Ok(Some(flaw));
+            }
+        }
+        for name in replacement::shared_claims(&self.view.wanted_pods) {
+            let found = self.api::<PersistentVolumeClaim>().get_opt(name).await?;
+            let state = match found.as_ref().and_then(ClaimRow::of) {
+                None => "does not exist",
+                Some(claim) if claim.is_deleting => "is being deleted",
+                Some(claim) if self.is_unbound(&claim) => "has no volume",
+                Some(_) => continue,
+            };
+            return Ok(Some(format!("new pods need the volume claim {name}, which {state}")));
+        }
+        Ok(None)
+    }
+
+    /// Returns whether a claim lacks its volume for another reason than that no pod uses it yet.
+    fn is_unbound(&self, claim: &ClaimRow) -> bool {
+        let classes = &self.caches.classes;
+        let class = claim.storage.class.as_ref().and_then(|name| classes.named(name));
+        claim.volume.is_none() && classes.is_complete() && class.is_none_or(|it| !it.waits_for_pod)
+    }
+
+    /// Says why a new claim would get no volume. The API server accepts such claims.
+    fn missing_volume(&self, placement: &Placement<'_>, ordinal: Ordinal) -> Option<String> {
+        let (Caches { classes, volumes, .. }, storage) = (self.caches, &self.spec.storage);
+        if !classes.is_complete() || !volumes.is_complete() {
+            return None;
+        }
+        let is_default = |name: &String| classes.named(name).is_some_and(|it| it.is_default);
+        let default = || classes.keys().into_iter().find(is_default);
+        let name = storage.storage_class_name.clone().or_else(default).unwrap_or_default();
+        let class = classes.named(&name);
+        let size = in_bytes(&storage.size.0)?;
+        let is_offered = || {
+            volumes.any(|_, volume| {
+                volume.offer.as_ref().is_some_and(|(class, bytes)| *class == name && size <= *bytes)
+                    && placement.reaches(volume)
+            })
+        };
+        // A provisioner of local disks offers the member's own disk again.
+        let old_class = self.view.observed.volumes.get(&ordinal).map(|it| &it.storage.class);
+        let is_reused = class.is_some()
+            && old_class.is_some_and(|old| old.as_ref() == Some(&name))
+            && (placement.volume(self.site, ordinal))
+                .is_some_and(|old| !old.is_retained && placement.reaches(&old));
+        match class {
+            Some(class) if !class.is_static => None,
+            _ if is_reused || is_offered() => None,
+            None if !name.is_empty() => Some(format!(
+                "the StorageClass {name} of spec.storage.storageClassName does not exist (there \
+                 are: {})",
+                one_line(&classes.keys().join(", "))
+            )),
+            Some(_) | None => Some(format!(
+                "no free PersistentVolume of StorageClass {name:?} has {} on a node that the pods \
+                 may use",
+                storage.size.0
+            )),
+        }
+    }
+}

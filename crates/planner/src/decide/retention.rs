@@ -1,0 +1,56 @@
+//! Keeps what a cluster needs to return after its `RaftCluster` is deleted.
+//!
+//! There is no finalizer, so all of it must be in place before the deletion. These steps therefore
+//! come first, and also run while the cluster is paused or its specification is refused.
+
+use crate::crd::Retention;
+use crate::observed::{Identity, ObservedVolume, Ordinal, View};
+use crate::step::{RetentionStep, Step};
+
+/// Returns the next step.
+pub(super) fn step(view: &View<'_>) -> Option<Step> {
+    volume(view).or_else(|| authorities(view)).or_else(|| record(view)).map(Step::Retention)
+}
+
+/// Returns what happens to the volumes if the `RaftCluster` is deleted now.
+pub(crate) fn in_force(view: &View<'_>) -> Retention {
+    let is_owned = staying(view).any(|(_, volume)| volume.mark.is_owned);
+    if is_owned { Retention::Delete } else { Retention::Retain }
+}
+
+/// Returns whether the specification asks for `Retain`, and that is not in force.
+pub(crate) fn is_pending(view: &View<'_>) -> bool {
+    volume(view).is_some()
+}
+
+fn staying<'a>(view: &View<'a>) -> impl Iterator<Item = (Ordinal, &'a ObservedVolume)> {
+    let volumes = view.observed.volumes.iter().map(|(ordinal, volume)| (*ordinal, volume));
+    volumes.filter(|(_, volume)| !volume.is_deleting)
+}
+
+/// Returns the volumes that stay, and hold data of this cluster.
+fn own<'a>(view: &View<'a>) -> impl Iterator<Item = (Ordinal, &'a ObservedVolume)> {
+    staying(view)
+        .filter(|(_, it)| it.mark.cluster_id.is_some_and(|id| view.identity == Identity::Known(id)))
+}
+
+fn volume(view: &View<'_>) -> Option<RetentionStep> {
+    let (ordinal, volume) = staying(view).find(|(_, volume)| volume.mark.is_owned)?;
+    (view.spec.storage.retention.when_deleted == Retention::Retain)
+        .then(|| RetentionStep::KeepVolume(ordinal, volume.uid.clone()))
+}
+
+/// Clients trust the authorities, so those live as long as the data, and no longer.
+fn authorities(view: &View<'_>) -> Option<RetentionStep> {
+    let (audience, _) = view.observed.certificates.iter().find(|(_, pki)| {
+        !pki.authorities.is_empty() && own(view).any(|(_, it)| !pki.claims.contains(&it.uid))
+    })?;
+    let claims = staying(view).map(|(ordinal, volume)| (ordinal, volume.uid.clone()));
+    Some(RetentionStep::KeepAuthorities(*audience, claims.collect()))
+}
+
+fn record(view: &View<'_>) -> Option<RetentionStep> {
+    let record = view.record();
+    let (ordinal, volume) = own(view).find(|(_, volume)| volume.record != record)?;
+    Some(RetentionStep::Record(ordinal, volume.uid.clone(), record))
+}
