@@ -20,6 +20,7 @@ mod plugin;
 mod probe_client;
 mod restores;
 mod target;
+mod troubles;
 mod upgraded;
 mod volumes;
 

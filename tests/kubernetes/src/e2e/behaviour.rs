@@ -19,6 +19,7 @@ use crate::e2e::plugin;
 use crate::e2e::probe_client::Seen;
 use crate::e2e::restores;
 use crate::e2e::target::{NAME, NAMESPACE, Target, ensure_members};
+use crate::e2e::troubles;
 use crate::e2e::upgraded;
 use crate::e2e::volumes;
 
@@ -84,6 +85,12 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
         Stage::Operated(plugin::steered),
     ),
     of("rolled", "all pods change, one after the other", Cost::Seconds, Stage::Operated(rolled)),
+    of(
+        "mistyped",
+        "changes that Kubernetes would refuse cost no pod",
+        Cost::Seconds,
+        Stage::Operated(troubles::mistyped),
+    ),
     of(
         "bad-image",
         "the version changes to one without an image, and back",
@@ -206,6 +213,12 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
         "kubectl raft runs a cluster with TLS and users, through a lost majority and a restore",
         Cost::Minutes,
         Stage::Own(plugin::recovers),
+    ),
+    of(
+        "troubled",
+        "a cluster with a damaged log, a full disk or a deleted claim is changed",
+        Cost::Minutes,
+        Stage::Own(troubles::troubled),
     ),
     of(
         "member-differs",

@@ -60,7 +60,7 @@ impl Plugin {
     }
 
     /// Runs a command that must fail with `text`. Returns its errors.
-    fn refuses(&self, words: &[&str], text: &str) -> Result<String> {
+    pub(super) fn refuses(&self, words: &[&str], text: &str) -> Result<String> {
         let (_, errors) = self.ends(words, 1)?;
         ensure!(errors.contains(text), "`{}` does not say {text:?}:\n{errors}", words.join(" "));
         Ok(errors)
