@@ -29,6 +29,9 @@ impl Raft {
             // election.
             return;
         }
+        // Also if this member cannot campaign: the wait would begin again with the timer, and with
+        // a slow disk it would refuse pre-votes for ever.
+        self.core.stop_awaiting_winner();
         self.core.reset_timer();
         if matches!(self.role, Role::Leader(_)) {
             return;
@@ -37,7 +40,6 @@ impl Raft {
             // The leader is silent, so this member no longer names it. It cannot replace it either.
             return self.replace_role(Role::Follower(Follower::default()));
         }
-        self.core.stop_awaiting_winner();
         let candidacy = self.candidacy().cloned();
         let candidate = PreCandidate::campaign(&mut self.core, candidacy);
         self.replace_role(Role::PreCandidate(candidate));
