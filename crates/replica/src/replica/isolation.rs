@@ -38,6 +38,16 @@ impl Replica {
         self.set_quarantine(Some(cause));
         // Their answers would come from the data that is in doubt.
         self.give_up_until(u64::MAX);
+        // So do the answers of this turn that have not left yet.
+        for (_, reply) in &mut self.out.replies {
+            match reply {
+                Reply::Applied { .. }
+                | Reply::ReadReady
+                | Reply::LeaseRenewed(_)
+                | Reply::LeaseTimeToLive(_) => *reply = Reply::Unavailable(Unavailable::Timeout),
+                Reply::Membership(_) | Reply::Transferred(_) | Reply::Unavailable(_) => {}
+            }
+        }
     }
 
     pub(super) fn set_quarantine(&mut self, cause: Option<Quarantine>) {
