@@ -43,9 +43,17 @@ pub(crate) fn run(options: &Options, world: &Shared) -> Result<Value> {
     let mut operator = start()?;
     let takeover = operator
         .measure("a first look at each cluster", |world, _| world.asked.len() == clusters)?;
-    // A first look goes on after its question. It has ended once the cluster is asked again.
+    // A healthy cluster may have steps left, each after a question. So it is at rest once it is
+    // asked twice without a step.
     world.lock().reset_counts();
-    operator.wait("the first looks to end", |world| world.asked.len() == clusters)?;
+    let mut quiet_rounds = 0;
+    operator.wait("the last steps to end", |world| {
+        if world.asked.len() == clusters {
+            quiet_rounds = if world.counts.patches == 0 { quiet_rounds + 1 } else { 0 };
+            world.reset_counts();
+        }
+        quiet_rounds == 2
+    })?;
     let least = Duration::from_secs(options.seconds);
     let rest = operator.measure("a question to each cluster", |world, elapsed| {
         least <= elapsed && world.asked.len() == clusters
@@ -101,7 +109,7 @@ impl<'a> Operator<'a> {
         let (began, cpu_before) = (Instant::now(), usage::cpu_seconds(self.process.id())?);
         self.world.lock().reset_counts();
         self.wait(what, |world| holds(world, began.elapsed()))?;
-        let Counts { api_requests, connections, calls, questions } = self.world.lock().counts;
+        let Counts { api_requests, connections, calls, questions, .. } = self.world.lock().counts;
         let seconds = began.elapsed().as_secs_f64();
         let cpu = usage::cpu_seconds(self.process.id())? - cpu_before;
         let memory = usage::memory(self.process.id())?;

@@ -30,6 +30,8 @@ pub(crate) type Shared = Arc<Mutex<World>>;
 pub(crate) struct Counts {
     /// Requests to Kubernetes.
     pub(crate) api_requests: u64,
+    /// Those of them that patched an object.
+    pub(crate) patches: u64,
     /// Connections to members.
     pub(crate) connections: u64,
     /// Calls to members.
@@ -111,6 +113,7 @@ impl World {
 
     /// Changes or creates an object. A StatefulSet gets its pods and volumes at once.
     pub(crate) fn patch(&mut self, kind: &str, key: &str, patch: &Value) -> Value {
+        self.counts.patches += 1;
         let is_new = self.objects.get(kind, key).is_none();
         let object = self.objects.merge(kind, key, patch);
         let Some(cluster) = cluster_of(key).filter(|_| kind == "statefulsets" && is_new) else {
