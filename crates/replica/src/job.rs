@@ -70,6 +70,27 @@ pub enum Finished {
     Records(MemberId, Vec<(Change, Bytes)>),
 }
 
+/// Whether a job of one kind is running.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BackgroundJob {
+    /// None is running, and none may start before this tick.
+    Idle {
+        from: u64,
+    },
+    UnderWay,
+}
+
+impl BackgroundJob {
+    pub(crate) const READY: BackgroundJob = BackgroundJob::Idle { from: 0 };
+
+    pub(crate) fn may_begin(self, now: u64) -> bool {
+        match self {
+            BackgroundJob::Idle { from } => from <= now,
+            BackgroundJob::UnderWay => false,
+        }
+    }
+}
+
 /// The size of the records in one answer to a member that has lost them, in bytes.
 const RECORDS_BYTES: usize = 1 << 20;
 

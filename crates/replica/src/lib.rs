@@ -157,6 +157,7 @@ mod segment_files;
 mod snapshot_file;
 mod snapshot_store;
 mod status;
+mod storage;
 mod verify;
 
 pub use address::AddressFacts;
@@ -166,7 +167,9 @@ pub use fault::{DamagedSnapshot, Fault};
 pub use job::{ExecutionJob, ExecutionOutcome, Finished, Job, RemovalJob};
 pub use journal::has_log;
 pub use message::{ForwardRefusal, LeaseRequestKind, LeaseTtl, MembershipRefusal, PeerMessage};
-pub use options::{Bootstrap, CheckOptions, EXECUTED_KEYS_MAX, Options, Storage, StorageFormat};
+pub use options::{
+    Bootstrap, CheckOptions, EXECUTED_KEYS_MAX, Options, StorageFormat, StorageOptions,
+};
 pub use output::{Outgoing, Output, Published, Reply, TransferRefusal, Unavailable};
 pub use quarantine::Quarantine;
 pub use replica::{CALL_WAIT_MILLIS, Capture, Identity, Replica, SoleMember};

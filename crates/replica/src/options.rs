@@ -32,7 +32,7 @@ pub struct Options {
     /// last one has reached this and half the size of that snapshot.
     pub snapshot_log_bytes_min: u64,
     /// How the keys are stored.
-    pub storage: Storage,
+    pub storage: StorageOptions,
     /// The timeout of a client's request in ticks. It is longer while the disk is slow.
     pub request_ticks_max: u32,
     /// The maximum number of keys that the commands of one flush read and write together. At least
@@ -80,7 +80,7 @@ impl Default for CheckOptions {
 
 /// How the keys are stored on the disk and in memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Storage {
+pub struct StorageOptions {
     /// The format of new checkpoints. With `None`, a new cluster uses segments, a member that joins
     /// uses what it gets from the leader, and all others keep their format.
     pub format: Option<StorageFormat>,
@@ -117,12 +117,16 @@ impl StorageFormat {
     }
 }
 
-impl Storage {
+impl StorageOptions {
     /// Returns the usual settings for a budget of memory and a length of ticks, with no limit for
     /// the index and the process.
     #[must_use]
-    pub fn new(format: Option<StorageFormat>, memory_bytes: usize, tick_millis: u32) -> Storage {
-        Storage {
+    pub fn new(
+        format: Option<StorageFormat>,
+        memory_bytes: usize,
+        tick_millis: u32,
+    ) -> StorageOptions {
+        StorageOptions {
             format,
             memory_bytes,
             index_bytes_max: usize::MAX,

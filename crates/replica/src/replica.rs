@@ -5,8 +5,10 @@ mod capture;
 mod change;
 mod checks;
 mod isolation;
+mod jobs;
 mod lead;
 mod leases;
+mod memory;
 mod pace;
 mod propose;
 mod publish;
@@ -14,13 +16,11 @@ mod reads;
 mod repair;
 mod reports;
 mod rights;
-mod snapshots;
 mod sole_member;
 mod startup;
 mod status;
 mod transfers;
 mod turn;
-mod upkeep;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -43,17 +43,15 @@ use self::lead::Lead;
 use self::pace::{Load, Pace};
 use self::publish::Publication;
 use self::reads::Reads;
-use self::repair::Repair;
 pub use self::reports::CALL_WAIT_MILLIS;
 use self::reports::Reports;
-use self::snapshots::Snapshots;
 pub use self::sole_member::SoleMember;
 use self::transfers::Transfers;
 use self::turn::{Campaign, RunState};
-use self::upkeep::Upkeep;
 use crate::clients::Clients;
 use crate::event::{Event, Ticket};
 use crate::fault::Fault;
+use crate::job::BackgroundJob;
 use crate::journal::Journal;
 use crate::lease::LeaseRequests;
 use crate::message::{LeaseRequestKind, PeerMessage};
@@ -65,6 +63,7 @@ use crate::rollback::SaveMarks;
 use crate::snapshot_file::SnapshotReader;
 use crate::snapshot_store::{SnapshotReceiver, SnapshotStore};
 use crate::status::Unsynced;
+use crate::storage::Storage;
 
 /// The cluster and the member that a directory belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,11 +100,10 @@ pub struct Replica {
     reads: Reads,
     lease_requests: LeaseRequests,
     changes: Changes,
-    snapshots: Snapshots,
-    snapshot_store: SnapshotStore,
+    storage: Storage,
     transfers: Transfers,
-    upkeep: Upkeep,
-    repair: Repair,
+    /// The job that hashes the store, for a compaction or a check.
+    hashing: BackgroundJob,
     /// The state that only a leader has.
     lead: Option<Lead>,
     /// Members whose connections broke, and that have sent nothing since.
@@ -126,8 +124,6 @@ pub struct Replica {
     pace: Pace,
     uncompacted: Uncompacted,
     publication: Publication,
-    /// Whether this member has tried to transfer leadership since its disk became full.
-    has_yielded_leadership: bool,
     /// The damage of the newest snapshot, if the member started from an older one.
     damage: Option<String>,
     /// Whether the driver was told that this member was removed.
@@ -231,7 +227,11 @@ impl Replica {
                     self.run_state.record_fault(fault);
                 }
             }
-            Event::Finished(finished) => self.on_finished(finished),
+            Event::Finished(finished) => {
+                if let Err(fault) = self.on_finished(finished) {
+                    self.run_state.record_fault(fault);
+                }
+            }
             Event::SnapshotReceived { message } => self.on_snapshot_received(message),
             Event::SnapshotFailed(to) => self.core.feed(Input::SnapshotFailed { to }),
         }
@@ -261,7 +261,7 @@ impl Replica {
     /// events.
     #[must_use]
     pub fn is_compacting(&self) -> bool {
-        self.upkeep.is_unfinished || self.is_dropping_history()
+        self.storage.cache().is_unfinished() || self.is_dropping_history()
     }
 
     fn is_dropping_history(&self) -> bool {
@@ -415,7 +415,7 @@ impl Replica {
     /// Returns access to the snapshot files, for the threads that send and receive snapshots.
     #[must_use]
     pub fn snapshot_store(&self) -> SnapshotStore {
-        self.snapshot_store.clone()
+        self.storage.files().clone()
     }
 
     /// Takes a snapshot to send it: see [`SnapshotStore::read`].
@@ -424,7 +424,7 @@ impl Replica {
     ///
     /// If the message is outdated.
     pub fn read_snapshot(&self, message: &Message) -> Result<SnapshotReader, Fault> {
-        self.snapshot_store.read(message)
+        self.storage.files().read(message)
     }
 
     /// Begins to receive a snapshot: see [`SnapshotStore::receive`].
@@ -433,7 +433,7 @@ impl Replica {
     ///
     /// If the message does not announce a snapshot, or there is no space for it.
     pub fn receive_snapshot(&self, message: &Message) -> Result<SnapshotReceiver, Fault> {
-        self.snapshot_store.receive(message)
+        self.storage.files().receive(message)
     }
 
     // === Sending ===

@@ -129,6 +129,11 @@ impl SnapshotStore {
         Err(Fault::Snapshot(format!("{message} is outdated")))
     }
 
+    /// Returns the head for a file of this member.
+    pub(crate) fn head(&self, meta: SnapshotMeta) -> Head {
+        Head { cluster_id: self.cluster_id, member_id: self.member_id, meta }
+    }
+
     /// Keeps a state for [`SnapshotStore::read`].
     pub(crate) fn offer(
         &self,
@@ -137,7 +142,7 @@ impl SnapshotStore {
         state: store::Snapshot,
         save: Option<Save>,
     ) {
-        let head = Head { cluster_id: self.cluster_id, member_id: self.member_id, meta };
+        let head = self.head(meta);
         let reader = SnapshotReader::for_peer(&head, state, save);
         let liveness = reader.liveness();
         let offer = Offer { meta: head.meta, reader: Some(reader), liveness, ticks: 0 };

@@ -1,12 +1,12 @@
 //! How fast a busy member drops its history.
 
-use replica::{Event, Status, Storage, StorageFormat, Ticket};
+use replica::{Event, Status, StorageFormat, StorageOptions, Ticket};
 use store::{Command, Operation, Put, Txn};
 
 use crate::test_cluster::{Settings, TestCluster};
 
 fn settings() -> Settings {
-    Settings { storage: Storage::new(None, usize::MAX, 100), ..Settings::default() }
+    Settings { storage: StorageOptions::new(None, usize::MAX, 100), ..Settings::default() }
 }
 
 fn write(cluster: &mut TestCluster) {
@@ -62,7 +62,7 @@ fn busy_member_hurries_close_to_the_limit_of_its_index_and_to_its_quota() {
 #[test]
 fn busy_member_hurries_if_no_value_can_be_evicted_before_the_compaction_ends() {
     let is_finished = |first_format| {
-        let storage = Storage::new(Some(first_format), usize::MAX, 100);
+        let storage = StorageOptions::new(Some(first_format), usize::MAX, 100);
         // The start then executes the compaction before the first save begins.
         let executed_keys_max = usize::MAX;
         let mut cluster = TestCluster::new(Settings { storage, executed_keys_max, ..settings() });

@@ -1,7 +1,7 @@
 //! Members with segments whose disks a client fills: deletion and compaction must free them.
 
 use disk::Disk;
-use replica::Storage;
+use replica::StorageOptions;
 use store::Command;
 
 use crate::segments::{compact, delete, never_verified, put};
@@ -9,7 +9,7 @@ use crate::test_cluster::{DIR, Settings, TestCluster};
 
 /// Returns a cluster whose members have disks of these sizes, in bytes.
 fn with_disks(capacities: &[Option<u64>]) -> TestCluster {
-    let storage = Storage { segment_bytes: 64 << 10, ..never_verified().storage };
+    let storage = StorageOptions { segment_bytes: 64 << 10, ..never_verified().storage };
     let settings = Settings { storage, snapshot_log_bytes_min: 1 << 20, ..never_verified() };
     let mut cluster = TestCluster::new(settings);
     cluster.found(capacities.len() as u64);

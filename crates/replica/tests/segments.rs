@@ -7,8 +7,8 @@ use std::sync::Arc;
 use disk::{SimDisk, Survivors};
 use raft::Body;
 use replica::{
-    Bootstrap, Fault, PeerMessage, Replica, SnapshotReader, SnapshotReceiver, Storage,
-    StorageFormat,
+    Bootstrap, Fault, PeerMessage, Replica, SnapshotReader, SnapshotReceiver, StorageFormat,
+    StorageOptions,
 };
 use store::{
     Command, Compare, CompareResult, CompareWith, DeleteRange, History, Operation, Put, Txn,
@@ -20,7 +20,7 @@ use crate::test_cluster::{DIR, Settings, TestCluster, empty_disk, founded};
 
 /// Settings with which every saved value is evicted, and a few values fill a segment.
 pub(crate) fn settings(format: Option<StorageFormat>) -> Settings {
-    let storage = Storage { verify_ticks: 50, ..Storage::new(format, 0, 100) };
+    let storage = StorageOptions { verify_ticks: 50, ..StorageOptions::new(format, 0, 100) };
     Settings { storage, ..crash::settings() }
 }
 
@@ -316,7 +316,7 @@ fn log_on_the_disk_is_short_even_if_it_has_few_entries() {
 
 #[test]
 fn trickle_of_writes_causes_no_checkpoints_beside_two_small_segments() {
-    let storage = Storage::new(None, 64 << 20, 100);
+    let storage = StorageOptions::new(None, 64 << 20, 100);
     let settings = Settings { snapshot_log_bytes_min: 30_000, storage, ..crash::settings() };
     let mut cluster = TestCluster::new(settings);
     cluster.found(1);

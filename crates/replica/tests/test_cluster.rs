@@ -12,7 +12,7 @@ use mvcc::KeyRange;
 use raft::{Body, Config, MemberId, Membership, Message, RoleKind};
 use replica::{
     Bootstrap, Event, Fault, Job, Options, Output, PeerMessage, Published, Replica, Reply, Status,
-    Storage, StorageFormat, Ticket,
+    StorageFormat, StorageOptions, Ticket,
 };
 use store::{Command, MemberAttributes};
 
@@ -47,7 +47,7 @@ pub(crate) struct Settings {
     pub(crate) catch_up_entries: u64,
     pub(crate) catch_up_bytes: usize,
     pub(crate) snapshot_log_bytes_min: u64,
-    pub(crate) storage: Storage,
+    pub(crate) storage: StorageOptions,
     pub(crate) request_ticks_max: u32,
     pub(crate) quota_bytes: Option<u64>,
     pub(crate) executed_keys_max: usize,
@@ -85,7 +85,7 @@ impl Default for Settings {
             catch_up_entries: 0,
             catch_up_bytes: 32 << 20,
             snapshot_log_bytes_min: 1 << 20,
-            storage: Storage::new(Some(StorageFormat::Snapshots), usize::MAX, 100),
+            storage: StorageOptions::new(Some(StorageFormat::Snapshots), usize::MAX, 100),
             request_ticks_max: 50,
             quota_bytes: None,
             executed_keys_max: 1000,

@@ -18,7 +18,7 @@ use etcd_api::holdfast::admission_server::AdmissionServer;
 use member::peer::{Host, Incarnations};
 use member::{Address, random};
 use raft::ReadConfirmation;
-use replica::{CheckOptions, EXECUTED_KEYS_MAX, Options, Replica, Storage, StorageFormat};
+use replica::{CheckOptions, EXECUTED_KEYS_MAX, Options, Replica, StorageFormat, StorageOptions};
 use settings::{CATCH_UP_ENTRIES_DEFAULT, ClusterStart, Config, Durability, StorageConfig, Url};
 use tls::TlsFactory;
 use tokio::sync::watch;
@@ -213,7 +213,7 @@ fn options(config: &Config, dir: &Path, member_id: u64) -> Options {
 /// If the log fills its memory between two checkpoints anyway, it keeps all that fit by default. It
 /// then frees one entry for each new one. Memory that is freed at once would go back to the kernel,
 /// and cost page faults again.
-fn catch_up_entries(config: &StorageConfig, storage: &Storage, memory_bytes: usize) -> u64 {
+fn catch_up_entries(config: &StorageConfig, storage: &StorageOptions, memory_bytes: usize) -> u64 {
     let between = config.snapshot_log_bytes_min.min(storage.segment_bytes);
     match config.catch_up_entries {
         CATCH_UP_ENTRIES_DEFAULT if memory_bytes as u64 <= between => u64::MAX,
@@ -221,17 +221,17 @@ fn catch_up_entries(config: &StorageConfig, storage: &Storage, memory_bytes: usi
     }
 }
 
-fn storage(config: &Config, tick_millis: u32) -> Storage {
+fn storage(config: &Config, tick_millis: u32) -> StorageOptions {
     let format = config.storage.format.map(|format| match format {
         settings::StorageFormat::Segments => StorageFormat::Segments,
         settings::StorageFormat::Snapshots => StorageFormat::Snapshots,
     });
     let budget = Budget::of(config);
     let addressable = |bytes| usize::try_from(bytes).unwrap_or(usize::MAX);
-    Storage {
+    StorageOptions {
         index_bytes_max: addressable(budget.index_bytes_max),
         process_bytes_max: budget.process_bytes_max.map_or(usize::MAX, addressable),
-        ..Storage::new(format, budget.in_memory(), tick_millis)
+        ..StorageOptions::new(format, budget.in_memory(), tick_millis)
     }
 }
 
@@ -260,7 +260,7 @@ mod tests {
                 snapshot_log_bytes_min,
                 catch_up_entries,
             };
-            super::catch_up_entries(&config, &Storage::new(None, budget, 100), 32 << 20)
+            super::catch_up_entries(&config, &StorageOptions::new(None, budget, 100), 32 << 20)
         };
         assert_eq!(kept(256 << 20, 5000, 64 << 20), u64::MAX);
         assert_eq!(kept(255 << 20, 5000, 64 << 20), 5000);

@@ -43,7 +43,7 @@ fn member(id: u64, urls: [&str; 2], host: &Host) -> Member {
         tick_millis: 100,
         segment_bytes: 1 << 20,
         snapshot_log_bytes_min: 1 << 20,
-        storage: replica::Storage::new(None, usize::MAX, 100),
+        storage: replica::StorageOptions::new(None, usize::MAX, 100),
         request_ticks_max: 50,
         executed_keys_max: replica::EXECUTED_KEYS_MAX,
         command_bytes_max: 1 << 20,

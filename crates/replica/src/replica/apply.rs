@@ -21,8 +21,6 @@ use super::pace::STEPS_WHEN_IDLE;
 use crate::fault::Fault;
 use crate::job::{ExecutionJob, ExecutionOutcome, Job};
 use crate::lease::LeaseClock;
-use crate::options::StorageFormat;
-use crate::segment_files::files_of;
 
 /// How long a command waits for the repair of a value before it is tried again, in ticks.
 const BLOCKED_TICKS: u64 = 10;
@@ -159,7 +157,7 @@ impl Replica {
 
     fn on_applied(&mut self, entry: &Entry) {
         self.applied = entry.id();
-        self.snapshots.on_applied(entry);
+        self.storage.on_applied(entry);
         self.transfers.applied_bytes += entry.size() as u64;
         self.take_check(entry);
     }
@@ -209,7 +207,7 @@ impl Replica {
         self.core.feed(Input::Applied(at.index));
         self.follow_leases(at.index);
         // The next command may take the store away again.
-        self.start_snapshot();
+        self.start_checkpoint();
         self.on_snapshot_requests(Vec::new());
         self.manage_memory(STEPS_WHEN_IDLE);
         self.work_off()?;
@@ -255,9 +253,7 @@ impl Replica {
         lead.clock.on_applied(self.now, applied);
     }
 
-    /// Replaces the state by a snapshot from the leader. The received file becomes one of this
-    /// member's snapshot files. It and the names of its segments are durable before the log names
-    /// it.
+    /// Replaces the state by a snapshot from the leader.
     pub(super) fn install(&mut self, snapshot: &Snapshot) -> Result<(), Fault> {
         let received = self.transfers.take_incoming(&snapshot.data);
         let received = received.expect("the core only installs snapshots that have arrived");
@@ -270,31 +266,14 @@ impl Replica {
             let found = format!("the leader's snapshot has the older revision {revision:?}");
             return Err(Fault::Entry { at: meta.id, found });
         }
-        let name = crate::snapshot_file::name_of(meta.id.index);
-        let (from, to) =
-            (self.snapshot_store.dir.join(&received.file), self.snapshot_store.dir.join(name));
-        self.snapshot_store.disk.rename(&from, &to)?;
-        self.snapshot_store.disk.sync_dir(&self.snapshot_store.dir)?;
-        let damaged = self.damaged_segments();
-        let replaced = mem::replace(&mut self.state_machine, received.state_machine);
-        self.discard(replaced);
-        self.note_replaced(damaged);
+        let (storage, mut cx) = self.storage();
+        storage.install(&mut cx, received)?;
         // The snapshot includes all entries before it.
         self.backlog = Backlog::new(self.backlog.keys_left);
         self.applied = meta.id;
         self.applied_membership.clone_from(&meta.membership);
-        let store = self.state_machine.store();
-        self.snapshots.on_installed(
-            meta.id.index,
-            received.bytes,
-            files_of(self.state_machine.segments()),
-        );
-        self.snapshots.format.get_or_insert(StorageFormat::of(store));
-        self.snapshot_store.release_spare();
-        self.upkeep.on_loaded();
         self.checks.on_installed(meta.id.index);
         self.save_copy_state();
-        self.on_store_changed();
         self.proposals.on_skipped(meta.id.term);
         // If a change of a client here was skipped, its result is unknown. Clients whose change is
         // already committed can still learn that the joint configuration was left.

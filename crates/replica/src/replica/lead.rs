@@ -123,7 +123,7 @@ impl Replica {
 
     /// Returns whether space is short, and another leader would not help.
     pub(super) fn is_out_of_space(&self) -> bool {
-        (self.has_yielded_leadership && self.is_short_of_space()) || self.is_quorum_short()
+        (self.storage.space().has_yielded() && self.is_short_of_space()) || self.is_quorum_short()
     }
 
     /// Proposes a command that no client waits for, and returns its index.
@@ -218,10 +218,10 @@ impl Replica {
     /// Transfers leadership, but only once while the disk is full: the next leader may have space.
     /// Returns whether the transfer is in progress.
     fn yields_leadership(&mut self) -> bool {
-        if self.has_yielded_leadership {
+        if self.storage.space().has_yielded() {
             return self.core.status().transferring_to.is_some();
         }
-        self.has_yielded_leadership = true;
+        self.storage.on_yielded();
         self.hand_over(None).is_ok_and(|successor| successor != self.id)
     }
 

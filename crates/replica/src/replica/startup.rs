@@ -28,12 +28,11 @@ use super::change::Changes;
 use super::publish::Publication;
 use super::reads::Reads;
 use super::reports::Reports;
-use super::snapshots::Snapshots;
 use super::turn::RunState;
-use super::upkeep::Upkeep;
 use super::{Identity, Replica};
 use crate::clients::Clients;
 use crate::fault::Fault;
+use crate::job::BackgroundJob;
 use crate::journal::{Journal, WAL, has_log};
 use crate::lease::LeaseRequests;
 use crate::options::{Bootstrap, Options, StorageFormat};
@@ -47,6 +46,7 @@ use crate::snapshot_file::{
     Head, Loaded, SnapshotJob, list, name_of, read_head, remove_unfinished,
 };
 use crate::snapshot_store::SnapshotStore;
+use crate::storage::{Checkpoints, Storage};
 
 /// The entry that the first snapshot of a new cluster includes.
 const FIRST_ENTRY: EntryId = EntryId { index: Index(1), term: Term(1) };
@@ -105,14 +105,14 @@ pub(super) fn create(
     disk.sync_dir(&dir)?;
     let durable = DurableState {
         hard_state: hard_state.unwrap_or(recovered.hard_state),
-        snapshot: meta.clone(),
+        snapshot: meta,
         base: id,
         entries: Vec::new(),
     };
     let identity = Identity { cluster_id, member_id: options.core.id.0 };
     let kept = BTreeMap::from([(id.index, files_of(state_machine.segments()))]);
-    let snapshots = Snapshots::new(meta, written.bytes, kept, format, 0);
-    assemble(Parts { disk, segments, options, identity, wal, state_machine, durable, snapshots })
+    let stored = (format, Checkpoints::new((id.index, written.bytes), kept, None, 0));
+    assemble(Parts { disk, segments, options, identity, wal, state_machine, durable, stored })
 }
 
 /// Returns the state in which a new member begins.
@@ -214,8 +214,8 @@ pub(super) fn open(disk: Arc<dyn Disk>, options: Options) -> Result<Replica, Fau
     }
     let behind = entries.iter().filter(|entry| snapshot.id.index < entry.index);
     let log_bytes = behind.map(|entry| entry.size() as u64).sum();
-    let snapshots = Snapshots::new(snapshot.clone(), bytes, kept, format, log_bytes);
-    let snapshots = snapshots.replacing(damage.as_ref().map(|_| mark.id.index));
+    let damaged = damage.as_ref().map(|_| mark.id.index);
+    let stored = (format, Checkpoints::new((snapshot.id.index, bytes), kept, damaged, log_bytes));
     // The log names only snapshots of committed entries, so everything up to there is committed and
     // can be executed again.
     let mut hard_state = HardState { commit: hard_state.commit.max(mark.id.index), ..hard_state };
@@ -226,7 +226,7 @@ pub(super) fn open(disk: Arc<dyn Disk>, options: Options) -> Result<Replica, Fau
         hard_state.commit = last.index;
     }
     let durable = DurableState { hard_state, snapshot, base, entries };
-    let parts = Parts { disk, segments, options, identity, wal, state_machine, durable, snapshots };
+    let parts = Parts { disk, segments, options, identity, wal, state_machine, durable, stored };
     let mut replica = Replica { damage, ..assemble(parts)? };
     replica.await_calls();
     Ok(replica)
@@ -256,11 +256,11 @@ struct Parts {
     wal: Wal,
     state_machine: StateMachine,
     durable: DurableState,
-    snapshots: Snapshots,
+    stored: (Option<StorageFormat>, Checkpoints),
 }
 
 fn assemble(parts: Parts) -> Result<Replica, Fault> {
-    let Parts { disk, segments, options, identity, wal, state_machine, durable, snapshots } = parts;
+    let Parts { disk, segments, options, identity, wal, state_machine, durable, stored } = parts;
     let SnapshotMeta { id: applied, membership } = durable.snapshot.clone();
     let base = durable.base;
     let core = Raft::restore(options.core.clone(), durable);
@@ -285,6 +285,7 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         identity.cluster_id,
         identity.member_id,
     );
+    let storage = Storage::new(snapshot_store, stored.0, stored.1, &state_machine, seed);
     let replica = Replica {
         id,
         identity,
@@ -303,11 +304,9 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         reads: Reads::default(),
         lease_requests: LeaseRequests::new(spread(!seed)),
         changes: Changes::default(),
-        snapshots,
-        snapshot_store,
+        storage,
         transfers: super::Transfers::default(),
-        upkeep: Upkeep::new(seed),
-        repair: super::Repair::default(),
+        hashing: BackgroundJob::READY,
         lead: None,
         unreachable: BTreeSet::new(),
         refused_by: None,
@@ -320,7 +319,6 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         compacted: (None, 0),
         pace: super::Pace::default(),
         uncompacted: super::Uncompacted::default(),
-        has_yielded_leadership: false,
         damage: None,
         is_removal_reported: false,
         dropped: 0,
@@ -332,7 +330,6 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
 
 impl Replica {
     fn started(mut self) -> Replica {
-        self.on_store_changed();
         self.set_campaigning(true);
         // Include members added since the snapshot, or a clone would think that it is alone.
         let (members, quarantine) = (self.members_now(), self.quarantine());

@@ -7,22 +7,25 @@ impl Replica {
     /// Returns the status of the replica.
     #[must_use]
     pub fn status(&self) -> Status {
+        let storage = &self.storage;
+        let (checkpoints, space, repair) =
+            (storage.checkpoints(), storage.space(), storage.repair());
         Status {
             core: self.core.status(),
             cluster_id: self.identity.cluster_id,
             applied: self.applied.index,
             durable: self.journal.durable(),
-            snapshot: self.snapshots.durable_index(),
-            snapshot_bytes: self.snapshots.durable_bytes(),
-            snapshot_under_way: self.snapshots.is_under_way(),
-            log_bytes: self.snapshots.log_bytes(),
+            snapshot: checkpoints.durable_index(),
+            snapshot_bytes: checkpoints.durable_bytes(),
+            snapshot_under_way: checkpoints.is_under_way(),
+            log_bytes: checkpoints.log_bytes(),
             sizes: self.state_machine.view_now().sizes(),
-            storage_format: self.snapshots.format,
+            storage_format: self.storage.format(),
             footprint: self.state_machine.store().footprint(),
             index_bytes_max: self.options.storage.index_bytes_max,
-            segment_damage: self.repair.damage.clone(),
-            replaced: self.repair.replaced.clone(),
-            lost_len: self.repair.lost_len,
+            segment_damage: repair.damage(),
+            replaced: repair.replaced(),
+            lost_len: repair.lost_len(),
             live_bytes: self.state_machine.live_bytes(),
             leases_len: self.state_machine.leases().len(),
             waiting_len: self.clients.len(),
@@ -30,7 +33,7 @@ impl Replica {
             proposals_bytes: self.proposals.bytes(),
             disk_full: self.journal.is_full(),
             disk_hung: self.core.is_disk_hung(),
-            shortage: self.shortage().or(self.upkeep.receiving_shortage()).cloned(),
+            shortage: space.shortage(&self.journal).or(space.receiving_shortage()).cloned(),
             full: self.cause_of_space_alarm(),
             compacting: self.state_machine.is_compacting(),
             dropped: self.dropped,

@@ -9,6 +9,7 @@ use super::Replica;
 use crate::fault::Fault;
 use crate::snapshot_file::FileKind;
 use crate::snapshot_store::{Received, Sending};
+use crate::storage::Layout;
 
 /// While a snapshot is sent, the log after it stays in memory up to this multiple of what is kept
 /// anyway for members that lag.
@@ -50,14 +51,15 @@ impl Replica {
             let meta = self.core.snapshot_meta(self.applied.index);
             // Without segments, the peer would have to take all versions into memory.
             let must_wait = self.transfers.overtaken.contains(&to)
-                || (self.lacks_first_save() && self.shortage().is_none());
+                || (self.layout() == Layout::Converting
+                    && self.storage.space().shortage(&self.journal).is_none());
             let Some(meta) = meta.filter(|_| !must_wait) else {
                 self.core.feed(Input::SnapshotFailed { to });
                 continue;
             };
             assert!(meta.id == self.applied, "a snapshot at {} of {}", meta.id, self.applied);
             let save = self.state_machine.save_for_peer(self.options.storage.segment_bytes);
-            self.snapshot_store.offer(to, meta.clone(), self.state_machine.snapshot(), save);
+            self.storage.files().offer(to, meta.clone(), self.state_machine.snapshot(), save);
             self.transfers.offered_at.insert(to, self.transfers.applied_bytes);
             let snapshot = Snapshot { meta, data: Bytes::new() };
             self.core.feed(Input::SnapshotReady { to, snapshot });
@@ -68,7 +70,7 @@ impl Replica {
     /// behind one. That transfer goes on, and the member then gets another snapshot, which has only
     /// what it lacks. Without segments the next one is whole again, so the log may be as large.
     pub(super) fn watch_transfers(&mut self) {
-        let sending = self.snapshot_store.tick_offers();
+        let sending = self.storage.files().tick_offers();
         let transfers = &mut self.transfers;
         transfers.overtaken.retain(|member| sending.iter().any(|it| it.to == *member));
         let sizes = self.state_machine.view_now().sizes();
@@ -93,7 +95,7 @@ impl Replica {
             return;
         };
         // If two arrived at about the same time, only the later one is there.
-        match self.snapshot_store.take(&snapshot.data) {
+        match self.storage.files().take(&snapshot.data) {
             Some(received) => {
                 self.transfers.incoming.push(received);
                 if !self.has_forked() && self.reports.rollback.admit(&message) {
@@ -105,7 +107,7 @@ impl Replica {
                 let name = String::from_utf8_lossy(&snapshot.data).into_owned();
                 if FileKind::of(&name) == Some(FileKind::Unfinished) {
                     // If it cannot be removed, the next start removes it.
-                    let _left_behind = self.snapshot_store.remove(&name);
+                    let _left_behind = self.storage.files().remove(&name);
                 }
             }
         }
@@ -114,7 +116,7 @@ impl Replica {
     /// Removes received snapshots that the core did not install.
     pub(super) fn discard_incoming(&mut self) -> Result<(), Fault> {
         for snapshot in std::mem::take(&mut self.transfers.incoming) {
-            self.snapshot_store.remove(&snapshot.file)?;
+            self.storage.files().remove(&snapshot.file)?;
         }
         Ok(())
     }

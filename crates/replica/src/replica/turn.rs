@@ -95,7 +95,8 @@ impl Replica {
         self.discard_incoming()?;
         self.answer_forwarded_lease_requests();
         self.follow_transfers();
-        self.measure_space()?;
+        let (storage, mut cx) = self.storage();
+        storage.measure_space(&mut cx)?;
         self.report_space();
         self.watch_space();
         let executed = usize::try_from(self.applied.index.0 - before.0).unwrap_or(0);
@@ -130,8 +131,8 @@ impl Replica {
         self.on_read_outcomes(effects.reads);
         self.on_snapshot_requests(effects.snapshot_requests);
         if let Some(base) = effects.trim {
-            self.snapshots.trim_to(base.index);
-            self.trim_log()?;
+            let (storage, mut cx) = self.storage();
+            storage.trim_to(&mut cx, base.index)?;
         }
         Ok(())
     }
@@ -143,7 +144,8 @@ impl Replica {
         }
         self.send_all(synced.messages);
         if let Some(meta) = synced.marked {
-            self.on_marked(&meta)?;
+            let (storage, mut cx) = self.storage();
+            storage.on_marked(&mut cx, meta.id.index)?;
         }
         Ok(())
     }
@@ -186,7 +188,8 @@ impl Replica {
         self.propose_check();
         self.save_quarantine();
         self.watch_damage();
-        if let Err(fault) = self.keep_up().and_then(|()| self.retry_unreadable()) {
+        let (storage, mut cx) = self.storage();
+        if let Err(fault) = storage.on_tick(&mut cx).and_then(|()| self.retry_unreadable()) {
             self.run_state.record_fault(fault);
         }
     }
@@ -284,6 +287,15 @@ impl Replica {
     }
 
     // === Peers ===
+
+    /// Tells the leader that this member is short of space: at once, and then in each tick.
+    fn report_space(&mut self) {
+        if let Some(leader) = self.core.leader().filter(|leader| *leader != self.id)
+            && self.storage.must_report(&self.journal, self.now, leader)
+        {
+            self.send(leader, PeerMessage::ShortOfSpace);
+        }
+    }
 
     pub(super) fn on_peer(&mut self, from: MemberId, message: PeerMessage) {
         self.unreachable.remove(&from);

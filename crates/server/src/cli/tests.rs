@@ -81,7 +81,7 @@ fn open(data_dir: &Path) -> Replica {
         tick_millis: 100,
         segment_bytes: wal::Options::SEGMENT_BYTES,
         snapshot_log_bytes_min: 1 << 20,
-        storage: replica::Storage::new(None, usize::MAX, 100),
+        storage: replica::StorageOptions::new(None, usize::MAX, 100),
         request_ticks_max: 10,
         executed_keys_max: replica::EXECUTED_KEYS_MAX,
         command_bytes_max: 1 << 20,

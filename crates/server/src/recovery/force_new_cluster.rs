@@ -225,7 +225,7 @@ pub(super) fn sync(dir: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use raft::membership::Change;
-    use replica::{Event, Storage, StorageFormat, Ticket};
+    use replica::{Event, StorageFormat, StorageOptions, Ticket};
     use store::{Command, MembershipContext, Put};
     use tempfile::TempDir;
 
@@ -240,7 +240,7 @@ mod tests {
             tick_millis: 100,
             segment_bytes: wal::Options::SEGMENT_BYTES,
             snapshot_log_bytes_min: 1 << 30,
-            storage: Storage::new(None, usize::MAX, 100),
+            storage: StorageOptions::new(None, usize::MAX, 100),
             request_ticks_max: 100,
             executed_keys_max: replica::EXECUTED_KEYS_MAX,
             command_bytes_max: 1 << 20,
@@ -340,7 +340,10 @@ mod tests {
         for format in [Some(StorageFormat::Snapshots), Some(StorageFormat::Segments)] {
             let temporary = TempDir::new().unwrap();
             let dir = crate::layout::prepare(temporary.path(), None).unwrap();
-            make_with(Options { storage: Storage::new(format, usize::MAX, 100), ..options(&dir) });
+            make_with(Options {
+                storage: StorageOptions::new(format, usize::MAX, 100),
+                ..options(&dir)
+            });
             force_again(&dir);
             check(&dir);
             assert_eq!(open(&dir).status().storage_format, format);

@@ -177,7 +177,7 @@ fn options(dir: &Path, member_id: u64, format: StorageFormat) -> replica::Option
         tick_millis: 100,
         segment_bytes: wal::Options::SEGMENT_BYTES,
         snapshot_log_bytes_min: u64::MAX,
-        storage: replica::Storage::new(Some(format), usize::MAX, 100),
+        storage: replica::StorageOptions::new(Some(format), usize::MAX, 100),
         request_ticks_max: 1,
         executed_keys_max: replica::EXECUTED_KEYS_MAX,
         command_bytes_max: 0,

@@ -154,7 +154,7 @@ fn options(quota_bytes: u64) -> Options {
         tick_millis: 1,
         segment_bytes: 1 << 20,
         snapshot_log_bytes_min: 1 << 20,
-        storage: replica::Storage::new(None, usize::MAX, 1),
+        storage: replica::StorageOptions::new(None, usize::MAX, 1),
         request_ticks_max: 5_000,
         executed_keys_max: EXECUTED_KEYS_MAX,
         command_bytes_max: 1 << 20,

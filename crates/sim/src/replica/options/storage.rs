@@ -1,11 +1,11 @@
 //! How the members of a run store their keys. Budgets and segments are so small that every run with
 //! segments evicts and cleans.
 
-use replica::{Storage, StorageFormat};
+use replica::{StorageFormat, StorageOptions};
 
 use crate::rng::Random;
 
-/// The settings: see [`Storage`].
+/// The settings: see [`StorageOptions`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct StorageSettings {
     formats: Formats,
@@ -40,7 +40,7 @@ impl StorageSettings {
     }
 
     /// Returns the options for one start of a member.
-    pub(super) fn options(self, seed: u64, is_new: bool) -> Storage {
+    pub(super) fn options(self, seed: u64, is_new: bool) -> StorageOptions {
         let StorageSettings { formats, memory_bytes, segment_bytes, verify_ticks } = self;
         let format = match (formats, seed % 5) {
             (Formats::Snapshots, _) => Some(StorageFormat::Snapshots),
@@ -48,6 +48,10 @@ impl StorageSettings {
             (Formats::Switching, 3) => Some(StorageFormat::Segments),
             (Formats::Segments | Formats::Switching, _) => None,
         };
-        Storage { segment_bytes, verify_ticks, ..Storage::new(format, memory_bytes, 1) }
+        StorageOptions {
+            segment_bytes,
+            verify_ticks,
+            ..StorageOptions::new(format, memory_bytes, 1)
+        }
     }
 }
