@@ -246,3 +246,33 @@ fn request_to_campaign_is_ignored_while_votes_may_come() {
     cluster.stabilize();
     assert_eq!((cluster.leader(), cluster.term(1)), (Some(1), 1));
 }
+
+#[test]
+fn voter_with_a_slow_disk_that_cannot_campaign_grants_pre_votes_after_a_lost_election() {
+    use raft::{Ballot, Body, EntryId, Input, MemberId, Message, Term};
+
+    let config =
+        raft::Config { election_ticks: ELECTION_TICKS, ..raft::Config::new(MemberId(1), 1) };
+    // It does not know yet that it is a voter.
+    let mut member =
+        raft::Raft::restore(config, raft::DurableState::bootstrap(raft::Membership::default()))
+            .unwrap();
+    let last = EntryId::ZERO;
+    let ask = |term, body| {
+        Input::Message(Message { from: MemberId(2), to: MemberId(1), term: Term(term), body })
+    };
+    let wait =
+        |member: &mut raft::Raft, ticks| (0..ticks).for_each(|_| drop(member.step(Input::Tick)));
+    wait(&mut member, 20);
+    for term in 1..=3 {
+        let write = member
+            .step(ask(term, Body::RequestVote { last, campaign: raft::Campaign::Timeout }))
+            .persist
+            .unwrap();
+        wait(&mut member, 8);
+        drop(member.step(Input::Durable(write.ack)));
+    }
+    wait(&mut member, 200);
+    let answers = member.step(ask(4, Body::PreVote { last })).send_now;
+    assert_eq!(answers[0].body, Body::PreVoteResponse { ballot: Ballot::Granted });
+}
