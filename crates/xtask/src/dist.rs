@@ -30,6 +30,10 @@ pub(crate) use crate::dist::recording::recorded;
 use crate::files;
 use crate::workspace::{Workspace, output};
 
+/// The compiler's flags for a static program. The linker runs in the root of the workspace.
+pub const STATIC: [&str; 2] =
+    ["-Ctarget-feature=+crt-static", "-Clink-arg=crates/xtask/src/dist/names.c"];
+
 /// Variable with the commit that the server shows.
 pub(crate) const COMMIT: &str = "HOLDFAST_GIT_SHA";
 /// Variables with which cargo would replace our flags.
@@ -196,7 +200,7 @@ fn build(
     // The directory of the dependencies must exist before it can be named.
     output(cargo_command().args(["fetch", "--locked"]).current_dir(&workspace.root))?;
     let (target, paths) = (recipe.arch.target(), neutral_paths(workspace));
-    let mut flags = [&["-Ctarget-feature=+crt-static".to_owned()], flags].concat();
+    let mut flags = [&STATIC.map(str::to_owned), flags].concat();
     flags.extend(paths.iter().map(|pair| format!("--remap-path-prefix={pair}")));
     let c_flags = paths.iter().map(|pair| quoted(&format!("-ffile-prefix-map={pair}")));
     let linker =
