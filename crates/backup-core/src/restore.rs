@@ -15,7 +15,7 @@ use crate::store::{Cause, ObjectStore, StoreError, get};
 
 /// Number of files with changes that are read ahead, and their size together in bytes.
 const FILES_AHEAD: u64 = 8;
-const BYTES_AHEAD: u64 = 32 << 20;
+const BYTES_AHEAD: u64 = 16 << 20;
 
 /// What to restore.
 #[derive(Clone, Debug)]
@@ -218,7 +218,7 @@ async fn replay(
     let reads: Vec<_> = changes.iter().map(|file| read_changes(store, file)).collect();
     let largest = changes.iter().map(|file| file.bytes).fold(1, u64::max);
     let ahead =
-        usize::try_from((BYTES_AHEAD / largest).clamp(2, FILES_AHEAD)).expect("it is small");
+        usize::try_from((BYTES_AHEAD / largest).clamp(1, FILES_AHEAD)).expect("it is small");
     let mut contents = stream::iter(reads).buffered(ahead);
     let mut moment = None;
     for file in changes {

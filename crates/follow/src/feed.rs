@@ -22,9 +22,6 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataValue;
 use tonic::{Request, Status, Streaming};
 
-/// How many bytes may wait while a copy is made.
-const WAITING_BYTES_MAX: usize = 1 << 30;
-
 /// Bytes that a record takes in addition to its message: its key and lengths.
 const RECORD_BYTES: usize = 24;
 
@@ -44,6 +41,7 @@ impl Watch {
     pub(crate) async fn open(
         mut client: WatchClient<Channel>,
         from: u64,
+        waiting_bytes_max: usize,
     ) -> Result<Watch, CallError> {
         let (requests, stream) = mpsc::channel(1);
         let create = api::WatchCreateRequest {
@@ -64,7 +62,8 @@ impl Watch {
         let waiting_bytes = Arc::new(AtomicUsize::new(0));
         let waiting = Arc::clone(&waiting_bytes);
         let reader = tokio::spawn(async move {
-            let Err(stop) = read(&mut answers, created, &sender, &waiting).await else { return };
+            let read = read(&mut answers, created, &sender, (&waiting, waiting_bytes_max));
+            let Err(stop) = read.await else { return };
             // Nobody may listen any more.
             drop(sender.send(Err(stop)));
         });
@@ -100,7 +99,7 @@ async fn read(
     answers: &mut Streaming<api::WatchResponse>,
     first: api::WatchResponse,
     changes: &mpsc::UnboundedSender<Result<Changes, CallError>>,
-    waiting_bytes: &AtomicUsize,
+    (waiting_bytes, waiting_bytes_max): (&AtomicUsize, usize),
 ) -> Result<(), CallError> {
     let mut events = VecDeque::new();
     let mut answer = first;
@@ -110,7 +109,7 @@ async fn read(
         if !answer.fragment {
             while let Some(next) = take_revision(&mut events)? {
                 let waiting = waiting_bytes.fetch_add(next.bytes, Ordering::Relaxed);
-                if waiting > WAITING_BYTES_MAX {
+                if waiting > waiting_bytes_max {
                     return Err(CallError::Failed(format!(
                         "the source changes faster than it can be copied: {waiting} bytes wait"
                     )));

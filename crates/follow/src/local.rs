@@ -119,6 +119,7 @@ impl World for Local {
     }
 
     async fn connect(&self, index: usize) -> Result<SourceClient, CallError> {
-        SourceClient::connect(&self.config, &self.config.urls[index]).await
+        let waiting_bytes_max = self.handle.bulk().plan().following;
+        SourceClient::connect(&self.config, &self.config.urls[index], waiting_bytes_max).await
     }
 }

@@ -44,6 +44,8 @@ pub struct SourceClient {
     user: Option<(String, PathBuf)>,
     token: Mutex<Option<HeaderValue>>,
     has_certificate: bool,
+    /// How many bytes of changes may wait while a copy is made.
+    waiting_bytes_max: usize,
     /// Whether calls without rights need [`GATEWAY`]. Known after the first status.
     needs_gateway_header: AtomicBool,
 }
@@ -60,6 +62,7 @@ impl SourceClient {
     pub(crate) async fn connect(
         config: &FollowConfig,
         url: &Url,
+        waiting_bytes_max: usize,
     ) -> Result<SourceClient, CallError> {
         // The files may be gone once this cluster is promoted, so they are only read to connect.
         let (identity, trusted_ca) = (config.identity.clone(), config.trusted_ca.clone());
@@ -73,6 +76,7 @@ impl SourceClient {
             channel,
             origin,
             user: config.user.clone(),
+            waiting_bytes_max,
             token: Mutex::default(),
             has_certificate: config.identity.is_some(),
             needs_gateway_header: AtomicBool::new(false),
@@ -176,7 +180,10 @@ impl Source for SourceClient {
     }
 
     async fn watch(&self, from: u64) -> Result<Box<dyn Feed>, CallError> {
-        Ok(Box::new(Watch::open(client!(WatchClient, self, Rights::Own), from).await?))
+        Ok(Box::new(
+            Watch::open(client!(WatchClient, self, Rights::Own), from, self.waiting_bytes_max)
+                .await?,
+        ))
     }
 
     async fn leases(&self) -> Result<Vec<i64>, CallError> {

@@ -28,7 +28,7 @@ pub struct Limits {
     pub streams_max: u32,
     /// The window of each stream, in bytes; at least 65,535.
     pub stream_window: u32,
-    /// The window of the connection, in bytes; at least 65,535.
+    /// The window of the connection, in bytes; at least 65,535. It limits only what is on its way.
     pub connection_window: u32,
     /// Maximum size of the headers of a request, in bytes. Each counts 32 more.
     pub header_bytes_max: u32,
@@ -43,6 +43,8 @@ pub enum Event<'i> {
         stream: StreamId,
         /// The head, which requests with the same headers may share.
         head: Arc<Head>,
+        /// The time for which the client waits, from `grpc-timeout`.
+        timeout: Option<Duration>,
         /// Whether the request has no body.
         is_end: bool,
     },
@@ -86,6 +88,8 @@ pub struct Connection {
     block: Vec<u8>,
     /// What the client may send.
     window: Window,
+    /// The size of the windows of streams that the client was told last, in bytes.
+    stream_window: u32,
     /// What the server may send, in bytes.
     send_window: i64,
     /// What it may send on a new stream.
@@ -122,6 +126,14 @@ struct Stream {
     is_sending: bool,
 }
 
+impl Stream {
+    fn update_window(&mut self, id: StreamId, size: u32, out: &mut Vec<u8>) {
+        if self.is_receiving {
+            self.window.update(id, size, out);
+        }
+    }
+}
+
 /// What the first frame of some headers says.
 #[derive(Clone, Copy, Debug)]
 struct Block {
@@ -150,7 +162,8 @@ impl Connection {
             recent: RecentHeads::default(),
             fields: Fields::default(),
             block: Vec::new(),
-            window: Window::new(limits.connection_window),
+            window: Window::default(),
+            stream_window: limits.stream_window,
             send_window: FIRST_BYTES.into(),
             first_send_window: FIRST_BYTES.into(),
             credit: Credit::new(),
@@ -182,10 +195,34 @@ impl Connection {
         let Some(stream) = self.streams.get_mut(&id) else { return };
         let len = u32::try_from(len).expect("only what has arrived is released");
         stream.window.release(len);
-        if stream.is_receiving {
-            stream.window.update(id, &mut self.out);
+        stream.update_window(id, self.stream_window, &mut self.out);
+    }
+
+    /// Lets the client send the next `len` bytes of a stream at once, or 4 MiB of them.
+    pub fn expect(&mut self, id: StreamId, len: usize) {
+        let Some(stream) = self.streams.get_mut(&id) else { return };
+        stream.window.expect(u32::try_from(len.min(4 << 20)).expect("it is small"));
+        stream.update_window(id, self.stream_window, &mut self.out);
+    }
+
+    /// Narrows the windows of all streams to this size in bytes, or widens them again with `None`.
+    /// The client may have sent more before it learns that, so only [`Limits`] are enforced.
+    pub fn narrow(&mut self, size: Option<u32>) {
+        let size = size.unwrap_or(u32::MAX).min(self.limits.stream_window);
+        if std::mem::replace(&mut self.stream_window, size) == size {
+            return;
         }
-        self.release_connection(len);
+        frame::put_head(&mut self.out, 6, kind::SETTINGS, 0, StreamId::CONNECTION);
+        self.out.put_u16(setting::INITIAL_WINDOW_SIZE);
+        self.out.put_u32(size);
+        for (id, stream) in &mut self.streams {
+            stream.update_window(*id, size, &mut self.out);
+        }
+    }
+
+    /// Returns the memory of the output and of incomplete headers, in bytes.
+    pub fn buffered_bytes(&self) -> usize {
+        self.out.capacity() + self.unfinished.as_ref().map_or(0, |(_, bytes)| bytes.len())
     }
 
     /// Closes a stream at once, and tells the client why.
@@ -195,16 +232,9 @@ impl Connection {
         }
     }
 
-    fn release_connection(&mut self, len: u32) {
-        self.window.release(len);
-        self.window.update(StreamId::CONNECTION, &mut self.out);
-    }
-
     /// Closes a stream. Returns whether it was open.
     fn remove(&mut self, stream: StreamId) -> bool {
-        let Some(stream) = self.streams.remove(&stream) else { return false };
-        self.release_connection(stream.window.held());
-        true
+        self.streams.remove(&stream).is_some()
     }
 
     fn put_reset(&mut self, stream: StreamId, code: Code) {

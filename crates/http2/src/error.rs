@@ -17,6 +17,8 @@ pub enum Code {
     FrameSize = 6,
     /// The request was not processed, and may be sent again.
     RefusedStream = 7,
+    /// The stream is no longer needed.
+    Cancel = 8,
     /// Headers cannot be decoded.
     Compression = 9,
     /// The client causes too much load.

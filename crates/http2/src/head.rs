@@ -1,13 +1,14 @@
 //! The head of a request, and the rules for its fields (RFC 9113 §8.2 and §8.3).
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use http::header::{CONTENT_LENGTH, HeaderName, HeaderValue};
 use http::uri::{Authority, PathAndQuery, Scheme};
 use http::{HeaderMap, Method, Request, Uri, Version};
 
 /// The field that is dropped, because it would make each head differ from all others.
-const TIMEOUT: &[u8] = b"grpc-timeout";
+pub(crate) const TIMEOUT: &[u8] = b"grpc-timeout";
 
 /// Fields that belong to HTTP/1.
 const FORBIDDEN: [&[u8]; 5] =
@@ -45,9 +46,6 @@ pub(crate) struct RecentHeads(Vec<(Fields, Arc<Head>)>);
 
 impl Fields {
     pub(crate) fn push(&mut self, name: &[u8], value: &[u8]) {
-        if name == TIMEOUT {
-            return;
-        }
         let lens = (name.len() as u64) << 32 | value.len() as u64;
         self.0.extend_from_slice(&lens.to_le_bytes());
         self.0.extend_from_slice(name);
@@ -128,6 +126,21 @@ impl Head {
         *request.headers_mut() = self.headers.clone();
         request
     }
+}
+
+/// Reads a value of `grpc-timeout`: a number and a unit. `None` if it is anything else.
+pub fn parse_timeout(value: &[u8]) -> Option<Duration> {
+    let (unit, number) = value.split_last()?;
+    let unit = match unit {
+        b'H' => Duration::from_secs(3600),
+        b'M' => Duration::from_secs(60),
+        b'S' => Duration::from_secs(1),
+        b'm' => Duration::from_millis(1),
+        b'u' => Duration::from_micros(1),
+        b'n' => Duration::from_nanos(1),
+        _ => return None,
+    };
+    unit.checked_mul(str::from_utf8(number).ok()?.parse().ok()?)
 }
 
 /// Returns whether a header may be sent over HTTP/2.

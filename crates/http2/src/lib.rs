@@ -9,8 +9,8 @@
 //!
 //! - The caller passes all bytes of the client to [`Connection::receive`], from the preface on, and
 //!   sends [`Connection::output`]. It stops reading while much output is unsent.
-//! - The bytes of a request count against flow control until the caller calls
-//!   [`Connection::release`], or the stream closes.
+//! - The bytes of a request count against the window of its stream until the caller calls
+//!   [`Connection::release`].
 //! - Responses are not buffered: [`Connection::send_data`] takes what the windows allow.
 //! - After an [`Error`], the caller sends the rest of the output and disconnects.
 //! - Sending on a stream that is closed does nothing.
@@ -36,7 +36,7 @@
 //!   tests.
 //! - **Any authority is accepted.** Many gRPC clients send whatever they were told to dial: a list
 //!   of addresses, a URL, or the path of a socket. etcd ignores it.
-//! - **`grpc-timeout` is dropped.** It differs in each call, and clients cancel their calls.
+//! - **`grpc-timeout` is not in the head.** It differs in each call, so it comes with the event.
 //!
 //! # Left out
 //!
@@ -55,4 +55,4 @@ mod window;
 pub use connection::{Connection, Event, Limits};
 pub use error::{Code, Error};
 pub use frame::{FRAME_BYTES_MAX, PAYLOAD_BYTES_MAX, StreamId};
-pub use head::Head;
+pub use head::{Head, parse_timeout};

@@ -44,7 +44,7 @@ fn echo(server: &mut Connection, echoes: &mut Echoes, input: &mut Vec<u8>) {
     let mut rest = &input[..];
     while let Some(event) = server.receive(&mut rest).unwrap() {
         match event {
-            Event::Request { stream, head, is_end } => {
+            Event::Request { stream, head, is_end, .. } => {
                 server.send_head(stream, StatusCode::OK, &head.headers, false);
                 echoes.insert(stream, (Vec::new(), is_end));
             }

@@ -101,6 +101,8 @@ pub struct Driver {
     absence: AbsenceLog,
     consistency: ConsistencyLog,
     recorder: Recorder,
+    /// The memory plan that the replica was last given.
+    plan: memory::Plan,
 }
 
 impl Driver {
@@ -119,6 +121,7 @@ impl Driver {
         Ok(Driver {
             recorder: Recorder::new(me, shared.record.clone(), &published),
             replica,
+            plan: memory::Plan::default(),
             log_writer: LogWriter::start(shared.clone(), metrics.clone())?,
             shared,
             local,
@@ -250,9 +253,7 @@ impl Driver {
             self.recorder.on_syncing(since.elapsed());
         }
         self.check_address();
-        if let Some(bytes) = metrics::Process::anonymous_bytes() {
-            self.replica.note_process_bytes(usize::try_from(bytes).unwrap_or(usize::MAX));
-        }
+        self.watch_memory();
         self.replica.feed(Event::Tick);
         if let Some(marks) = self.replica.take_marks() {
             tokio::task::spawn_blocking(|| {
@@ -263,7 +264,7 @@ impl Driver {
         }
         self.shared.reached.update(self.peers.connected());
         self.maybe_hurry();
-        self.shared.remembered.trim(&self.published.view);
+        self.shared.remembered.trim(&self.published.view, self.replica.is_short_of_memory());
         if self.local.take_introduced() {
             // Peers that this member did not know have called: connect to them.
             self.peers.follow(&self.published);
@@ -281,6 +282,18 @@ impl Driver {
         self.consistency.update(&Consistency::of(&self.published, &status));
         self.shared.publish_status(status);
         self.absence.update(self.shared.absence(), self.is_member);
+    }
+
+    /// Gives the replica a new plan, and the size of the process.
+    fn watch_memory(&mut self) {
+        let plan = self.shared.bulk.plan();
+        if std::mem::replace(&mut self.plan, plan) != plan {
+            self.replica.follow_plan(&plan);
+        }
+        if let Some(bytes) = metrics::Process::anonymous_bytes() {
+            self.replica.note_process_bytes(usize::try_from(bytes).unwrap_or(usize::MAX));
+        }
+        self.shared.bulk.set_short(self.replica.is_short_of_memory());
     }
 
     /// Finds out whether this process is the member, until that is known.

@@ -53,8 +53,6 @@ pub struct Identity {
     pub election_timeout: Duration,
     /// The quota for live bytes. Zero means no quota.
     pub quota_bytes: u64,
-    /// The memory budget in bytes.
-    pub memory_bytes: usize,
 }
 
 /// State shared by the driver and all handles.
@@ -68,7 +66,7 @@ pub struct Shared {
     pub(crate) reached: Reached,
     /// Elections and faults that this member has seen.
     pub(crate) record: Arc<Mutex<Record>>,
-    bulk: Bulk,
+    pub(crate) bulk: Bulk,
     readers: Readers,
     pub(crate) peer_levels: PeerLevels,
     pub(crate) address: Address,
@@ -104,7 +102,7 @@ impl Shared {
     pub fn new(identity: Identity, replica: &Replica, address: Address) -> Shared {
         address.compare(identity.member_id, &replica.published());
         Shared {
-            bulk: Bulk::new(identity.memory_bytes),
+            bulk: Bulk::default(),
             identity,
             inbox: Inbox::default(),
             peer_faults: PeerFaults::default(),

@@ -11,10 +11,6 @@ use tokio::sync::{Notify, SetOnce, oneshot};
 /// Maximum number of client requests that wait for the driver or for a reply.
 const WAITING_MAX: usize = 200_000;
 
-/// Maximum size of the commands that wait for the driver, in bytes. Connections limit the memory of
-/// long requests to less than this, so only a large number of short requests is ever refused.
-const BYTES_MAX: usize = 512 << 20;
-
 /// If the connections add this many bytes of commands in one round, more are probably waiting.
 const BUSY_ROUND_BYTES: usize = 32 << 10;
 /// Size of the commands at which the driver stops gathering, in bytes. Larger batches are no
@@ -92,9 +88,7 @@ impl Inbox {
             if state.stopped {
                 return Err(Unavailable::Stopped);
             }
-            // An empty queue accepts a command of any size.
-            let is_too_much = state.bytes > 0 && BYTES_MAX < state.bytes + bytes;
-            if state.waiters.len() >= WAITING_MAX || is_too_much {
+            if state.waiters.len() >= WAITING_MAX {
                 return Err(Unavailable::Busy);
             }
             state.tickets_len += 1;

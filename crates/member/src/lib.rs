@@ -59,7 +59,7 @@ pub mod usage;
 mod weight;
 
 pub use address::Address;
-pub use bulk::{Bulk, Pool, Reservation};
+pub use bulk::{Bulk, Pool};
 pub use clocks::Clocks;
 pub use consistency::Consistency;
 pub use counters::{ColdMetrics, Metrics, RequestMetrics};

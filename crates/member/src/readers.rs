@@ -8,9 +8,8 @@ use mvcc::{Resident, Version};
 use raft::EntryId;
 use replica::{Published, Unavailable};
 use store::{Applied, Command};
-use tokio::sync::Semaphore;
-use tokio::task::{JoinHandle, spawn_blocking};
 use tonic::Status;
+use transport::Workers;
 
 use crate::counters::ColdMetrics;
 use crate::refusal::refused;
@@ -18,6 +17,10 @@ use crate::refusal::refused;
 /// Number of threads in each of the two pools. A network disk that answers in a millisecond needs
 /// about ten to deliver 10,000 reads a second.
 const THREADS_MAX: usize = 16;
+
+/// Threads for single values, which never wait behind the batches of lists.
+static SINGLES: Workers = Workers::new(THREADS_MAX);
+static BATCHES: Workers = Workers::new(THREADS_MAX);
 
 /// Number of threads among which one batch is divided.
 const SHARES_MAX: usize = 8;
@@ -38,19 +41,9 @@ pub enum Reuse {
 type Check = Pin<Box<dyn Future<Output = Result<Option<(Applied, EntryId)>, Unavailable>> + Send>>;
 
 /// Runs reads on a limited number of blocking threads. Clones share the threads.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Readers {
-    /// Threads for single values, which never wait behind the batches of lists.
-    singles: Arc<Semaphore>,
-    batches: Arc<Semaphore>,
     metrics: Arc<ColdMetrics>,
-}
-
-impl Default for Readers {
-    fn default() -> Readers {
-        let [singles, batches] = [(); 2].map(|()| Arc::new(Semaphore::new(THREADS_MAX)));
-        Readers { singles, batches, metrics: Arc::default() }
-    }
 }
 
 impl Readers {
@@ -69,7 +62,7 @@ impl Readers {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Unavailable> {
-        start(&self.singles, work).await?.await.map_err(|_| Unavailable::Stopped)
+        SINGLES.run(work).await.map_err(|_| Unavailable::Stopped)
     }
 
     /// Returns the check that the cold values of a command can be read, if this member is the only
@@ -130,16 +123,13 @@ impl Readers {
         let begun = Instant::now();
         // Neighbors in a file go to the same thread, which reads them together.
         versions.sort_by_cached_key(|version| version.change());
-        let pool = if versions.len() == 1 { &self.singles } else { &self.batches };
+        let pool = if versions.len() == 1 { &SINGLES } else { &BATCHES };
         let share_len = versions.len().div_ceil(SHARES_MAX).max(SHARE_LEN_MIN);
         let mut started = Vec::new();
         for share in versions.chunks_mut(share_len) {
             let cold: Vec<Version> = share.iter().map(|version| Version::clone(version)).collect();
-            let load = move || {
-                reclaim_memory();
-                Resident::load_all(cold)
-            };
-            started.push((share, start(pool, load).await.map_err(refused)?));
+            let load = move || Resident::load_all(cold);
+            started.push((share, pool.start(load).await));
         }
         for (share, thread) in started {
             let loaded = thread.await.map_err(|_| refused(Unavailable::Stopped))?;
@@ -155,27 +145,4 @@ impl Readers {
         self.metrics.on_read(versions.len(), bytes, begun.elapsed());
         Ok(())
     }
-}
-
-/// Lets this thread reuse the memory of the values that it has read, and that others have freed.
-///
-/// mimalloc takes such memory back only at every hundredth allocation above 1 KiB, and has no safe
-/// call for it. Without this, each thread would keep up to a hundred values of any size.
-fn reclaim_memory() {
-    for _ in 0..100 {
-        drop(std::hint::black_box(Vec::<u8>::with_capacity(2 << 10)));
-    }
-}
-
-/// Starts work as soon as the pool has a free thread.
-async fn start<T: Send + 'static>(
-    pool: &Arc<Semaphore>,
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<JoinHandle<T>, Unavailable> {
-    let permit = Arc::clone(pool).acquire_owned().await.map_err(|_| Unavailable::Stopped)?;
-    Ok(spawn_blocking(move || {
-        // The thread is in use even if the caller disconnects.
-        let _permit = permit;
-        work()
-    }))
 }

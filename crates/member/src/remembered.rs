@@ -37,12 +37,13 @@ impl Remembered {
     }
 
     /// Forgets the revisions that are too many, too old, or compacted in the current view.
-    pub(crate) fn trim(&self, view: &View) {
+    pub(crate) fn trim(&self, view: &View, is_short_of_memory: bool) {
+        let len_max = if is_short_of_memory { 0 } else { REVISIONS_MAX };
         let mut state = self.0.lock();
         let ended = state.period.take_if(|(began, _)| began.elapsed() > PERIOD);
         state.period.get_or_insert_with(|| (Instant::now(), view.revision()));
         let first = ended.map(|(_, revision)| revision).max(view.compacted());
-        if let Some(old) = state.views.trim(first.unwrap_or_default(), REVISIONS_MAX) {
+        if let Some(old) = state.views.trim(first.unwrap_or_default(), len_max) {
             // In a busy store, freeing a single revision takes many milliseconds.
             tokio::task::spawn_blocking(move || priority::run_low(|| drop(old)));
         }

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use mvcc::{Depth, RowKind, UsageRow, View};
-use replica::{Full, Unavailable};
+use replica::{Full, Status, StorageFormat, Unavailable};
 use store::AlarmKind;
-use tokio::sync::Semaphore;
-use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
+use transport::Workers;
 
 use crate::{Handle, priority};
 
@@ -24,9 +23,8 @@ const NAME_BYTES_MAX: usize = 200;
 /// How often the member looks for the alarm.
 const ALARM_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Held while the process counts, so that counting takes at most one processor. Large reads have
-/// their own turn, and do not wait for it.
-static TURN: Semaphore = Semaphore::const_new(1);
+/// Counting takes at most one processor. Large reads have their own, and do not wait for it.
+static WORKER: Workers = Workers::new(1);
 
 /// Runs [`View::usage`] on a thread with low priority. Also returns the view that was counted.
 ///
@@ -39,16 +37,14 @@ pub async fn count(
     rows_max: usize,
     depth: Depth,
 ) -> Result<(View, Vec<UsageRow>), Unavailable> {
-    let turn = TURN.acquire().await.map_err(|_| Unavailable::Stopped)?;
-    // Taken after the wait, so that waiting callers keep no old versions in memory.
-    let view = handle.published().view.clone();
+    let handle = handle.clone();
     let work = move || {
-        // The thread keeps the turn even if the caller disconnects.
-        let _turn = turn;
+        // Taken after the wait, so that waiting callers keep no old versions in memory.
+        let view = handle.published().view.clone();
         let rows = priority::run_low(|| view.usage(&prefix, rows_max, depth));
         (view, rows)
     };
-    spawn_blocking(work).await.map_err(|_| Unavailable::Stopped)
+    WORKER.run(work).await.map_err(|_| Unavailable::Stopped)
 }
 
 /// Logs when the alarm `NOSPACE` is raised, with the largest prefixes, and when it ends.
@@ -70,7 +66,7 @@ pub(crate) async fn report_alarm(handle: Handle) {
                 largest = largest(&rows),
                 "alarm NOSPACE refuses writes, because {}, or delete keys and compact; see \
                  `holdfast usage`",
-                cause_and_remedy(status.full)
+                cause_and_remedy(&status)
             );
         } else if was_raised && !is_raised {
             info!("alarm NOSPACE has ended");
@@ -80,8 +76,12 @@ pub(crate) async fn report_alarm(handle: Handle) {
     }
 }
 
-fn cause_and_remedy(full: Option<Full>) -> &'static str {
-    match full {
+fn cause_and_remedy(status: &Status) -> &'static str {
+    match status.full {
+        Some(Full::Index) if status.storage_format == Some(StorageFormat::Snapshots) => {
+            "the data fills its memory: raise the memory limit or set --storage-format=segments"
+        }
+        Some(Full::Memory) => "this member is close to its memory limit: raise it",
         Some(Full::Disk) => "the disk of this member is full: enlarge it",
         Some(Full::Quota) => "the quota is used up: raise --quota-backend-bytes",
         Some(Full::Index) => "the index fills its memory: raise the memory limit and the budget",

@@ -231,7 +231,7 @@ fn reads(store: &Store, keys: u64) {
     let view = store.view();
     measure("store: get", 200_000, |rng| {
         for _ in 0..200_000 {
-            black_box(view.get(&key(rng.u64(..keys))).map(|version| version.encoded_key()[0]));
+            black_box(view.get(&key(rng.u64(..keys))).map(|version| version.key()[0]));
         }
     });
     measure("store: range of 100, one byte of each", 20_000, |rng| {
@@ -240,7 +240,7 @@ fn reads(store: &Store, keys: u64) {
             let limit = NonZeroUsize::new(100);
             let request = RangeRequest { limit, ..RangeRequest::of(KeyRange::From(&start)) };
             let result = view.range(&request).expect("the current revision can be read");
-            let bytes = result.versions.iter().map(|version| version.encoded_key()[0]);
+            let bytes = result.versions.iter().map(|version| version.key()[0]);
             black_box(bytes.fold(0, |sum, byte| sum + u64::from(byte)));
         }
     });

@@ -115,6 +115,7 @@ mod save;
 mod segment;
 mod slot;
 mod snapshot;
+mod sorter;
 mod spill;
 mod store;
 mod touch;
@@ -140,7 +141,7 @@ pub use save::{Base, Save, Saved};
 pub use segment::{Finding, Segment, SegmentBytes, SegmentFile, SegmentSink, Unreadable};
 pub use slot::PREFETCHED;
 pub use snapshot::{
-    ChunkContent, LoadError, Loader, Records, RecordsError, SegmentFiles, Snapshot,
+    Census, ChunkContent, LoadError, Loader, Records, RecordsError, SegmentFiles, Snapshot,
 };
 pub use spill::{Scratch, ScratchError, Spill};
 pub use store::{CompactError, Footprint, Progress, Store, Transaction};

@@ -18,8 +18,8 @@ mod packed;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock, Weak};
 
-use self::chunk::{Chunk, ROW_BYTES};
-pub(crate) use self::chunk::{ROWS, Row, Side};
+use self::chunk::Chunk;
+pub(crate) use self::chunk::{ROW_BYTES, ROWS, Row, Side};
 use crate::meta::{Meta, Stored};
 use crate::revision::Change;
 use crate::slot::Slot;

@@ -21,7 +21,7 @@ pub use self::damage::Finding;
 pub use self::format::SegmentSink;
 pub(crate) use self::format::{Index, Writer};
 pub(crate) use self::list::{Cursor, Segments};
-pub(crate) use self::scattered::{Placed, scattered};
+pub(crate) use self::scattered::{Gatherer, Placed};
 pub(crate) use self::table::{ENTRY_BYTES, Entry, Table};
 use crate::revision::Change;
 

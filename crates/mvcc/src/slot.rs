@@ -13,7 +13,7 @@ use crate::tree::{Entry, Probe};
 const LANDMARK_EVERY: [u16; 2] = [64, 4096];
 
 /// Memory of a slot and its entry in a tree, without the key, in bytes.
-const SLOT_BYTES: usize = 136;
+pub(crate) const SLOT_BYTES: usize = 136;
 
 /// Number of slots that are loaded into the processor's cache together.
 pub const PREFETCHED: usize = 32;

@@ -37,7 +37,7 @@ mod tests;
 
 use std::fmt;
 
-pub use self::load::{LoadError, Loader, Records, RecordsError, SegmentFiles};
+pub use self::load::{Census, LoadError, Loader, Records, RecordsError, SegmentFiles};
 use crate::hash::hash;
 use crate::key_range::KeyRange;
 use crate::meta::Stored;

@@ -18,11 +18,12 @@ use crate::encoding::split_key;
 use crate::meta::Meta;
 use crate::retained::is_kept;
 use crate::revision::Revision;
-use crate::segment::{Placed, Segment, SegmentFile, SegmentSink, Unreadable, scattered};
+use crate::segment::{Gatherer, Placed, Segment, SegmentFile, SegmentSink, Unreadable};
+use crate::sorter::Sorter;
 use crate::store::Store;
 
-/// A run has this fraction of all bytes so far, so that large stores need few files.
-const RUN_DIVISOR: usize = 16;
+/// A run grows by this fraction of all bytes so far, so that large stores need few files.
+const RUN_DIVISOR: usize = 256;
 const RUN_BYTES_MIN: usize = 4 << 20;
 const RUN_BYTES_MAX: usize = 128 << 20;
 
@@ -113,7 +114,8 @@ impl Spill {
 
     /// Returns whether [`Spill::relieve_blob`] has something to write.
     pub fn is_due(&self, blob: &Blob) -> bool {
-        blob.save_bytes(self.run_bytes_min as u64) <= blob.unsaved_bytes()
+        self.run_bytes(usize::try_from(blob.bytes()).unwrap_or(usize::MAX)) as u64
+            <= blob.unsaved_bytes()
     }
 
     /// Moves the pieces of a blob out of memory, if they are worth a file. **Waits for the disk.**
@@ -132,7 +134,7 @@ impl Spill {
     }
 
     fn run_bytes(&self, all_bytes: usize) -> usize {
-        (all_bytes / RUN_DIVISOR).min(RUN_BYTES_MAX).max(self.run_bytes_min)
+        (all_bytes / RUN_DIVISOR).min(RUN_BYTES_MAX).saturating_add(self.run_bytes_min)
     }
 
     fn keep(&self, bytes: Vec<u8>) -> Result<Arc<dyn SegmentFile>, ScratchError> {
@@ -183,7 +185,7 @@ pub(crate) struct Runs {
     revision: Revision,
     /// The first one has the values that were dropped.
     files: Vec<Arc<dyn SegmentFile>>,
-    placed: Vec<Placed>,
+    placed: Sorter<Placed>,
     /// The records of the next run, and where they are in it.
     run: Vec<u8>,
     pending: Vec<Placed>,
@@ -194,7 +196,8 @@ pub(crate) struct Runs {
 
 impl Runs {
     pub(crate) fn new(spill: Spill, revision: Revision) -> Runs {
-        let (placed, run, pending, last, written_bytes) = Default::default();
+        let placed = Sorter::new(Placed::change);
+        let (run, pending, last, written_bytes) = Default::default();
         let files: Vec<Arc<dyn SegmentFile>> = vec![Arc::new(Zeros)];
         Runs { spill, revision, files, placed, run, pending, last, written_bytes }
     }
@@ -212,7 +215,8 @@ impl Runs {
             && !is_kept(&last, Some(meta.mod_revision()), Some(self.revision))
         {
             self.run.truncate(begin);
-            self.placed.extend(self.pending.pop().map(|dropped| dropped.moved(0, 0)));
+            let dropped = self.pending.pop().expect("the run has its last version");
+            self.placed.push(dropped.moved(0, 0));
         }
         if meta.is_tombstone() {
             return Ok(());
@@ -250,6 +254,7 @@ impl Runs {
     /// Returns segments with all puts; `None` if two have the same change.
     pub(crate) fn finish(mut self) -> Result<Option<Vec<Arc<Segment>>>, ScratchError> {
         self.end_run()?;
-        Ok(scattered(self.files, self.placed, self.spill.run_bytes(self.written_bytes)))
+        let mut gatherer = Gatherer::new(self.files, self.spill.run_bytes(self.written_bytes));
+        Ok(self.placed.into_sorted().all(|record| gatherer.push(record)).then(|| gatherer.finish()))
     }
 }

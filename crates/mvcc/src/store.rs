@@ -9,7 +9,7 @@ mod saving;
 use std::fmt;
 
 use self::adoption::Foreign;
-pub(crate) use self::builder::{ByChange, ByKey};
+pub(crate) use self::builder::{ByChange, ByKey, Gaps};
 pub use self::compaction::{CompactError, Progress};
 pub use self::eviction::Footprint;
 use self::eviction::Memory;

@@ -1,5 +1,6 @@
 //! One version of one key, as a read returns it: in memory, or as a reference into a segment.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -26,11 +27,9 @@ enum Form {
     Cold(Arc<Cold>),
 }
 
-/// A version whose value is only in a segment.
+/// A version whose value is only in a segment. Its size does not depend on its key.
 struct Cold {
     meta: Meta,
-    /// The message without value and lease.
-    head: Box<[u8]>,
     segment: Arc<Segment>,
     record: usize,
     slot: Slot,
@@ -80,11 +79,8 @@ impl Version {
         at: (&Arc<Segment>, usize),
         offers: &Offers,
     ) -> Version {
-        let mut head = Vec::with_capacity(slot.key().len() + 32);
-        KeyValue { lease: 0, ..meta.fields(slot.key()) }.encode(&mut head);
-        let (head, segment) = (head.into(), at.0.clone());
-        let (slot, offers) = (slot.clone(), offers.clone());
-        Version(Form::Cold(Arc::new(Cold { meta, head, segment, record: at.1, slot, offers })))
+        let (segment, slot, offers) = (at.0.clone(), slot.clone(), offers.clone());
+        Version(Form::Cold(Arc::new(Cold { meta, segment, record: at.1, slot, offers })))
     }
 
     /// Returns the numbers of the version.
@@ -112,12 +108,18 @@ impl Version {
 
     /// Returns the key.
     pub fn key(&self) -> &[u8] {
-        encoding::split_key(self.message()).0
+        match &self.0 {
+            Form::Resident(body) => encoding::split_key(&body.slice).0,
+            Form::Cold(cold) => cold.slot.key(),
+        }
     }
 
     /// Returns the revision of the transaction that wrote this version.
     pub fn mod_revision(&self) -> Revision {
-        Revision(encoding::mod_revision(self.after_key()))
+        match &self.0 {
+            Form::Resident(_) => Revision(encoding::mod_revision(self.after_key())),
+            Form::Cold(cold) => cold.meta.mod_revision(),
+        }
     }
 
     /// Returns the revision at which the key was last created; zero for a tombstone.
@@ -168,16 +170,24 @@ impl Version {
 
     /// Returns the encoded `mvccpb.KeyValue` without value and lease, which is the response to a
     /// read of keys only.
-    pub fn encoded_key_only(&self) -> &[u8] {
+    pub fn encoded_key_only(&self) -> Cow<'_, [u8]> {
+        if let Form::Cold(cold) = &self.0 {
+            let mut message = Vec::with_capacity(cold.slot.key().len() + 32);
+            KeyValue { lease: 0, ..cold.meta.fields(cold.slot.key()) }.encode(&mut message);
+            return message.into();
+        }
         let (message, after_key) = (self.message(), self.after_key());
         let key_end = message.len() - after_key.len();
-        &message[..key_end + encoding::before_value(after_key)]
+        message[..key_end + encoding::before_value(after_key)].into()
     }
 
-    /// Returns the encoded `mvccpb.KeyValue` with only the key.
-    pub fn encoded_key(&self) -> &[u8] {
-        let message = self.message();
-        &message[..message.len() - self.after_key().len()]
+    /// Returns the length of [`Resident::record`] in bytes.
+    pub fn record_len(&self) -> usize {
+        if !self.is_tombstone() {
+            return self.encoded_len();
+        }
+        let message = self.encoded_key_only();
+        message.len() - encoding::split_key(&message).1.len()
     }
 
     /// Returns the version with its value, if that is in memory.
@@ -265,14 +275,14 @@ impl Version {
     }
 
     fn record(&self) -> &[u8] {
-        if self.is_tombstone() { self.encoded_key() } else { self.message() }
+        &self.message()[..self.record_len()]
     }
 
-    /// Returns the message; of a cold version without value and lease.
+    /// Returns the message of a resident version.
     fn message(&self) -> &[u8] {
         match &self.0 {
             Form::Resident(body) => &body.slice,
-            Form::Cold(cold) => &cold.head,
+            Form::Cold(_) => unreachable!("a cold version has no message"),
         }
     }
 
@@ -411,7 +421,8 @@ mod tests {
             assert_eq!(version.create_revision(), Revision(200));
             assert_eq!((version.version(), version.lease()), (4, Some(9)));
             assert_eq!(version.value(), Some(&b"v"[..]));
-            let only_key = KeyValue::decode(version.encoded_key_only()).unwrap();
+            let only_key = version.encoded_key_only();
+            let only_key = KeyValue::decode(&only_key).unwrap();
             assert_eq!(only_key, KeyValue { value: b"", lease: 0, ..fields });
         }
     }

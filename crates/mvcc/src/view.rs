@@ -140,6 +140,13 @@ impl View {
         Some(self.version(slot, self.log.find_used(slot, self.log.end())))
     }
 
+    /// Iterates over the keys that are attached to a lease, with the numbers of their versions.
+    pub fn leased(&self) -> impl Iterator<Item = (&[u8], Meta)> {
+        let slots = self.live.range(0..self.live.len());
+        let all = slots.map(|slot| (slot.key(), self.log.meta(slot, self.log.end())));
+        all.filter(|(_, meta)| meta.lease().is_some())
+    }
+
     /// Returns the numbers of the latest version of a key, if the key exists.
     pub fn meta(&self, key: &[u8]) -> Option<Meta> {
         let slot = self.live.get(Probe::key(key))?;

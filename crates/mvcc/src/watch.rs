@@ -5,6 +5,8 @@
 //! are missing. A watcher that falls behind compaction gets an error. Compaction drops versions
 //! gradually, and a watcher that started before it may read them until they are dropped.
 
+use std::ops::Range;
+
 use crate::key_range::KeyRange;
 use crate::log::{Row, Side};
 use crate::meta::Kind;
@@ -98,6 +100,22 @@ impl View {
         filter: &EventFilter<'_>,
         limits: &EventLimits,
     ) -> Result<Events, ReadError> {
+        self.follow_short(from, filter, limits, usize::MAX)
+    }
+
+    /// Like [`View::follow`], but ends before a revision with more than `changes_max` changes, even
+    /// if that is the first. Such a revision must be read by its [`View::positions`].
+    ///
+    /// # Errors
+    ///
+    /// As [`View::follow`].
+    pub fn follow_short(
+        &self,
+        from: Revision,
+        filter: &EventFilter<'_>,
+        limits: &EventLimits,
+        changes_max: usize,
+    ) -> Result<Events, ReadError> {
         if let Some(compacted) = self.compacted
             && from < self.first_left()
         {
@@ -120,18 +138,44 @@ impl View {
                 }
                 revision = meta.mod_revision();
             }
+            if meta.change().sub == 0 && self.continues(row.number, changes_max) {
+                return Ok(Events { events, next: revision });
+            }
             if filter.admits(meta.kind(), row.slot().key()) {
-                let version = self.version(row.slot(), row.stored(Side::Own));
-                let mut event = Event { version, previous: None, row: row.number };
-                if filter.previous == Previous::Wanted {
-                    event.previous = self.before_row(row);
-                }
+                let event = self.event(row, filter.previous);
                 bytes +=
                     meta.encoded_len() + event.previous.as_ref().map_or(0, Version::encoded_len);
                 events.push(event);
             }
         }
         Ok(Events { events, next: from.max(self.revision.next()) })
+    }
+
+    /// Returns the positions in the log of the changes of these revisions, for [`View::event_at`].
+    /// Unlike a batch of events, they take no memory, however large a revision is.
+    pub fn positions(&self, revisions: Range<Revision>) -> Range<u64> {
+        let position = |revision| self.log.position(Change::first_of(revision));
+        position(revisions.start)..position(revisions.end)
+    }
+
+    /// Returns the event at one of [`View::positions`].
+    pub fn event_at(&self, position: u64, previous: Previous) -> Event {
+        self.event(self.log.row(position), previous)
+    }
+
+    fn event<'v>(&'v self, row: Row<'v>, previous: Previous) -> Event {
+        Event {
+            version: self.version(row.slot(), row.stored(Side::Own)),
+            previous: if previous == Previous::Wanted { self.before_row(row) } else { None },
+            row: row.number,
+        }
+    }
+
+    /// Returns whether the revision of a change has more than `len` changes from that one on.
+    fn continues(&self, position: u64, len: usize) -> bool {
+        let revision = |position| self.log.row(position).own().mod_revision();
+        let later = position.saturating_add(len as u64);
+        later < self.log.end() && revision(later) == revision(position)
     }
 
     /// Returns [`View::digest`] as it was at a revision, from the one at an earlier revision.

@@ -220,7 +220,7 @@ fn message_without_its_value_has_no_lease_either() {
     transaction.put(b"key", b"value", Some(1));
     let event = transaction.now().get(b"key").unwrap();
     let key_only = [0x0a, 3, b'k', b'e', b'y', 0x10, 2, 0x18, 2, 0x20, 1];
-    assert_eq!(event.encoded_key_only(), key_only);
+    assert_eq!(*event.encoded_key_only(), key_only);
     let rest = [0x2a, 5, b'v', b'a', b'l', b'u', b'e', 0x30, 1];
     assert_eq!(event.load().unwrap().encoded(), [&key_only[..], &rest[..]].concat());
     assert_eq!(event.kind(), Kind::Put);

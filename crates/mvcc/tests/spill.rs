@@ -158,9 +158,14 @@ fn full_disk_is_not_taken_for_damage() {
 }
 
 /// Returns the records of a store, and their file. They stay there if `is_placed`.
-fn records(store: &Store, is_placed: bool) -> (Records, Arc<File>) {
+fn records(
+    store: &Store,
+    is_placed: bool,
+    (compacted, has_lease): (Option<Revision>, bool),
+) -> (Records, Arc<File>) {
     let file = Arc::new(File(Mutex::default(), None));
-    let mut records = Records::in_file(file.clone());
+    let detached = store.now().leased().filter(|_| !has_lease).map(|(_, meta)| meta.change());
+    let mut records = Records::new(compacted, Some(file.clone()), detached.collect());
     for version in Changes::of(store.view()).iter_from(0) {
         let (version, mut bytes) = (version.load().unwrap(), file.0.lock().unwrap());
         bytes.extend(&b"gap"[..version.encoded_len() % 3]);
@@ -177,14 +182,14 @@ fn records_that_stay_in_their_file_give_an_equal_store() {
     let revision = store.now().revision();
     for (compacted, has_lease) in [(None, true), (None, false), (Some(Revision(99)), true)] {
         let [placed, plain] = [true, false].map(|is_placed| {
-            records(&store, is_placed).0.finish(revision, compacted, |_| has_lease).unwrap()
+            records(&store, is_placed, (compacted, has_lease)).0.finish(revision).unwrap()
         });
-        assert_same(&placed.0, &plain.0);
-        assert_eq!((placed.1, placed.1 == 0), (plain.1, has_lease));
-        assert_eq!(placed.0.footprint().value_bytes == 0, has_lease);
+        assert_same(&placed, &plain);
+        assert_eq!(placed.now().leased().next().is_some(), has_lease);
+        assert_eq!(placed.footprint().value_bytes == 0, has_lease);
         // The digest covers exactly the versions that the store has.
-        let (again, _) = records(&plain.0, true).0.finish(revision, compacted, |_| true).unwrap();
-        assert_eq!(again.now().digest(), placed.0.now().digest());
+        let again = records(&plain, true, (compacted, true)).0.finish(revision).unwrap();
+        assert_eq!(again.now().digest(), placed.now().digest());
         assert_eq!(again.now().digest() == store.now().digest(), has_lease && compacted.is_none());
     }
 }
@@ -193,10 +198,10 @@ fn records_that_stay_in_their_file_give_an_equal_store() {
 fn file_that_changes_after_it_was_read_is_noticed() {
     let store = example(50, false);
     for has_lease in [true, false] {
-        let (records, file) = records(&store, true);
+        let (records, file) = records(&store, true, (None, has_lease));
         file.0.lock().unwrap().fill(b'x');
-        match records.finish(store.now().revision(), None, |_| has_lease) {
-            Ok((changed, _)) => assert!(has_lease && chunks(changed.now()).is_err()),
+        match records.finish(store.now().revision()) {
+            Ok(changed) => assert!(has_lease && chunks(changed.now()).is_err()),
             Err(error) => assert!(matches!(error, RecordsError::Unreadable(_)), "{error}"),
         }
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use memory::Plan;
 use raft::{Config, Membership};
 use store::MemberAttributes;
 
@@ -51,6 +52,30 @@ pub struct Options {
     pub checks: CheckOptions,
 }
 
+impl Options {
+    /// Takes all sizes that a memory plan has.
+    pub fn follow_plan(&mut self, plan: &Plan) {
+        let Plan { store, log, .. } = plan;
+        self.core.catch_up_bytes = log.kept;
+        self.core.uncommitted_bytes_max = log.pending;
+        self.core.inflight_bytes_max = log.in_flight;
+        self.storage = StorageOptions {
+            memory_bytes: store.budget,
+            index_bytes_max: store.index,
+            whole_bytes_max: store.whole,
+            room_bytes: store.room,
+            unsaved_bytes_max: store.unsaved as u64,
+            replayed_bytes_max: log.replayed as u64,
+            lists_bytes_max: plan.lists + plan.lists / 4,
+            backlog_bytes_max: log.pending,
+            short_above_bytes: plan.short_above,
+            process_bytes_max: plan.evict_above,
+            segment_bytes: store.segment as u64,
+            ..self.storage
+        };
+    }
+}
+
 /// How members compare their data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CheckOptions {
@@ -88,6 +113,20 @@ pub struct StorageOptions {
     pub memory_bytes: usize,
     /// The size of the index at which this member raises the alarm about space, in bytes.
     pub index_bytes_max: usize,
+    /// The same for index and values together, with the format `snapshots`.
+    pub whole_bytes_max: usize,
+    /// The memory for the values and twice the index, in bytes.
+    pub room_bytes: usize,
+    /// The size of the versions that no checkpoint has, from which on writes wait, in bytes.
+    pub unsaved_bytes_max: u64,
+    /// The same for the memory that the log after the last checkpoint takes at a start.
+    pub replayed_bytes_max: u64,
+    /// The most that the ranges of a transaction take besides the longest, in bytes.
+    pub lists_bytes_max: usize,
+    /// The same for the committed entries that are not applied.
+    pub backlog_bytes_max: usize,
+    /// The memory of the whole process above which writes wait, in bytes.
+    pub short_above_bytes: usize,
     /// The memory of the whole process above which values are evicted although the budget has room,
     /// in bytes: see [`crate::Replica::note_process_bytes`].
     pub process_bytes_max: usize,
@@ -118,8 +157,8 @@ impl StorageFormat {
 }
 
 impl StorageOptions {
-    /// Returns the usual settings for a budget of memory and a length of ticks, with no limit for
-    /// the index and the process.
+    /// Returns the usual settings for a budget of memory and a length of ticks, with no other
+    /// limit.
     #[must_use]
     pub fn new(
         format: Option<StorageFormat>,
@@ -130,6 +169,13 @@ impl StorageOptions {
             format,
             memory_bytes,
             index_bytes_max: usize::MAX,
+            whole_bytes_max: usize::MAX,
+            room_bytes: usize::MAX,
+            unsaved_bytes_max: u64::MAX,
+            replayed_bytes_max: u64::MAX,
+            lists_bytes_max: usize::MAX,
+            backlog_bytes_max: usize::MAX,
+            short_above_bytes: usize::MAX,
             process_bytes_max: usize::MAX,
             // Only saved values can be evicted, so the others must be a small part of the budget.
             segment_bytes: (memory_bytes as u64 / 8).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX),

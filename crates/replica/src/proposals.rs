@@ -109,6 +109,10 @@ impl Proposals {
         self.table.len()
     }
 
+    pub(crate) fn contains(&self, sequence: u64) -> bool {
+        self.table.contains_key(&sequence)
+    }
+
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }

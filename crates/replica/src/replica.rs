@@ -91,9 +91,11 @@ pub struct Replica {
     state_machine: StateMachine,
     /// The last entry that the state machine has applied.
     applied: EntryId,
-    backlog: Backlog,
     /// The configuration at that entry.
     applied_membership: Membership,
+    backlog: Backlog,
+    /// The last entry that this member acknowledges, while it has no memory for more.
+    acknowledged_max: Option<raft::Index>,
 
     clients: Clients,
     proposals: Proposals,
@@ -160,6 +162,16 @@ impl Replica {
     /// If there is no member, or the heads of all its snapshot files are damaged.
     pub fn read_identity(disk: &dyn Disk, dir: &Path) -> Result<Identity, Fault> {
         startup::read_identity(disk, dir)
+    }
+
+    /// Estimates the memory of a member without opening it, in bytes: what its newest checkpoint
+    /// cannot evict, and what a start needs for the log.
+    ///
+    /// # Errors
+    ///
+    /// If the files cannot be read.
+    pub fn estimate_memory(disk: Arc<dyn Disk>, dir: &Path) -> Result<(usize, usize), Fault> {
+        startup::estimate_memory(disk, dir)
     }
 
     /// Creates the state of a new member, and opens it. If this is interrupted, there is no member,
@@ -453,8 +465,9 @@ impl Replica {
 
     /// Sends messages of the core.
     fn send_all(&mut self, messages: Vec<Message>) {
-        for message in messages {
+        for mut message in messages {
             if self.may_send(&message) {
+                self.limit_acknowledgement(&mut message);
                 self.send(message.to, PeerMessage::Raft(message));
             }
         }

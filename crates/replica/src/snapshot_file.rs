@@ -122,6 +122,23 @@ pub(crate) fn named_by(disk: &dyn Disk, dir: &Path, index: Index) -> Result<Vec<
     Ok(named)
 }
 
+/// Estimates the memory of the snapshot at an index in bytes, without loading it.
+pub(crate) fn census(
+    disk: &dyn Disk,
+    dir: &Path,
+    segments: &SegmentDir,
+    index: Index,
+) -> Result<usize, Fault> {
+    let mut pieces = Pieces::open(disk, &dir.join(name_of(index)))?;
+    let mut census = mvcc::Census::new(segments.all());
+    while let Some(piece) = pieces.next()? {
+        if let Piece::Chunk(chunk) = piece {
+            census.push(&chunk);
+        }
+    }
+    Ok(census.bytes())
+}
+
 /// Loads the snapshot at an index. Of segments, it reads no values.
 pub(crate) fn load(
     disk: &dyn Disk,

@@ -198,14 +198,20 @@ impl SnapshotStore {
     /// As [`SnapshotReceiver::push`].
     pub fn receive(&self, message: &Message) -> Result<SnapshotReceiver, Fault> {
         let number = self.next_file.fetch_add(1, Ordering::Relaxed);
-        SnapshotReceiver::new(self, message, number).inspect_err(|fault| self.on_failed(fault))
+        SnapshotReceiver::new(self, message, number).inspect_err(|fault| self.on_failed(fault, 0))
     }
 
-    /// Records why a receiver has failed, if it lacked a resource.
-    fn on_failed(&self, fault: &Fault) {
+    /// Records why a receiver has failed, if it lacked a resource. Its snapshot takes at least
+    /// `bytes` on the disk.
+    fn on_failed(&self, fault: &Fault, bytes: u64) {
         if fault.is_temporary() {
             let Shortage { of, error } = Shortage::of(fault);
-            let error = format!("cannot store the leader's data beside this member's own: {error}");
+            let size = match bytes.div_ceil(1 << 20) {
+                mib @ 1.. if fault.is_full() => format!(", which needs at least {mib} MiB free"),
+                _ => String::new(),
+            };
+            let error =
+                format!("cannot store the leader's data beside this member's own{size}: {error}");
             self.lock().shortage = Some(Shortage { of, error: error.into() });
         }
     }

@@ -46,6 +46,8 @@ pub struct Status {
     /// The size of the latest versions and the leases, in bytes, which counts for the quota. It is
     /// the same on all members.
     pub live_bytes: u64,
+    /// The size of the committed entries that are not applied, in bytes.
+    pub backlog_bytes: usize,
     /// The number of leases.
     pub leases_len: usize,
     /// The number of clients that wait for an answer.
@@ -90,6 +92,8 @@ pub enum Full {
     Quota,
     /// The memory that this member has for the index.
     Index,
+    /// The memory of the whole process.
+    Memory,
 }
 
 /// A damaged segment that is no longer in use.

@@ -84,6 +84,19 @@ pub(crate) enum Layout {
     Segments,
 }
 
+/// What waits for a checkpoint, in percent of its limits.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Unsaved {
+    pub(crate) versions: u64,
+    pub(crate) log: u64,
+}
+
+impl Unsaved {
+    pub(crate) fn percent(self) -> u64 {
+        self.versions.max(self.log)
+    }
+}
+
 impl Storage {
     pub(crate) fn new(
         files: SnapshotStore,
@@ -147,6 +160,30 @@ impl Storage {
         }
     }
 
+    pub(crate) fn unsaved(
+        &self,
+        state: &StateMachine,
+        applied: EntryId,
+        options: &Options,
+    ) -> Unsaved {
+        let versions = match self.layout(state.store()) {
+            Layout::Snapshots => 0,
+            Layout::Converting | Layout::Segments => {
+                state.store().footprint().unsaved_bytes + state.follow().file().unsaved_bytes()
+            }
+        };
+        let log = self.checkpoints.replayed_bytes(applied.index);
+        Unsaved {
+            versions: 100 * versions / options.storage.unsaved_bytes_max,
+            log: 100 * log / options.storage.replayed_bytes_max,
+        }
+    }
+
+    /// Returns whether the next checkpoint only takes time: it waits for no space and no entries.
+    pub(crate) fn can_save(&self, journal: &Journal) -> bool {
+        self.space.shortage(journal).is_none() && !self.checkpoints.replaces_damaged()
+    }
+
     pub(crate) fn on_applied(&mut self, entry: &Entry) {
         self.checkpoints.on_logged(entry.size() as u64);
     }
@@ -171,6 +208,8 @@ impl Storage {
             self.files.release_spare();
         }
         self.space.note_receiver(cx.now, self.received_at, self.files.take_shortage());
+        self.space
+            .note_unsaved(self.unsaved(cx.state, cx.applied, cx.options).percent(), cx.journal);
         self.plan_cleaning(cx)?;
         self.start_reading(cx);
         let names = self.files.segments.take_unused();

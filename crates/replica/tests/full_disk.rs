@@ -1,7 +1,7 @@
 //! Members with segments whose disks a client fills: deletion and compaction must free them.
 
 use disk::Disk;
-use replica::StorageOptions;
+use replica::{StorageFormat, StorageOptions};
 use store::Command;
 
 use crate::segments::{compact, delete, never_verified, put};
@@ -84,4 +84,23 @@ fn full_disk_of_a_follower_stops_no_write() {
     flood(&mut cluster, 0..100);
     assert!(cluster.status(3).shortage.is_some());
     assert_eq!(cluster.contents(1).len(), 800);
+}
+
+#[test]
+fn disks_with_room_for_the_log_but_for_no_checkpoint_raise_the_alarm_and_take_deletions() {
+    for first_small in [1, 2] {
+        let mut settings = crate::segments::settings(Some(StorageFormat::Snapshots));
+        settings.storage.replayed_bytes_max = 20_000;
+        let mut cluster = TestCluster::new(settings);
+        cluster.found(3);
+        cluster.elect(1);
+        (first_small..=3).for_each(|member| cluster.disk(member).set_capacity(Some(600_000)));
+        flood(&mut cluster, 0..120);
+        assert!(!cluster.published(1).alarms.is_empty(), "writes stop without an alarm");
+        delete(&mut cluster, "0", "8");
+        run(&mut cluster, 2);
+        compact(&mut cluster);
+        run(&mut cluster, 400);
+        assert!(cluster.contents(2).is_empty() && cluster.published(1).alarms.is_empty());
+    }
 }

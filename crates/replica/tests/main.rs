@@ -8,6 +8,7 @@ mod damage;
 mod draw;
 mod full_disk;
 mod loading;
+mod memory;
 mod pieces;
 mod promise;
 mod script;

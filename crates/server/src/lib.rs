@@ -47,7 +47,6 @@ mod run;
 mod start;
 mod systemd;
 mod termination;
-mod tuning;
 
 use std::ffi::OsString;
 use std::io;
@@ -70,7 +69,7 @@ fn execute() -> Result<ExitCode> {
     if let Some(done) = cli::run(&arguments, &environment, out) {
         return done.map(ExitCode::from).map_err(ctl::failure::explained);
     }
-    tuning::configure();
+    budget::tuning::configure();
     let loaded = settings::load(&arguments, &environment).map_err(anyhow::Error::from);
     let (config, notices) = match loaded.inspect_err(termination::report)? {
         Loaded::Help => {

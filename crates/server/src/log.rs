@@ -40,6 +40,7 @@ const OUR_CRATES: &[&str] = &[
     "holdfast",
     "http2",
     "member",
+    "memory",
     "metrics",
     "mvcc",
     "raft",

@@ -25,7 +25,6 @@ use metrics::{Page, Process, Type, Volume};
 use settings::{Config, ETCD_VERSION, FeatureGates};
 use transport::ClientMetrics;
 
-use crate::budget::Budget;
 use crate::parts::Parts;
 use health::HealthMetrics;
 use reading::Reading;
@@ -42,7 +41,8 @@ pub(crate) struct Metrics {
     /// Health checks.
     pub(crate) health: HealthMetrics,
     volume: Volume,
-    budget: Budget,
+    /// The memory plan at the start.
+    plan: memory::Plan,
     features: FeatureGates,
 }
 
@@ -56,7 +56,7 @@ impl Metrics {
             clients: Arc::default(),
             health: HealthMetrics::default(),
             volume: Volume::new(&config.data_dir),
-            budget: Budget::of(config),
+            plan: crate::budget::plan(config),
             features: config.features.clone(),
         }
     }
@@ -78,10 +78,12 @@ impl Metrics {
         parts.map_or(&no_requests, |parts| parts.handle.request_metrics()).describe(&mut page);
         let no_reads = ColdMetrics::default();
         parts.map_or(&no_reads, |parts| parts.handle.readers().metrics()).describe(&mut page);
+        let plan = parts.map_or(self.plan, |parts| parts.handle.bulk().plan());
+        let index_max = parts.map_or(plan.store.index, |it| it.handle.status().index_bytes_max);
         let help = "Memory for index and values, in bytes. It has an effect only with segments.";
-        page.value("holdfast_memory_budget_bytes", help, self.budget.bytes);
-        let help = "Size of the index that raises the alarm NOSPACE with segments, in bytes.";
-        page.value("holdfast_index_limit_bytes", help, self.budget.index_bytes_max);
+        page.value("holdfast_memory_budget_bytes", help, plan.store.budget as u64);
+        let help = "Size of the index that raises the alarm NOSPACE, in bytes.";
+        page.value("holdfast_index_limit_bytes", help, index_max as u64);
         self.services.describe(&mut page);
         self.clients.describe(&mut page);
         if let Some(mirror) = parts.and_then(|parts| parts.mirror.as_ref()) {

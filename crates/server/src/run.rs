@@ -35,7 +35,7 @@ use transport::spans::Spans;
 use transport::{self, Routes, Shards, descriptors};
 
 use crate::admission::{Admitted, Decisions};
-use crate::budget::{Budget, limit_requests, log_format};
+use crate::budget::{self, guard, log_format};
 use crate::health::MemberHealth;
 use crate::metrics_page::Metrics;
 use crate::parts::Parts;
@@ -76,7 +76,8 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     descriptors::raise_limit();
     // This must come before the first write to the directory.
     layout::refuse_foreign_data(&config)?;
-    Budget::of(&config).log();
+    guard::check(&config)?;
+    budget::log(&config);
     let metrics = Arc::new(Metrics::new(&config));
     let tls = TlsFactory::new(&config).context("cannot set up TLS")?;
     let spans = config.spans.as_ref().map(Spans::start).transpose()?.map(Arc::new);
@@ -98,7 +99,6 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     let disk = state.disk.clone();
     let (handle, local, mut driver) = start(&config, state, &tls, metrics.member.clone())?;
     host.set(local.clone());
-    tokio::spawn(log_format(handle.clone(), config.storage.memory_bytes.is_some()));
     let known = known_peers(&config, tls.peer_client().as_ref())?;
     tokio::spawn(peer::discover_members(local.clone(), known));
 
@@ -124,7 +124,7 @@ async fn run_member(config: Config) -> Result<ExitCode> {
         pages,
         tls: tls.client_server(),
         metrics: Arc::clone(&metrics.clients),
-        options: limit_requests(addresses::options(&config)),
+        options: addresses::options(&config, handle.bulk().clients().clone()),
         spans: spans.clone(),
         opened,
     });
@@ -178,7 +178,7 @@ async fn listen_for_peers(
 /// Starts the driver of the replica.
 fn start(
     config: &Config,
-    Opened { mut replica, incarnations, disk }: Opened,
+    Opened { mut replica, incarnations, disk, guard }: Opened,
     tls: &TlsFactory,
     metrics: Arc<member::Metrics>,
 ) -> Result<(Handle, Arc<Local>, JoinHandle<Exit>)> {
@@ -194,10 +194,13 @@ fn start(
         member_id: status.core.id.0,
         election_timeout: config.timing.election,
         quota_bytes: config.limits.quota_bytes,
-        memory_bytes: Budget::of(config).in_memory(),
     };
     let shared = Arc::new(Shared::new(identity, &replica, own_address(config, disk)?));
     let handle = Handle::new(shared.clone());
+    handle.bulk().follow_plan(budget::plan(config));
+    tokio::spawn(budget::follow_limits(config.clone(), handle.clone()));
+    tokio::spawn(log_format(handle.clone(), config.storage.memory_bytes.is_some()));
+    guard.into_iter().for_each(|guard| guard.until_applied(handle.clone(), status.core.committed));
     let local = Local::new(
         shared.clone(),
         replica.snapshot_store(),

@@ -27,7 +27,7 @@ use transport::addresses::{self, client_listeners};
 use transport::pages::Pages;
 use transport::{Routes, Shards};
 
-use crate::budget::{Budget, limit_catch_up};
+use crate::budget::{self, guard::Guard};
 use crate::metrics_page::Metrics;
 use crate::recovery::{self, force_new_cluster};
 use crate::{admission, layout};
@@ -47,6 +47,7 @@ pub(crate) struct Opened {
     pub(crate) replica: Replica,
     pub(crate) incarnations: Incarnations,
     pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) guard: Option<Guard>,
 }
 
 /// Opens the state of this member, or creates it on the first start.
@@ -78,6 +79,7 @@ pub(crate) async fn open(
         );
         let disk = own_disk(config)?;
         let incarnations = Incarnations::resume(disk.clone(), &dir)?;
+        let guard = Guard::start();
         let replica = Replica::open(disk.clone(), options)?;
         let replica = contradictions::check(config, replica)?;
         layout::restoring::end(&dir)?;
@@ -89,7 +91,7 @@ pub(crate) async fn open(
             let millis = promise.as_millis();
             info!(millis, "refusing votes at first: a leader may rely on a lease from before");
         }
-        return Ok(Opened { replica, incarnations, disk });
+        return Ok(Opened { replica, incarnations, disk, guard });
     }
     // Before the peers are asked, whose refusal would hide this cause.
     Replica::check_unused(&disk, &dir)?;
@@ -110,7 +112,7 @@ pub(crate) async fn open(
         // The founder of a cluster that has grown may have lost its disk, and kept its flags.
         replica.await_calls();
     }
-    Ok(Opened { replica, incarnations, disk })
+    Ok(Opened { replica, incarnations, disk, guard: None })
 }
 
 /// Returns the disk for the running member. It finds no file once the directory of the member or of
@@ -159,7 +161,7 @@ async fn create_member(
         pages: pages.clone(),
         tls: tls.client_server(),
         metrics: Arc::clone(&metrics.clients),
-        options: addresses::options(config),
+        options: addresses::options(config, transport::Memory::new(&budget::plan(config).clients)),
         spans: None,
         opened: watch::channel(true).1,
     });
@@ -175,25 +177,20 @@ fn options(config: &Config, dir: &Path, member_id: u64) -> Options {
     let mut core = raft::Config::new(raft::MemberId(member_id), random::random());
     core.election_ticks = config.timing.silent_ticks();
     core.heartbeat_ticks = 1;
-    let storage = storage(config, tick_millis);
-    core.catch_up_bytes = limit_catch_up(core.catch_up_bytes);
-    core.catch_up_entries = catch_up_entries(&config.storage, &storage, core.catch_up_bytes);
     if config.timing.leader_lease_reads {
         let drift_ticks = config.timing.lease_drift_ticks();
         core.read_confirmation = ReadConfirmation::LeaderLease { drift_ticks };
     }
     let command_bytes_max = config.limits.request_bytes + COMMAND_OVERHEAD_BYTES;
-    // Room for several commands of the largest size.
-    core.uncommitted_bytes_max = core.uncommitted_bytes_max.max(4 * command_bytes_max);
     let seconds_ticks = |seconds: u32| (seconds * 1000).div_ceil(tick_millis);
-    Options {
+    let mut options = Options {
         dir: dir.to_owned(),
         request_ticks_max: seconds_ticks(5) + 2 * config.timing.election_ticks(),
         core,
         tick_millis,
         segment_bytes: segment_bytes(command_bytes_max),
         snapshot_log_bytes_min: config.storage.snapshot_log_bytes_min,
-        storage,
+        storage: storage(config, tick_millis),
         executed_keys_max: EXECUTED_KEYS_MAX,
         command_bytes_max,
         quota_bytes: Some(config.limits.quota_bytes).filter(|bytes| *bytes > 0),
@@ -205,7 +202,11 @@ fn options(config: &Config, dir: &Path, member_id: u64) -> Options {
             raises_alarm: config.comparison.interval.is_some(),
             ..CheckOptions::default()
         },
-    }
+    };
+    options.follow_plan(&budget::plan(config));
+    options.core.catch_up_entries =
+        catch_up_entries(&config.storage, &options.storage, options.core.catch_up_bytes);
+    options
 }
 
 /// Returns the number of entries that the log keeps before a checkpoint.
@@ -226,13 +227,7 @@ fn storage(config: &Config, tick_millis: u32) -> StorageOptions {
         settings::StorageFormat::Segments => StorageFormat::Segments,
         settings::StorageFormat::Snapshots => StorageFormat::Snapshots,
     });
-    let budget = Budget::of(config);
-    let addressable = |bytes| usize::try_from(bytes).unwrap_or(usize::MAX);
-    StorageOptions {
-        index_bytes_max: addressable(budget.index_bytes_max),
-        process_bytes_max: budget.process_bytes_max.map_or(usize::MAX, addressable),
-        ..StorageOptions::new(format, budget.in_memory(), tick_millis)
-    }
+    StorageOptions::new(format, usize::MAX, tick_millis)
 }
 
 /// Largest size of a preallocated log segment, in bytes. A larger command gets a segment of its

@@ -239,7 +239,7 @@ impl Admission {
     /// If the token is invalid, or the cluster cannot execute the command now.
     pub async fn propose(&self, sender: &Sender, command: Command) -> Result<Executed, Status> {
         audit::note_command(&command);
-        let _admitted = self.handle.bulk().admit(weight(&command)).await;
+        let _admitted = self.handle.bulk().admit(self.written_bytes(&command)?).await;
         let caller = self.caller(&self.handle.published().auth, sender)?;
         let may_repeat = caller.is_none() && !sender.is_anonymous();
         let done = self.handle.propose(command.by(caller)).await.map_err(refused)?;
@@ -251,6 +251,21 @@ impl Admission {
             return Box::pin(self.handle.propose(command.by(caller))).await.map_err(refused);
         }
         Ok(done)
+    }
+
+    /// Returns about how much a command writes. With `ignore_value`, that is more than its length.
+    fn written_bytes(&self, command: &Command) -> Result<usize, Status> {
+        let kept = command.kept_bytes(&self.handle.published().view);
+        if 2 * self.request_bytes_max < kept {
+            let max = self.handle.bulk().plan().store.unsaved;
+            if max < kept {
+                return Err(Status::resource_exhausted(format!(
+                    "holdfast: the transaction keeps more than {max} bytes with ignore_value, \
+                     which takes too much memory: split it, or raise the memory limit"
+                )));
+            }
+        }
+        Ok(weight(command) + kept)
     }
 
     /// Like [`Admission::admit`], for calls that only administrators may make.

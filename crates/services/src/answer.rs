@@ -20,14 +20,14 @@ mod outgrown;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use bytes::Bytes;
-use etcd_api::Encoded;
-use member::{Handle, Reservation, Reuse, refused};
-use mvcc::{KeyRange, RecentViews, Revision, Version, View};
-use store::{Operation, Order, Range, Target, Txn};
+use bytes::{BufMut, Bytes};
+use etcd_api::{Encode, Encoded};
+use member::{Handle, Reuse, refused};
+use mvcc::{RecentViews, Revision, Version, View};
+use store::{LISTED_COLD_BYTES, Lists, Operation, Order, Range, Target, Txn, listed_bytes};
 use tokio_stream::Stream;
 use tonic::Status;
-use transport::{Piecewise, Reply};
+use transport::{Piecewise, Reply, Reservation};
 
 use crate::ANSWER_BYTES_MAX;
 use crate::convert::{Loaded, Parts, Pieces};
@@ -42,16 +42,8 @@ pub(crate) const VERSIONS_AT_ONCE: usize = 2_000;
 /// Maximum length of a response that is encoded into one buffer, in bytes.
 pub(crate) const WHOLE_BYTES_MAX: usize = 256 * 1024;
 
-/// Memory of the reference to a cold value besides its key, in bytes.
-const COLD_VERSION_BYTES: usize = 160;
-
-/// The same with a key of a usual length, and its place in a list.
-const LISTED_COLD_BYTES: usize = 256;
-
-/// The lists of one transaction besides its longest may take this fraction of the memory budget,
-/// and at least this number of bytes.
-const LISTS_DIVISOR: usize = 4;
-const LISTS_BYTES_MIN: usize = 64 << 20;
+/// Cold values up to this length are a part of their call's memory, in bytes.
+pub(crate) const UNRESERVED_BYTES_MAX: usize = 4 << 10;
 
 /// Creates a response, for which about `versions_len` versions are read.
 pub(crate) async fn make(
@@ -59,11 +51,10 @@ pub(crate) async fn make(
     (versions_len, reuse): (usize, Reuse),
     parts: impl FnOnce() -> Result<Parts, Status> + Send + 'static,
 ) -> Result<Reply, Status> {
-    let mut parts = if versions_len <= VERSIONS_AT_ONCE {
-        parts()?
-    } else {
-        Box::pin(handle.bulk().run(parts)).await.map_err(refused)??
-    };
+    if VERSIONS_AT_ONCE < versions_len {
+        return Box::pin(make_elsewhere(handle, (versions_len, reuse), parts)).await;
+    }
+    let mut parts = parts()?;
     if parts.encoded_len() <= WHOLE_BYTES_MAX {
         parts = match Loaded::check(parts) {
             Ok(loaded) => return Ok(Reply::Whole(Encoded::new(loaded))),
@@ -73,11 +64,55 @@ pub(crate) async fn make(
     Box::pin(of_parts(handle, parts, reuse)).await
 }
 
+/// Like [`make`], on another thread, once there is memory for the versions.
+pub(crate) async fn make_elsewhere(
+    handle: &Handle,
+    (versions_len, reuse): (usize, Reuse),
+    parts: impl FnOnce() -> Result<Parts, Status> + Send + 'static,
+) -> Result<Reply, Status> {
+    make_reserved(handle, reserve_list(handle, versions_len).await?, reuse, parts).await
+}
+
+/// Like [`make_elsewhere`], if the memory was reserved before.
+pub(crate) async fn make_reserved(
+    handle: &Handle,
+    reserved: Option<Reservation>,
+    reuse: Reuse,
+    parts: impl FnOnce() -> Result<Parts, Status> + Send + 'static,
+) -> Result<Reply, Status> {
+    let (parts, reserved) = handle.bulk().run(|| (parts(), reserved)).await.map_err(refused)?;
+    match parts? {
+        short if short.encoded_len() <= WHOLE_BYTES_MAX => of_parts(handle, short, reuse).await,
+        long => Long::of(long, reuse).answer(handle, reserved).await,
+    }
+}
+
+/// A response with the memory of the values that were read for it.
+struct Reserved {
+    parts: Loaded<Parts>,
+    _memory: Option<Reservation>,
+}
+
+impl Encode for Reserved {
+    fn encoded_len(&self) -> usize {
+        self.parts.encoded_len()
+    }
+
+    fn encode(&self, buffer: &mut dyn BufMut) {
+        self.parts.encode(buffer);
+    }
+}
+
 /// Creates a response that may be long or have cold values.
 pub(crate) async fn of_parts(handle: &Handle, parts: Parts, reuse: Reuse) -> Result<Reply, Status> {
     if parts.encoded_len() <= WHOLE_BYTES_MAX {
-        let loaded = Loaded::load(parts, handle.readers(), reuse).await?;
-        return Ok(Reply::Whole(Encoded::new(loaded)));
+        let (held, len) = (held_bytes(parts.versions()), parts.encoded_len());
+        let _memory = match len {
+            ..=UNRESERVED_BYTES_MAX => None,
+            _ => Some(handle.bulk().reserve_short(held, len).await?),
+        };
+        let parts = Loaded::load(parts, handle.readers(), reuse).await?;
+        return Ok(Reply::Whole(Encoded::new(Reserved { parts, _memory })));
     }
     Long::of(parts, reuse).answer(handle, None).await
 }
@@ -113,17 +148,23 @@ impl Long {
     }
 }
 
-/// Waits for the memory of this many cold versions that are all found before the first is sent.
+/// Waits for the memory of this many versions that are all found before the first is sent.
 /// Returns `None` at once if they take little.
 pub(crate) async fn reserve_list(
     handle: &Handle,
     versions_len: usize,
 ) -> Result<Option<Reservation>, Status> {
-    let (pool, bytes) = (handle.bulk().long(), versions_len.saturating_mul(LISTED_COLD_BYTES));
-    if bytes < pool.bytes() / 8 {
+    let versions_min = handle.bulk().long().bytes() / 8 / listed_bytes(&handle.published().view);
+    if versions_len < versions_min {
         return Ok(None);
     }
-    pool.reserve(bytes.saturating_add(2 * ahead::WINDOW_BYTES)).await.map(Some).map_err(refused)
+    reserve_versions(handle, versions_len).await.map(Some)
+}
+
+/// Like [`reserve_list`], however little they take.
+pub(crate) async fn reserve_versions(handle: &Handle, len: usize) -> Result<Reservation, Status> {
+    let bytes = len.saturating_mul(listed_bytes(&handle.published().view));
+    handle.bulk().long().reserve(0, bytes.saturating_add(3 * ahead::WINDOW_BYTES)).await
 }
 
 /// Refuses a message that no client can receive.
@@ -153,11 +194,7 @@ impl Stream for Encoding {
 
 /// Returns the memory of a list of versions besides what it shares with the store, in bytes.
 pub(crate) fn held_bytes<'v>(versions: impl Iterator<Item = &'v Version>) -> usize {
-    let cold_bytes = |version: &Version| match version.is_cold() {
-        true => COLD_VERSION_BYTES + version.key().len(),
-        false => 0,
-    };
-    versions.map(|version| size_of::<Version>() + cold_bytes(version)).sum()
+    versions.map(|it| if it.is_cold() { LISTED_COLD_BYTES } else { size_of::<Version>() }).sum()
 }
 
 // === Sorting by value ===
@@ -169,43 +206,18 @@ pub(crate) fn sorts_cold(view: &View, range: &Range) -> bool {
 
 // === Transactions ===
 
-/// Refuses a transaction whose lists would take too much memory. All their versions are found
-/// before the first is sent. One list of any length is allowed, as it is outside a transaction.
-/// Nothing is refused in a store without segments, to which no budget applies.
-pub(crate) fn check_lists(view: &View, txn: &Txn, budget: usize) -> Result<(), Status> {
-    if !view.may_be_cold() {
-        return Ok(());
-    }
-    let (all, longest) = listed(view, txn);
-    let versions_max = (budget / LISTS_DIVISOR).max(LISTS_BYTES_MIN) / LISTED_COLD_BYTES;
-    if versions_max < all - longest {
+/// Returns how many versions a transaction can list, unless they would take too much memory.
+pub(crate) fn check_lists(view: &View, txn: &Txn, handle: &Handle) -> Result<usize, Status> {
+    let lists = Lists::of(view, txn);
+    if 0 < lists.all && handle.bulk().plan().lists < lists.extra_bytes(view) {
+        let versions_max = handle.bulk().plan().lists / listed_bytes(view);
         return Err(Status::resource_exhausted(format!(
             "holdfast: the ranges of the transaction list more than {versions_max} keys besides \
              the longest one, which takes too much memory: set limits, read them one by one at the \
-             same revision, or raise --memory-budget-bytes"
+             same revision, or raise the memory limit and --memory-budget-bytes"
         )));
     }
-    Ok(())
-}
-
-/// Returns how many versions the ranges of a transaction can list: all together, and the longest.
-fn listed(view: &View, txn: &Txn) -> (usize, usize) {
-    let of_operation = |operation: &Operation| match operation {
-        Operation::Range(range) if !range.range_end.is_empty() && !range.count_only => {
-            let keys = KeyRange::of_request(&range.key, &range.range_end);
-            let limit = usize::try_from(range.limit).ok().filter(|limit| *limit > 0);
-            let len = view.versions_read(keys, past_revision(view, range));
-            let len = len.min(limit.unwrap_or(usize::MAX));
-            (len, len)
-        }
-        Operation::Txn(txn) => listed(view, txn),
-        Operation::Range(_) | Operation::Put(_) | Operation::DeleteRange(_) => (0, 0),
-    };
-    let [success, failure] = [&txn.success, &txn.failure].map(|branch| {
-        let each = branch.iter().map(of_operation);
-        each.fold((0, 0), |(all, longest), (more, long)| (all + more, longest.max(long)))
-    });
-    (success.0.max(failure.0), success.1.max(failure.1))
+    Ok(lists.all)
 }
 
 /// Returns whether a range in either branch of a transaction satisfies a condition.

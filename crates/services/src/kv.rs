@@ -122,11 +122,7 @@ impl KvService {
         audit::note_txn(&txn);
         let consistency = Consistency::of(is_serializable);
         store::check_txn(&txn, self.limits.txn_operations_max).map_err(refused)?;
-        answer::check_lists(
-            &published.view,
-            &txn,
-            self.admission.handle().identity().memory_bytes,
-        )?;
+        let listed = answer::check_lists(&published.view, &txn, self.admission.handle())?;
         let kind = if txn.is_read_only() { RequestKind::ReadonlyTxn } else { RequestKind::Txn };
         let mut timed = self.metrics.requests.time(kind, begun);
         if let Some(key) = audit::first_key(&txn) {
@@ -143,7 +139,7 @@ impl KvService {
             };
             match done {
                 Ok(Some(done)) => Ok(done),
-                Ok(None) => self.write_txn(sender, len, txn).await,
+                Ok(None) => self.write_txn(sender, (len, listed), txn).await,
                 Err(status) => Err(status),
             }
         };
@@ -158,11 +154,16 @@ impl KvService {
         consistency: Consistency,
         txn: Txn,
     ) -> Result<Reply, Status> {
-        let published = self.state(published, consistency).await?;
+        let lists = answer::any_range(&txn, &mut read::is_list);
+        let published = self.state(published, consistency, lists).await?;
         let caller = self.admission.caller(&published.auth, sender)?;
         let caller = caller.as_ref().map(Caller::as_ref);
         published.auth.check_read_txn(caller, &txn).map_err(refused)?;
         let header = self.admission.header(&published);
+        if lists {
+            // The state is newer than the one that was checked.
+            answer::check_lists(&published.view, &txn, self.admission.handle())?;
+        }
         let effort = answer::txn_effort(&published.view, &txn);
         let reuse = answer::txn_reuse(&txn);
         if published.view.may_be_cold() && txn.needs_cold_values(&published.view) {
@@ -190,18 +191,17 @@ impl KvService {
             let response = store::read_txn(&published.view, &txn).map_err(refused)?;
             Ok::<_, Status>(txn_answer(header, response))
         };
-        let parts = if sorts || answer::VERSIONS_AT_ONCE < effort {
-            handle.bulk().run(work).await
-        } else {
-            handle.readers().run(work).await
-        };
+        if sorts || answer::VERSIONS_AT_ONCE < effort {
+            return answer::make_elsewhere(handle, (effort, reuse), work).await;
+        }
+        let parts = handle.readers().run(work).await;
         answer::of_parts(handle, parts.map_err(refused)??, reuse).await
     }
 
     async fn write_txn(
         &self,
         sender: &Sender,
-        request_len: usize,
+        (request_len, listed): (usize, usize),
         txn: Txn,
     ) -> Result<Reply, Status> {
         self.admission.check_size(request_len)?;
@@ -214,14 +214,20 @@ impl KvService {
             )));
         }
         let reuse = answer::txn_reuse(&txn);
+        // The lists are made when the transaction is executed.
+        let (handle, mut reserved) = (self.admission.handle(), None);
+        if answer::VERSIONS_AT_ONCE < listed {
+            reserved = Some(Box::pin(answer::reserve_versions(handle, listed)).await?);
+        }
         let done = self.admission.propose(sender, Command::Txn(txn)).await?;
         let header = self.admission.header_of(&done);
         let Executed::Txn(response) = done.applied.result.map_err(refused)? else { unexpected() };
         let versions_len = response.versions_len();
-        answer::make(self.admission.handle(), (versions_len, reuse), move || {
-            Ok(txn_answer(header, response))
-        })
-        .await
+        let parts = move || Ok(txn_answer(header, response));
+        match reserved.filter(|_| answer::VERSIONS_AT_ONCE < versions_len) {
+            None => answer::make(handle, (versions_len, reuse), parts).await,
+            reserved => Box::pin(answer::make_reserved(handle, reserved, reuse, parts)).await,
+        }
     }
 
     async fn compact_history(

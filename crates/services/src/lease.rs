@@ -9,15 +9,20 @@ use bytes::Bytes;
 use etcd_api::etcdserverpb::lease_server::Lease;
 use etcd_api::{Refusal, etcdserverpb as api};
 use follow::{Repeat, Upstream};
-use member::{random, refused};
+use member::{Handle, random, refused};
 use store::{Access, Caller, Command, LeaseKeys, LeaseTable, Response as Executed};
 use tokio_stream::{Stream, StreamExt};
 use tonic::{Request, Response, Status, Streaming};
+use transport::{Reservation, Workers, paced};
 
 use crate::admission::{Admission, Learner, WhileServing, unexpected};
+use crate::answer::{UNRESERVED_BYTES_MAX, reserve_list};
 use crate::authentication::Sender;
 use crate::call::{Counted, Method};
 use crate::counters::{Metrics, RequestKind};
+
+/// Lists leases and their keys.
+static WORKER: Workers = Workers::new(1);
 
 const NAME: &str = "etcdserverpb.Lease";
 
@@ -130,8 +135,7 @@ impl LeaseService {
         let keys = if keys {
             let keys = self.admission.handle().lease_keys(id).await.map_err(refused)?;
             check_keys(&self.admission, &sender, Access::Read, &keys)?;
-            // There may be a million keys, and this thread serves other clients.
-            in_background(move || keys.iter().map(Bytes::copy_from_slice).collect()).await
+            copy_keys(self.admission.handle(), keys).await?
         } else {
             Vec::new()
         };
@@ -146,17 +150,54 @@ impl LeaseService {
         let published = self.admission.admit(request.metadata(), Learner::Refuses).await?;
         self.admission.check_identity(&published, &sender)?;
         let header = Some(self.admission.header(&published).message());
-        let (leases, order) = self.admission.handle().leases().await.map_err(refused)?;
-        if may_be_limited(&self.admission, &sender)? {
-            let attached = self.admission.handle().attached().await.map_err(refused)?;
-            for lease in leases.iter() {
-                let keys = attached.share(lease.id);
-                check_keys(&self.admission, &sender, Access::Read, &keys)?;
-            }
-        }
-        let leases = in_background(move || listed(&leases, &order)).await;
+        let handle = self.admission.handle();
+        // A listed lease takes a quarter of the memory of a listed key.
+        let reserved = reserve_list(handle, handle.status().leases_len / 4).await?;
+        let (leases, order) = handle.leases().await.map_err(refused)?;
+        let attached = match may_be_limited(&self.admission, &sender)? {
+            true => Some(handle.attached().await.map_err(refused)?),
+            false => None,
+        };
+        let auth = handle.published().auth.clone();
+        let caller = self.admission.caller(&auth, &sender)?;
+        let work = move || {
+            let (_reserved, caller) = (reserved, caller.as_ref().map(Caller::as_ref));
+            let mut keys = attached.iter().flat_map(|all| leases.iter().map(|it| all.share(it.id)));
+            let checked = keys.try_for_each(|keys| auth.check_lease(caller, Access::Read, &keys));
+            checked.map(|()| listed(&leases, &order)).map_err(refused)
+        };
+        let leases = WORKER.run(work).await.map_err(|_| Refusal::Stopped)??;
         Ok(api::LeaseLeasesResponse { header, leases })
     }
+}
+
+/// Keys one after the other, with their memory.
+struct Joined {
+    bytes: Vec<u8>,
+    _memory: Option<Reservation>,
+}
+
+impl AsRef<[u8]> for Joined {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// Copies the keys of a lease once there is memory. There may be a million.
+async fn copy_keys(handle: &Handle, keys: LeaseKeys) -> Result<Vec<Bytes>, Status> {
+    let measured = WORKER.run(move || (keys.iter().map(<[u8]>::len).sum::<usize>(), keys));
+    let (len, keys) = measured.await.map_err(|_| Refusal::Stopped)?;
+    let _memory = match len + keys.iter().len() * size_of::<Bytes>() {
+        ..=UNRESERVED_BYTES_MAX => None,
+        bytes => Some(handle.bulk().reserve_short(0, bytes).await?),
+    };
+    let copied = WORKER.run(move || {
+        let mut bytes = Vec::with_capacity(len);
+        keys.iter().for_each(|key| bytes.extend_from_slice(key));
+        let mut rest = Bytes::from_owner(Joined { bytes, _memory });
+        keys.iter().map(|key| rest.split_to(key.len())).collect()
+    });
+    Ok(copied.await.map_err(|_| Refusal::Stopped)?)
 }
 
 /// Checks that a client may read or write all keys of a lease.
@@ -177,11 +218,6 @@ fn may_be_limited(admission: &Admission, sender: &Sender) -> Result<bool, Status
     let published = admission.handle().published();
     admission.check_identity(&published, sender)?;
     Ok(admission.check_admin(&published, sender).is_err())
-}
-
-/// Runs slow work on a blocking thread.
-async fn in_background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    tokio::task::spawn_blocking(work).await.expect("the work does not panic")
 }
 
 /// Returns all leases: first those that have expired and are being revoked, then the others in the
@@ -285,7 +321,7 @@ impl Lease for LeaseService {
         &self,
         request: Request<api::LeaseTimeToLiveRequest>,
     ) -> Result<Response<api::LeaseTimeToLiveResponse>, Status> {
-        self.methods.time_to_live.answer(self.time_to_live(request)).await
+        self.methods.time_to_live.answer(self.time_to_live(request)).await.map(paced)
     }
 
     async fn lease_leases(

@@ -15,6 +15,7 @@ use replica::{Published, Shortage};
 use settings::ETCD_VERSION;
 use store::{AlarmAction, AlarmKind, Command, Response as Executed};
 use tonic::{Request, Response, Status};
+use transport::Workers;
 
 use crate::admission::{Admission, Learner, WhileServing, unexpected};
 use crate::authentication::Sender;
@@ -23,6 +24,8 @@ use crate::convert;
 use crate::counters::{Metrics, RequestKind};
 use downgrade::storage_version;
 use snapshot::Parts;
+
+static HASHER: Workers = Workers::new(1);
 
 const NAME: &str = "etcdserverpb.Maintenance";
 
@@ -158,7 +161,7 @@ impl MaintenanceService {
         // Hashing reads the whole store, and this thread serves other clients.
         let view = published.view.clone();
         let begun = Instant::now();
-        let hash = tokio::task::spawn_blocking(move || store::hash_kv(&view, revision)).await;
+        let hash = HASHER.run(move || store::hash_kv(&view, revision)).await;
         let hash = hash.expect("hashing does not panic").map_err(refused)?;
         self.metrics.member.mvcc.hash_revision.observe(begun.elapsed());
         Ok(api::HashKvResponse {

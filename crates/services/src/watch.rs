@@ -46,6 +46,7 @@ mod interest;
 mod intervals;
 mod outgoing;
 mod shard;
+mod sharing;
 
 use std::fmt;
 use std::sync::Arc;

@@ -29,13 +29,11 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use mvcc::{
-    EventFilter, EventLimits, KeyRange, Previous, ReadError, Resident, Revision, View, hash,
-};
+use mvcc::{Previous, ReadError, Resident, Revision, View, hash};
 use thiserror::Error;
 
 use crate::auth::Auth;
-use crate::codec::{Reader, bytes, length};
+use crate::codec::{Reader, length, replay};
 use crate::command::FollowChange;
 use crate::leases::{Lease, LeaseTable};
 use crate::record::Record;
@@ -133,8 +131,13 @@ pub enum ChangeFileError {
 }
 
 impl Moment {
+    /// Returns the memory of the changes in bytes.
+    pub fn bytes(&self) -> usize {
+        self.records.iter().map(|record| size_of::<Record>() + record.message.len()).sum()
+    }
+
     /// Collects the changes of the given revisions, which took place until `millis`. Stops at an
-    /// earlier revision once they have `bytes_max`.
+    /// earlier revision once they take `bytes_max` of memory.
     ///
     /// # Errors
     ///
@@ -146,25 +149,29 @@ impl Moment {
         millis: u64,
         bytes_max: usize,
     ) -> Result<Moment, ReadError> {
-        let filter =
-            EventFilter { keys: KeyRange::all(), kind: None, previous: Previous::Unwanted };
-        let limits = EventLimits { events_max: 1000, bytes_max, changes_max: usize::MAX };
-        let (mut next, mut revision) = revisions.into_inner();
-        let (mut records, mut bytes) = (Vec::new(), 0);
+        let (first, mut revision) = revisions.into_inner();
+        if let Some(compacted) = view.compacted().filter(|_| first < view.first_left())
+            && first <= revision
+        {
+            return Err(ReadError::Compacted(compacted));
+        }
+        let version = |at| view.event_at(at, Previous::Unwanted).version;
+        let (mut positions, mut bytes) = (view.positions(first..revision.next()), 0);
+        let filling = positions.clone().map(version).find(|version| {
+            bytes += size_of::<Record>() + version.encoded_len();
+            bytes_max <= bytes
+        });
+        if let Some(filling) = filling {
+            revision = filling.mod_revision();
+            positions = view.positions(first..revision.next());
+        }
+        // A deletion may have a record for each key of the store, so this must not grow in steps.
+        let mut records = Vec::with_capacity(positions.size_hint().0);
         let mut attached = BTreeSet::new();
-        while next <= revision {
-            let found = view.follow(next, &filter, &limits)?;
-            let versions = found.events.into_iter().map(|event| event.version);
-            for version in Resident::stream(versions.filter(|it| it.mod_revision() <= revision)) {
-                let version = version?;
-                attached.extend(version.lease());
-                bytes += version.record().len();
-                records.push(Record::of(&version));
-            }
-            next = found.next;
-            if bytes_max <= bytes {
-                revision = revision.min(Revision(next.0 - 1));
-            }
+        for version in Resident::stream(positions.map(version)) {
+            let version = version?;
+            attached.extend(version.lease());
+            records.push(Record::of(&version));
         }
         let ttl = |id| leases.get(id).map_or(UNKNOWN_TTL, |lease: Lease| lease.ttl);
         let leases = attached.into_iter().map(|id| (id, ttl(id))).collect();
@@ -175,7 +182,12 @@ impl Moment {
 impl ChangeFile {
     /// Encodes the file.
     pub fn encode(&self) -> Bytes {
-        let mut out = vec![0; HEADER_BYTES];
+        // Reserved memory costs nothing until it is written, and growing would copy the file.
+        let leases = self.moments.iter().map(|moment| &moment.leases).chain(&self.leases);
+        let bytes = self.moments.iter().map(Moment::bytes).sum::<usize>()
+            + leases.map(|leases| size_of_val(&leases[..])).sum::<usize>();
+        let mut out = Vec::with_capacity(bytes);
+        out.resize(HEADER_BYTES, 0);
         for number in [self.cluster_id, self.after.0, self.last.0, self.digest] {
             out.extend_from_slice(&number.to_le_bytes());
         }
@@ -183,8 +195,12 @@ impl ChangeFile {
         for moment in &self.moments {
             out.extend_from_slice(&moment.millis.to_le_bytes());
             out.extend_from_slice(&moment.revision.0.to_le_bytes());
-            let (leases, records) = (moment.leases.clone(), moment.records.clone());
-            bytes(&mut out, &FollowChange::Replay { leases, records }.encode());
+            let at = out.len();
+            length(&mut out, 0);
+            let (start, mut len) = (out.len(), Vec::new());
+            replay(&mut out, &moment.leases, &moment.records);
+            length(&mut len, out.len() - start);
+            out[at..start].copy_from_slice(&len);
         }
         out.push(u8::from(self.leases.is_some()));
         if let Some(leases) = &self.leases {
@@ -279,11 +295,9 @@ impl StateMachine {
                 Until::Time(_) | Until::End => moment.revision,
             };
             let before = self.view().revision();
-            let is_wanted = |record: &&Record| {
-                before < record.change.revision && record.change.revision <= last
-            };
-            let records: Vec<Record> = moment.records.iter().filter(is_wanted).cloned().collect();
-            self.replay(&moment.leases, &records)
+            let end_of = |at| moment.records.partition_point(|it| it.change.revision <= at);
+            let records = moment.records.get(end_of(before)..end_of(last)).unwrap_or_default();
+            self.replay(&moment.leases, records)
                 .map_err(|_| ChangeFileError::Contradiction(before))?;
             if last < moment.revision {
                 return Ok(caught_up);

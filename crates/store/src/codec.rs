@@ -83,7 +83,7 @@ use thiserror::Error;
 pub use self::encoder::Encoder;
 pub(crate) use self::read::{PutRef, Reader};
 pub(crate) use self::write::{
-    alarm_kind, attributes, bytes, history, length, permission, permission_kind,
+    alarm_kind, attributes, bytes, history, length, permission, permission_kind, replay,
 };
 use crate::command::{CallerRef, Command, FollowChange, MembershipContext, Range, RequestId};
 

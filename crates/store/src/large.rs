@@ -8,6 +8,7 @@ use crate::codec::{DecodeError, decode_put, first_key};
 use crate::command::{
     Command, Compare, DeleteRange, FollowChange, Operation, Range, RequestId, Txn,
 };
+use crate::lists::{Lists, omit_lists};
 use crate::range::positive;
 use crate::response::Applied;
 use crate::state_machine::StateMachine;
@@ -116,6 +117,24 @@ impl LargeCommand {
     /// Returns the request ID of the command.
     pub fn id(&self) -> RequestId {
         self.id
+    }
+
+    /// Returns [`Lists::extra_bytes`] of its response.
+    pub fn lists_bytes(&self) -> usize {
+        let Command::Txn(txn) = self.command.content() else { return 0 };
+        let view = self.state_machine.view_now();
+        Lists::of(view, txn).extra_bytes(view)
+    }
+
+    /// Leaves the versions of ranges out of its response, because nobody will read it.
+    pub fn omit_lists(&mut self) {
+        let mut command = &mut self.command;
+        while let Command::By(_, inner) = command {
+            command = inner;
+        }
+        if let Command::Txn(txn) = command {
+            omit_lists(txn);
+        }
     }
 
     /// Executes the command. Returns the resulting state machine. If a value that the command needs

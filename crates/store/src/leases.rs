@@ -11,7 +11,7 @@ mod tests;
 use std::mem;
 
 pub use self::attached::{Attached, LeaseKeys};
-pub(crate) use self::rebuild::{attached_in, attached_of};
+pub(crate) use self::rebuild::attached_in;
 pub use self::table::{Lease, LeaseTable};
 
 /// A granted or revoked lease. Reported to the component that measures the time of leases.

@@ -105,6 +105,7 @@ mod import_export;
 mod large;
 mod leases;
 mod lineage;
+mod lists;
 mod members;
 mod needed;
 mod range;
@@ -136,6 +137,7 @@ pub use import_export::Imported;
 pub use large::{Execution, LargeCommand};
 pub use leases::{Attached, Lease, LeaseChange, LeaseKeys, LeaseTable};
 pub use lineage::{HistoryId, Lineage, Origin};
+pub use lists::{LISTED_COLD_BYTES, Lists, listed_bytes};
 pub use members::MemberAttributes;
 pub use range::{hash_kv, range};
 pub use record::Record;
@@ -147,7 +149,7 @@ pub use snapshot::{
     CHUNK_HEADER_BYTES, Chunks, LoadError, Snapshot, SnapshotLoader, chunk_bytes,
     segments_of_pieces,
 };
-pub use space::{SpaceVerdict, counted_bytes};
+pub use space::{SpaceVerdict, counted_bytes, growth_of};
 pub use state_machine::StateMachine;
 pub use tally::Tally;
 pub use txn::read_txn;

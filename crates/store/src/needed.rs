@@ -5,7 +5,7 @@
 
 use mvcc::{KeyRange, RangeRequest, Resident, Unreadable, View};
 
-use crate::command::{Command, Compare, CompareWith, Operation, Target, Txn};
+use crate::command::{Command, Compare, CompareWith, Operation, Put, Target, Txn};
 use crate::range::range_checked;
 use crate::response::Rejection;
 use crate::txn::may_be_cold;
@@ -18,8 +18,17 @@ impl Command {
             || matches!(content, Command::Txn(txn) if txn.needs_cold_values(view))
     }
 
-    /// Reads all those values, for both branches: other commands may be executed first, and change
-    /// the outcome of the comparisons. **Waits for the disk.**
+    /// Returns the size of the stored values that the command may write again, in bytes.
+    #[must_use]
+    pub fn kept_bytes(&self, view: &View) -> usize {
+        if let Command::Put(put) = self.content() {
+            return kept_by_put(view, put);
+        }
+        if let Command::Txn(txn) = self.content() { kept_by_txn(view, txn) } else { 0 }
+    }
+
+    /// Reads all values that it needs, for both branches: other commands may be executed first, and
+    /// change the outcome of the comparisons. **Waits for the disk.**
     ///
     /// # Errors
     ///
@@ -30,6 +39,19 @@ impl Command {
         }
         if let Command::Txn(txn) = self.content() { check_txn(view, txn) } else { Ok(()) }
     }
+}
+
+fn kept_by_put(view: &View, put: &Put) -> usize {
+    put.ignore_value.then(|| view.meta(&put.key)).flatten().map_or(0, |meta| meta.encoded_len())
+}
+
+fn kept_by_txn(view: &View, txn: &Txn) -> usize {
+    let kept = |operation: &Operation| match operation {
+        Operation::Put(put) => kept_by_put(view, put),
+        Operation::Txn(inner) => kept_by_txn(view, inner),
+        Operation::Range(_) | Operation::DeleteRange(_) => 0,
+    };
+    usize::max(txn.success.iter().map(kept).sum(), txn.failure.iter().map(kept).sum())
 }
 
 fn check_txn(view: &View, txn: &Txn) -> Result<(), Unreadable> {

@@ -4,11 +4,29 @@
 //! them. A member whose quota is exceeded raises its alarm through the log. From that entry on, all
 //! members refuse the same commands. The alarm is cleared in the same way.
 
-use crate::command::AlarmKind;
+use bytes::Bytes;
+use mvcc::Footprint;
+
+use crate::command::{AlarmKind, Command, Operation, Txn};
 use crate::state_machine::StateMachine;
 
 /// Size that each lease counts in addition to its keys, in bytes, as in etcd.
 const LEASE_BYTES: usize = 64;
+
+/// Memory of a lease in bytes: in the table, in the leader's clock, and in the writer of backups.
+const LEASE_MEMORY_BYTES: usize = 160;
+
+/// Users and roles take about this many times their counted size in memory.
+const AUTH_FACTOR: usize = 4;
+
+/// The most that a put adds to the index besides copies of its key, in bytes.
+const PUT_BYTES_MAX: usize = 448;
+
+/// About the shortest encoding of a put in a transaction, in bytes.
+const PUT_ENCODED_MIN: usize = 16;
+
+/// Commands from this size on are decoded to estimate their growth, in bytes.
+const DECODED_BYTES_MIN: usize = 4 << 10;
 
 /// The alarm is cleared once a tenth of the quota is free, so that it does not toggle with every
 /// write.
@@ -30,12 +48,41 @@ pub fn counted_bytes(live: u64, past: u64) -> u64 {
     live.max((live + past) / 2)
 }
 
+/// Returns the most that an encoded command adds to index and values, in bytes.
+pub fn growth_of(command: &Bytes) -> usize {
+    let decoded = (DECODED_BYTES_MIN <= command.len()).then(|| Command::decode(command).ok());
+    let puts = match decoded.flatten().as_ref().map(|(_, command)| command.content()) {
+        Some(Command::Txn(txn)) => operations_in(txn),
+        Some(_) => 1,
+        None => command.len() / PUT_ENCODED_MIN,
+    };
+    // A key is in its slot, in its value and in its lease.
+    3 * command.len() + puts * PUT_BYTES_MAX
+}
+
+fn operations_in(txn: &Txn) -> usize {
+    let count = |operation: &Operation| match operation {
+        Operation::Txn(txn) => operations_in(txn),
+        Operation::Put(_) | Operation::Range(_) | Operation::DeleteRange(_) => 1,
+    };
+    txn.success.iter().chain(&txn.failure).map(count).sum()
+}
+
 impl StateMachine {
     /// Returns the size of the latest versions of all keys, the leases, and users and roles, in
     /// bytes. It is equal on all members.
     pub fn live_bytes(&self) -> u64 {
         let leases = self.leases().len() * LEASE_BYTES;
         (self.view_now().sizes().live_bytes + leases + self.auth().bytes()) as u64
+    }
+
+    /// Returns the footprint of the store. Its index includes leases and users, and the room to
+    /// delete every key, because deletions are never refused.
+    pub fn footprint(&self) -> Footprint {
+        let leases = self.leases().len() * LEASE_MEMORY_BYTES + self.attached().bytes();
+        let others = leases + AUTH_FACTOR * self.auth().bytes() + self.store.deletion_bytes();
+        let footprint = self.store.footprint();
+        Footprint { index_bytes: footprint.index_bytes + others, ..footprint }
     }
 
     /// Returns the size that is compared with the quota, in bytes: the live size, or half of the

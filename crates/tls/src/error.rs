@@ -122,6 +122,13 @@ pub fn handshake_failure(error: &io::Error) -> String {
             "TLS handshake failed: the other side refuses this member's certificate or settings \
              (alert {alert:?})"
         ),
+        Some(rustls::Error::PeerMisbehaved(
+            rustls::PeerMisbehaved::ServerNameMustContainOneHostName,
+        )) => {
+            "TLS handshake failed: the server name (SNI) is not a host name, probably because it \
+             has a port; send it without one (HAProxy: sni req.hdr(host),host_only)"
+                .to_owned()
+        }
         Some(rustls::Error::NoCertificatesPresented) => {
             "TLS handshake failed: the other side sent no certificate, but one is required"
                 .to_owned()

@@ -7,7 +7,7 @@ use std::task::{Context, Poll, ready};
 use tokio::time::{Sleep, sleep};
 use tonic::Status;
 
-use crate::memory::{Account, Charge, PROGRESS_BYTES, STALL_TIMEOUT};
+use crate::memory::{Account, Charge, PROGRESS_BYTES, STALL_TIMEOUT, Use};
 
 /// A request of which a part has arrived.
 pub(crate) struct Arrival {
@@ -20,7 +20,7 @@ pub(crate) struct Arrival {
 
 impl Arrival {
     pub(crate) fn new(account: &Arc<Account>) -> Arrival {
-        Arrival { charge: account.charge(), timer: None, bytes: 0 }
+        Arrival { charge: account.charge(Use::Request), timer: None, bytes: 0 }
     }
 
     /// Counts bytes that have arrived.

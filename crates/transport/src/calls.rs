@@ -14,11 +14,14 @@ use std::ops::Bound;
 use std::task::Context;
 
 use http2::{Code, Connection, Event, StreamId};
+use tokio::time::Instant;
+use tonic::Status;
 
 use self::call::Call;
-use self::outflow::{Progress, has_room};
+use self::outflow::Progress;
+pub(crate) use self::outflow::Room;
 use self::ready::Ready;
-use crate::dispatch::Dispatch;
+use crate::dispatch::{Dispatch, deadline_exceeded};
 
 /// The calls of a connection.
 pub(crate) struct Calls {
@@ -33,12 +36,63 @@ pub(crate) struct Calls {
     served: StreamId,
     /// Number of calls that are arriving or draining.
     unfinished: usize,
+    /// No call has an earlier deadline.
+    deadline: Option<Instant>,
+    /// The beginning of this turn.
+    now: Instant,
+    room: Room,
 }
 
 impl Calls {
     pub(crate) fn new(dispatch: Dispatch) -> Calls {
         let (calls, ready, queue, blocked, served, unfinished) = Default::default();
-        Calls { dispatch, calls, ready, queue, blocked, served, unfinished }
+        Calls {
+            dispatch,
+            calls,
+            ready,
+            queue,
+            blocked,
+            served,
+            unfinished,
+            deadline: None,
+            now: Instant::now(),
+            room: Room::USUAL,
+        }
+    }
+
+    pub(crate) fn begin_turn(&mut self, now: Instant, room: Room) {
+        (self.now, self.room) = (now, room);
+    }
+
+    /// Returns when [`Calls::expire`] may have something to do.
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.deadline
+    }
+
+    /// Ends the calls whose clients no longer wait. Their cancellations may be late or lost.
+    pub(crate) fn expire(&mut self, connection: &mut Connection, now: Instant) {
+        for stream in self.streams(|call| call.deadline.is_some_and(|deadline| deadline <= now)) {
+            self.abort(connection, stream, deadline_exceeded());
+        }
+        self.deadline = self.calls.values().filter_map(|call| call.deadline).min();
+    }
+
+    /// Ends the calls whose responses are not read, because others need their memory.
+    pub(crate) fn abort_unread(&mut self, connection: &mut Connection) {
+        let now = Instant::now();
+        for stream in self.streams(|call| call.is_unread(now)) {
+            let text = "holdfast: the response was not read, and memory is short: ask again";
+            self.abort(connection, stream, Status::unavailable(text));
+        }
+    }
+
+    fn streams(&self, is_wanted: impl Fn(&Call) -> bool) -> Vec<StreamId> {
+        self.calls.iter().filter(|(_, call)| is_wanted(call)).map(|(id, _)| *id).collect()
+    }
+
+    fn abort(&mut self, connection: &mut Connection, stream: StreamId, status: Status) {
+        self.calls[&stream].abort(connection, stream, status);
+        self.remove(stream);
     }
 
     /// Returns whether all responses are complete.
@@ -55,8 +109,10 @@ impl Calls {
     /// the same turn costs next to nothing.
     pub(crate) fn on_event(&mut self, connection: &mut Connection, event: Event<'_>) {
         match event {
-            Event::Request { stream, head, is_end } => {
-                let call = Call::new(&self.dispatch, head, self.ready.waker(stream));
+            Event::Request { stream, head, timeout, is_end } => {
+                let mut call = Call::new(&self.dispatch, head, self.ready.waker(stream));
+                call.deadline = timeout.and_then(|timeout| self.now.checked_add(timeout));
+                self.deadline = self.deadline.into_iter().chain(call.deadline).min();
                 self.unfinished += usize::from(call.is_arriving());
                 enqueue(&mut self.queue, stream, &call);
                 self.calls.insert(stream, call);
@@ -120,20 +176,20 @@ impl Calls {
     pub(crate) fn run(&mut self, connection: &mut Connection, can_send: bool) -> bool {
         // One first, so that a steady flow of new calls does not starve the long responses.
         self.serve_blocked(connection);
-        while (!can_send || has_room(connection))
+        while (!can_send || self.room.is_left(connection))
             && let Some(stream) = self.queue.pop_front()
         {
             self.poll(connection, stream, true);
         }
         while self.serve_blocked(connection) {}
-        can_send && !has_room(connection)
+        can_send && !self.room.is_left(connection)
     }
 
     /// Lets the next blocked call send. Returns false if none can.
     fn serve_blocked(&mut self, connection: &mut Connection) -> bool {
         let mut later = self.blocked.range((Bound::Excluded(self.served), Bound::Unbounded));
         let Some(stream) = later.next().or(self.blocked.first()).copied() else { return false };
-        if !has_room(connection) || !connection.has_window() {
+        if !self.room.is_left(connection) || !connection.has_window() {
             return false;
         }
         self.blocked.remove(&stream);
@@ -144,8 +200,11 @@ impl Calls {
 
     fn poll(&mut self, connection: &mut Connection, stream: StreamId, was_queued: bool) {
         let Some(call) = self.calls.get_mut(&stream) else { return };
+        if call.deadline.is_some_and(|deadline| deadline <= self.now) {
+            return self.abort(connection, stream, deadline_exceeded());
+        }
         let waker = if was_queued { call.waker.dequeue() } else { call.waker.clone().into() };
-        match call.poll(connection, stream, &waker) {
+        match call.poll(connection, stream, &waker, self.room) {
             Progress::Waiting => {}
             Progress::Blocked => _ = self.blocked.insert(stream),
             Progress::Done if !connection.has_stream(stream) => self.remove(stream),

@@ -5,8 +5,10 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
 use tls::{Identity, ReadAhead, ServerTls, handshake_failure};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
@@ -17,8 +19,8 @@ use tokio_rustls::server::TlsStream;
 use crate::counters::ClientMetrics;
 use crate::dispatch::Dispatch;
 use crate::driver::{DriverError, drive};
+use crate::http1::Exchange;
 use crate::listener::{Address, Security, Serves};
-use crate::memory::Memory;
 use crate::opening::{Opening, recognize};
 use crate::options::Options;
 use crate::pages::{Channel, Pages};
@@ -51,7 +53,6 @@ pub(crate) struct Common {
     pub(crate) pages: Arc<Pages>,
     pub(crate) metrics: Arc<ClientMetrics>,
     pub(crate) options: Options,
-    pub(crate) memory: Arc<Memory>,
     pub(crate) phase: watch::Receiver<Phase>,
     pub(crate) spans: Option<Arc<Spans>>,
     /// The address of the listener.
@@ -115,13 +116,14 @@ pub(crate) enum ConnectionError {
 }
 
 impl ConnectionError {
-    /// Returns whether the client and the server could not agree on TLS or on HTTP/2.
+    /// Returns whether the client and the server could not agree on TLS or on HTTP/2, or the
+    /// server had no memory for it.
     pub(crate) fn is_refusal(&self) -> bool {
         match self {
             ConnectionError::TlsOnPlain
             | ConnectionError::PlainOnTls
             | ConnectionError::Handshake(_)
-            | ConnectionError::Http2(DriverError::Protocol(_)) => true,
+            | ConnectionError::Http2(DriverError::Protocol(_) | DriverError::NoMemory) => true,
             ConnectionError::Silent(_)
             | ConnectionError::Stalled
             | ConnectionError::Io(_)
@@ -138,7 +140,7 @@ pub(crate) async fn serve(
     common: &Common,
 ) -> Result<(), ConnectionError> {
     let mut phase = common.phase.clone();
-    let account = common.memory.account();
+    let account = common.options.memory.account();
     let serving = async {
         let limit = common.options.opening_timeout;
         let client = Counted::new(socket.attach()?, Arc::clone(&common.metrics), account.clone());
@@ -242,12 +244,18 @@ async fn secure(
 
 async fn http1(stream: Stream, dispatch: Dispatch, common: &Common) -> Result<(), ConnectionError> {
     let mut builder = http1::Builder::new();
-    builder.timer(TokioTimer::new()).header_read_timeout(common.options.opening_timeout);
+    builder.header_read_timeout(None);
     // Otherwise hyper copies an answer into its own buffer, where it is no longer counted.
     builder.writev(true).max_headers(HTTP1_HEADERS_MAX);
     let session = Arc::default();
     let dispatch = Dispatch { session: Some(Arc::clone(&session)), ..dispatch };
-    let connection = builder.serve_connection(TokioIo::new(stream), dispatch).with_upgrades();
+    let exchange = Exchange::default();
+    let stream = exchange.timed(stream, dispatch.account.clone(), common.options.opening_timeout);
+    let service = service_fn(|request: http::Request<Incoming>| {
+        exchange.on_request(request.uri().path());
+        dispatch.answer(request.map(tonic::body::Body::new))
+    });
+    let connection = builder.serve_connection(TokioIo::new(stream), service).with_upgrades();
     let mut connection = std::pin::pin!(connection);
     tokio::select! {
         result = connection.as_mut() => result?,
@@ -258,6 +266,7 @@ async fn http1(stream: Stream, dispatch: Dispatch, common: &Common) -> Result<()
     }
     let session = session.lock().take();
     if let Some(session) = session {
+        exchange.on_upgraded();
         session.await;
     }
     Ok(())

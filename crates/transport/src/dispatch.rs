@@ -8,13 +8,13 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use bytes::Bytes;
 use etcd_api::Refusal;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, Request, Response, Uri, Version};
 use http2::Head;
-use hyper::body::Incoming;
 use parking_lot::Mutex;
 use tonic::Status;
 use tonic::body::Body;
@@ -24,13 +24,13 @@ use self::body::Content;
 use self::traced::TracedCall;
 use crate::gateway::{self, Gateway, websocket};
 use crate::listener::Serves;
-use crate::memory::{Account, Charge};
+use crate::memory::{Account, Charge, Use};
 use crate::pages::{Channel, PageFuture, Pages, site};
 use crate::peer::Peer;
 use crate::request::{Held, MessageSource, RequestBody, take_held};
 use crate::routes::{Call, Routes};
 use crate::spans::{CallSpan, Spans};
-use crate::unary::{UnaryCall, UnaryId, UnaryRequest};
+use crate::unary::{Long, UnaryCall, UnaryId, UnaryRequest};
 use crate::{gzip, oversize, replies};
 
 /// Memory that a call counts as, without its headers and messages, in bytes.
@@ -83,21 +83,17 @@ enum Pending {
     Known(Option<Response<Status>>),
 }
 
-impl hyper::service::Service<Request<Incoming>> for Dispatch {
-    type Response = Response<AnswerBody>;
-    type Error = Infallible;
-    type Future = Answer;
-
-    fn call(&self, request: Request<Incoming>) -> Answer {
-        self.answer(request.map(Body::new))
-    }
-}
-
 impl Dispatch {
     /// Begins to answer a request.
     pub(crate) fn answer(&self, request: Request<Body>) -> Answer {
         let is_call = request.version() == Version::HTTP_2 && is_grpc(request.headers());
-        match self.charge(request.uri(), request.headers()) {
+        let charged = match request.uri().path() {
+            "/etcdserverpb.Watch/Watch" if !self.account.admits_watch() => {
+                Err(Refusal::TooManyRequests)
+            }
+            _ => self.charge(request.uri(), request.headers()),
+        };
+        match charged {
             Ok(call) => {
                 Answer { pending: self.begin(request, is_call), call: Some(call), held: None }
             }
@@ -117,7 +113,7 @@ impl Dispatch {
             .map(|(name, value)| HEADER_BYTES + name.as_str().len() + value.len())
             .sum();
         let path_bytes = uri.path_and_query().map_or(0, |path| path.as_str().len());
-        let mut call = self.account.charge();
+        let mut call = self.account.charge(Use::Call);
         call.grow(CALL_BYTES + header_bytes + path_bytes).map(|()| call)
     }
 
@@ -172,10 +168,11 @@ impl Dispatch {
         let counted = |body, source| {
             RequestBody::new(body, source, parts.uri.path(), Arc::clone(&self.account))
         };
-        let mut body = counted(body, MessageSource::Client);
+        let mut body = counted(body, MessageSource::Client(parts.extensions.remove()));
         if gzip::take_encoding(&mut parts.headers) {
             let expanded = gzip::Expanded::new(body, self.message_bytes_max);
-            body = counted(Body::new(expanded), MessageSource::Converted);
+            let source = MessageSource::Expanded(expanded.turn.clone());
+            body = counted(Body::new(expanded), source);
         }
         Request::from_parts(parts, body)
     }
@@ -214,13 +211,17 @@ impl Dispatch {
         move |request| {
             let (mut parts, body) = request.into_parts();
             parts.extensions.insert(peer);
-            let body = RequestBody::new(body, MessageSource::Converted, parts.uri.path(), account);
+            let body =
+                RequestBody::new(body, MessageSource::Converted, parts.uri.path(), account.clone());
             let call = routes.answer(Request::from_parts(parts, body));
             Box::pin(async move {
                 match call {
                     Err(status) => status.into_http(),
                     Ok(call) => {
                         let Ok(response) = call.await;
+                        if response.extensions().get::<Long>().is_some() {
+                            std::future::poll_fn(|cx| account.poll_room(cx)).await;
+                        }
                         completed(response)
                     }
                 }
@@ -235,9 +236,12 @@ impl Dispatch {
         gateway: Gateway,
         headers: HeaderMap,
     ) -> Pending {
+        let limit = request.headers().get("grpc-timeout");
+        let limit = limit.and_then(|value| http2::parse_timeout(value.as_bytes()));
         let answer = gateway.answer(request, &self.account, self.service());
         Pending::Json(Box::pin(async move {
-            let mut response = answer.await;
+            let answer = tokio::time::timeout(limit.unwrap_or(Duration::MAX), answer).await;
+            let mut response = answer.unwrap_or_else(|_| gateway::refusal(&deadline_exceeded()));
             response.headers_mut().extend(headers);
             response
         }))
@@ -260,6 +264,11 @@ impl Dispatch {
 fn completed(mut response: Response<Body>) -> Response<Body> {
     oversize::reword(response.headers_mut());
     replies::unwrap(response)
+}
+
+/// Returns the status of a call whose `grpc-timeout` has passed, in Go's words.
+pub(crate) fn deadline_exceeded() -> Status {
+    Status::deadline_exceeded("context deadline exceeded")
 }
 
 fn refuse(status: Status) -> Pending {
@@ -319,6 +328,6 @@ impl Future for Answer {
         }
         let response = ready!(polled);
         me.held = None;
-        Poll::Ready(Ok(response.map(|content| AnswerBody::new(content, me.call.take()))))
+        Poll::Ready(Ok(AnswerBody::wrap(response, me.call.take())))
     }
 }

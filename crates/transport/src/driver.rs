@@ -14,12 +14,12 @@ use http2::{Connection, FRAME_BYTES_MAX, Limits};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::sync::Mutex;
 use tokio::task::coop::unconstrained;
-use tokio::time::{Instant, Sleep, sleep, timeout};
+use tokio::time::{Instant, Sleep, sleep, sleep_until, timeout};
 
-use crate::calls::Calls;
+use crate::calls::{Calls, Room};
 use crate::dispatch::Dispatch;
+use crate::memory::{Charge, Use};
 use crate::options::Options;
-use crate::request::STREAM_WINDOW_BYTES;
 
 /// Number of bytes that are read in one turn. This many, read or written, make a turn long.
 const LONG_TURN_BYTES: usize = 64 << 10;
@@ -32,9 +32,12 @@ const TURN_BYTES_MAX: usize = 256 << 10;
 /// which flow control does not hold back, would fill the memory.
 const UNSENT_BYTES_MAX: usize = 1 << 20;
 
-/// By how much the flow-control window of a connection exceeds its memory, in bytes. If waiting
-/// requests could fill the window, those that have their turn could never be completed.
-const WINDOW_SPARE_BYTES: usize = 16 << 20;
+/// The window of each stream while requests take much memory, in bytes. It holds the length of a
+/// message, whose rest is asked for when it has its turn.
+const NARROW_WINDOW_BYTES: u32 = 1 << 10;
+
+/// Shortest time between two searches for calls whose deadlines have passed.
+const EXPIRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Maximum size of a request's headers in bytes, as in Go's HTTP server.
 const HEADERS_BYTES_MAX: u32 = 1 << 20;
@@ -58,6 +61,9 @@ pub(crate) enum DriverError {
     /// The client has not begun HTTP/2, or not answered a ping.
     #[error("the client is silent")]
     Silent,
+    /// There is no memory for its buffers.
+    #[error("the client does not read or does not finish its headers, and memory is short")]
+    NoMemory,
     /// The connection broke.
     #[error("connection broke")]
     Io(#[from] io::Error),
@@ -76,6 +82,11 @@ struct Driver<'o, S> {
     options: &'o Options,
     connection: Connection,
     calls: Calls,
+    /// The memory that the connection holds between two turns.
+    buffers: Charge,
+    is_narrow: bool,
+    /// The next time to look for calls whose deadlines have passed.
+    expiry: Option<Pin<Box<Sleep>>>,
     /// The beginning of a frame whose rest has not arrived.
     partial: Vec<u8>,
     /// Whether the stream may hold back bytes until it is flushed.
@@ -99,31 +110,19 @@ pub(crate) async fn drive<S: AsyncRead + AsyncWrite + Unpin>(
     options: &Options,
     closing: impl Future<Output = ()>,
 ) -> Result<(), DriverError> {
-    let window = options.connection_bytes_max + WINDOW_SPARE_BYTES;
-    let mut driver = Driver {
-        stream,
-        options,
-        connection: Connection::new(Limits {
-            streams_max: options.concurrent_streams_max,
-            stream_window: STREAM_WINDOW_BYTES,
-            connection_window: i32::try_from(window).unwrap_or(i32::MAX).cast_unsigned(),
-            header_bytes_max: HEADERS_BYTES_MAX,
-        }),
-        calls: Calls::new(dispatch),
-        partial: Vec::new(),
-        is_unflushed: false,
-        moved: 0,
-        heard_at: Instant::now(),
-        is_pinged: false,
-        silence: Some(Box::pin(sleep(options.opening_timeout))),
-        patience: None,
-    };
+    let account = Arc::clone(&dispatch.account);
+    let mut driver = Driver::new(stream, dispatch, options);
+    let mut swept = Box::pin(account.swept());
     let (mut closing, mut is_closing) = (pin!(closing), false);
     let ended = loop {
         let turn = poll_fn(|cx| {
             if !is_closing && closing.as_mut().poll(cx).is_ready() {
                 is_closing = true;
                 driver.connection.close();
+            }
+            while swept.as_mut().poll(cx).is_ready() {
+                swept.set(account.swept());
+                driver.calls.abort_unread(&mut driver.connection);
             }
             driver.turn(cx)
         });
@@ -132,16 +131,24 @@ pub(crate) async fn drive<S: AsyncRead + AsyncWrite + Unpin>(
             Ok(Turn::Long) => Box::pin(give_way()).await,
             Ok(Turn::Last) => break Ok(()),
             Err(DriverError::Protocol(error)) => break Err(error.into()),
-            Err(error @ (DriverError::Silent | DriverError::Io(_))) => return Err(error),
+            Err(error @ (DriverError::Silent | DriverError::NoMemory | DriverError::Io(_))) => {
+                return Err(error);
+            }
         }
     };
     let Driver { mut stream, mut connection, calls, .. } = driver;
     drop(calls);
     let goodbye = async {
         stream.write_all(connection.output()).await?;
-        stream.shutdown().await
+        stream.shutdown().await?;
+        if is_closing {
+            // A closed socket answers the client's next frame with a reset, and drops what it has
+            // not delivered yet. The client may end the connection in any way.
+            drop(tokio::io::copy(&mut stream, &mut tokio::io::sink()).await);
+        }
+        Ok::<(), io::Error>(())
     };
-    let said = Box::pin(timeout(options.keepalive_timeout, goodbye)).await;
+    let said = Box::pin(timeout(options.opening_timeout, goodbye)).await;
     ended.and_then(|()| Ok(said.map_err(|_| DriverError::Silent)??))
 }
 
@@ -152,16 +159,47 @@ async fn give_way() {
     tokio::task::yield_now().await;
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Driver<'_, S> {
+impl<'o, S: AsyncRead + AsyncWrite + Unpin> Driver<'o, S> {
+    fn new(stream: S, dispatch: Dispatch, options: &'o Options) -> Driver<'o, S> {
+        let [stream_window, connection_window] = options.memory.windows();
+        Driver {
+            stream,
+            options,
+            connection: Connection::new(Limits {
+                streams_max: options.concurrent_streams_max,
+                stream_window,
+                connection_window,
+                header_bytes_max: HEADERS_BYTES_MAX,
+            }),
+            buffers: dispatch.account.charge(Use::Buffer),
+            is_narrow: false,
+            expiry: None,
+            calls: Calls::new(dispatch),
+            partial: Vec::new(),
+            is_unflushed: false,
+            moved: 0,
+            heard_at: Instant::now(),
+            is_pinged: false,
+            silence: Some(Box::pin(sleep(options.opening_timeout))),
+            patience: None,
+        }
+    }
+
     fn turn(&mut self, cx: &mut Context<'_>) -> Poll<Result<Turn, DriverError>> {
         self.moved = 0;
+        let room = if self.options.memory.has_many_buffers() { Room::SMALL } else { Room::USUAL };
+        let now = Instant::now();
+        self.calls.begin_turn(now, room);
         if self.connection.output().capacity() == 0 {
             *self.connection.output() = OUTPUT.take();
         }
         let mut can_send = self.send(cx)?.is_ready();
         let is_backed_up = UNSENT_BYTES_MAX <= self.connection.output().len();
-        let has_left = !is_backed_up && self.receive(cx)?;
+        let has_left = !is_backed_up && self.receive(cx, now)?;
         self.check_silence(cx)?;
+        self.check_deadlines(cx, now);
+        self.is_narrow = self.buffers.account().must_narrow(self.is_narrow);
+        self.connection.narrow(self.is_narrow.then_some(NARROW_WINDOW_BYTES));
         self.calls.take_woken();
         let read = std::mem::take(&mut self.moved);
         loop {
@@ -177,7 +215,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<'_, S> {
             if output.capacity() <= TURN_BYTES_MAX {
                 OUTPUT.set(output);
             }
+        } else if room == Room::SMALL {
+            self.connection.output().shrink_to_fit();
         }
+        self.buffers.set(self.connection.buffered_bytes()).map_err(|_| DriverError::NoMemory)?;
         if has_left || (can_send && self.connection.is_closed() && self.calls.are_answered()) {
             return Poll::Ready(Ok(Turn::Last));
         }
@@ -189,15 +230,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<'_, S> {
     }
 
     /// Reads and handles what has arrived. Returns whether the client has disconnected.
-    fn receive(&mut self, cx: &mut Context<'_>) -> Result<bool, DriverError> {
+    fn receive(&mut self, cx: &mut Context<'_>, now: Instant) -> Result<bool, DriverError> {
         let mut input = INPUT.take();
         input.resize(FRAME_BYTES_MAX + LONG_TURN_BYTES, 0);
-        let has_left = self.receive_in(&mut input, cx);
+        let has_left = self.receive_in(&mut input, cx, now);
         INPUT.set(input);
         has_left
     }
 
-    fn receive_in(&mut self, input: &mut [u8], cx: &mut Context<'_>) -> Result<bool, DriverError> {
+    fn receive_in(
+        &mut self,
+        input: &mut [u8],
+        cx: &mut Context<'_>,
+        now: Instant,
+    ) -> Result<bool, DriverError> {
         let (mut buffer, mut has_left) = (ReadBuf::new(&mut input[FRAME_BYTES_MAX..]), false);
         while !has_left && buffer.remaining() != 0 {
             let before = buffer.remaining();
@@ -213,7 +259,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<'_, S> {
         if len == 0 {
             return Ok(has_left);
         }
-        let now = Instant::now();
+        let was_pinged = self.is_pinged;
         self.connection.on_time(now - self.heard_at);
         (self.heard_at, self.is_pinged, self.moved) = (now, false, self.moved + len);
         let start = FRAME_BYTES_MAX - self.partial.len();
@@ -224,7 +270,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<'_, S> {
             self.calls.on_event(&mut self.connection, event);
         }
         self.partial = rest.to_vec();
-        if !was_opened && self.connection.is_opened() {
+        if (was_pinged || !was_opened) && self.connection.is_opened() {
             self.silence = self.options.keepalive_interval.map(|it| Box::pin(sleep(it)));
         }
         Ok(has_left)
@@ -263,6 +309,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<'_, S> {
             timer.set(sleep(wait));
         }
         Ok(())
+    }
+
+    fn check_deadlines(&mut self, cx: &mut Context<'_>, now: Instant) {
+        if let Some(timer) = self.expiry.take_if(|timer| timer.as_mut().poll(cx).is_ready()) {
+            self.calls.expire(&mut self.connection, now.max(timer.deadline()));
+        }
+        let Some(due) = self.calls.deadline().map(|it| it.max(now + EXPIRY_INTERVAL)) else {
+            return;
+        };
+        if self.expiry.as_ref().is_none_or(|timer| due < timer.deadline())
+            && self.expiry.insert(Box::pin(sleep_until(due))).as_mut().poll(cx).is_ready()
+        {
+            cx.waker().wake_by_ref();
+        }
     }
 
     /// Limits the time for which the calls wait for the ends of requests.

@@ -1,11 +1,12 @@
 //! Runs work whose size a client chooses on a thread that serves no clients and sends no
 //! heartbeats.
 
-use tokio::sync::Semaphore;
 use tonic::Status;
 
-/// Held during the work. So all of it takes one processor, and the memory of one request.
-static TURN: Semaphore = Semaphore::const_new(1);
+use crate::workers::Workers;
+
+/// All of it takes one processor, and the memory of one request.
+static WORKER: Workers = Workers::new(1);
 
 /// Runs the conversion of a long request, after those that came before.
 ///
@@ -15,11 +16,5 @@ static TURN: Semaphore = Semaphore::const_new(1);
 pub async fn run<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Status> + Send + 'static,
 ) -> Result<T, Status> {
-    let turn = TURN.acquire().await;
-    let done = tokio::task::spawn_blocking(move || {
-        // The work goes on if the client disconnects.
-        let _turn = turn;
-        work()
-    });
-    done.await.map_err(|error| Status::internal(error.to_string()))?
+    WORKER.run(work).await.map_err(|error| Status::internal(error.to_string()))?
 }

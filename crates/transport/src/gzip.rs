@@ -13,7 +13,7 @@ use tonic::Status;
 use crate::elsewhere;
 use crate::memory::Charge;
 use crate::oversize::too_large;
-use crate::request::{HEAD_BYTES, RequestBody, message_len, take_held};
+use crate::request::{HEAD_BYTES, PassedTurn, RequestBody, message_len};
 
 static ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 
@@ -39,11 +39,34 @@ pub(crate) struct Expanded {
     /// The memory of the last complete message.
     charge: Option<Charge>,
     expansion: Option<Expansion>,
+    pub(crate) turn: PassedTurn,
 }
 
 impl Expanded {
     pub(crate) fn new(body: RequestBody, bytes_max: usize) -> Expanded {
-        Expanded { body, bytes_max, read: BytesMut::new(), charge: None, expansion: None }
+        Expanded {
+            body,
+            bytes_max,
+            read: BytesMut::new(),
+            charge: None,
+            expansion: None,
+            turn: PassedTurn::default(),
+        }
+    }
+
+    /// Expands a message when it has its turn.
+    fn begin(&self, message: Bytes) -> Expansion {
+        // gzip ends with the expanded length. If that is wrong, the result is still counted.
+        let len = message.last_chunk().map_or(0, |len| u32::from_le_bytes(*len) as usize);
+        let (max, len, passed) = (self.bytes_max, len.min(self.bytes_max), self.turn.clone());
+        let turn = self.body.turn_for(len);
+        Box::pin(async move {
+            if let Some(turn) = turn {
+                let turn = turn.await?;
+                *passed.lock() = Some(turn);
+            }
+            elsewhere::run(move || expand(&message[HEAD_BYTES..], max)).await
+        })
     }
 }
 
@@ -67,20 +90,18 @@ impl Body for Expanded {
                     return Poll::Ready(Some(Err(too_large(len, me.bytes_max))));
                 }
                 Some(len) if HEAD_BYTES + len <= me.read.len() => {
-                    let (message, max) =
-                        (me.read.split_to(HEAD_BYTES + len).freeze(), me.bytes_max);
+                    let message = me.read.split_to(HEAD_BYTES + len).freeze();
                     if message[0] != 1 {
                         return Poll::Ready(Some(Ok(Frame::data(message))));
                     }
-                    let work = move || expand(&message[HEAD_BYTES..], max);
-                    me.expansion = Some(Box::pin(elsewhere::run(work)));
+                    me.expansion = Some(me.begin(message));
                     continue;
                 }
                 Some(_) | None => {}
             }
-            let frame = ready!(Pin::new(&mut me.body).poll_frame(cx));
+            let frame = ready!(me.body.poll_counted(cx));
             // The turn is given up, because the expanded message waits for one of its own.
-            if let Some(held) = take_held() {
+            if let Some(held) = me.body.held.take() {
                 me.charge = Some(held.charge);
             }
             match frame.transpose()?.map(Frame::into_data) {
@@ -109,4 +130,32 @@ pub(crate) fn expand(compressed: &[u8], bytes_max: usize) -> Result<Bytes, Statu
     })?;
     (&mut message[1..HEAD_BYTES]).put_u32(len);
     Ok(message.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use flate2::Compression;
+    use flate2::bufread::GzEncoder;
+    use http_body_util::{BodyExt, Full};
+    use tonic::body::Body;
+
+    use super::*;
+    use crate::memory::Memory;
+    use crate::request::{MessageSource, take_held};
+
+    #[tokio::test]
+    async fn call_holds_the_memory_of_its_expanded_message_after_the_request_has_ended() {
+        let mut message = vec![1; HEAD_BYTES];
+        let mut encoder = GzEncoder::new(&[7; 100_000][..], Compression::best());
+        let len = encoder.read_to_end(&mut message).unwrap();
+        (&mut message[1..]).put_u32(len.try_into().unwrap());
+        let account = Memory::new(&::memory::Plan::default().clients).account();
+        let counted = |body, source| RequestBody::new(body, source, "/", account.clone());
+        let sent = Body::new(Full::new(Bytes::from(message)));
+        let expanded = Expanded::new(counted(sent, MessageSource::Client(None)), 1 << 20);
+        let source = MessageSource::Expanded(expanded.turn.clone());
+        let read = counted(Body::new(expanded), source).collect().await.unwrap();
+        assert_eq!(read.to_bytes().len(), HEAD_BYTES + 100_000);
+        assert!(take_held().is_some());
+    }
 }

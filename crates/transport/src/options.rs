@@ -1,8 +1,10 @@
 //! Limits for connections.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::gateway::Gateway;
+use crate::memory::Memory;
 
 /// Limits for connections. The defaults are etcd's, where etcd has such a limit.
 #[derive(Clone, Debug)]
@@ -17,16 +19,12 @@ pub struct Options {
     /// Time limit for the TLS handshake and the beginning of HTTP/2. With HTTP/1, also the time
     /// limit for the headers of each request.
     pub opening_timeout: Duration,
-    /// Maximum number of connections. Further ones are closed at once. `None` for no limit.
+    /// Number of connections that there are descriptors for. Further ones are closed at once.
     pub connections_max: Option<usize>,
-    /// Total length of the long requests in progress, in bytes. Further ones wait.
-    pub request_bytes_max: usize,
     /// Maximum length of a compressed message, and of what it expands to, in bytes.
     pub message_bytes_max: usize,
-    /// Maximum memory for the calls of one connection, in bytes.
-    pub connection_bytes_max: usize,
-    /// Maximum memory for the calls of all connections, in bytes.
-    pub total_bytes_max: usize,
+    /// The memory for connections and their calls.
+    pub memory: Arc<Memory>,
     /// The JSON gateway. `None` if it is off.
     pub gateway: Option<Gateway>,
 }
@@ -39,10 +37,8 @@ impl Default for Options {
             keepalive_timeout: Duration::from_secs(20),
             opening_timeout: Duration::from_secs(20),
             connections_max: None,
-            request_bytes_max: 64 << 20,
             message_bytes_max: 2 << 20,
-            connection_bytes_max: 128 << 20,
-            total_bytes_max: 1 << 30,
+            memory: Memory::new(&::memory::Plan::default().clients),
             gateway: None,
         }
     }

@@ -5,47 +5,50 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use etcd_api::Refusal;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
+
+use crate::share::{Reservation, Share};
 
 /// Time in which no message has got its turn, after which a waiting one is refused.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Number of connections that it takes to fill a queue.
-const SHARES: usize = 4;
+const SHARES: u32 = 4;
 
 /// The turn of one message. Dropping it lets others proceed.
-pub(crate) type Turn = OwnedSemaphorePermit;
+pub(crate) type Turn = Reservation;
 
 /// A limit for the length of all messages that have their turn. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct Queue {
-    bytes: Arc<Semaphore>,
-    bytes_max: usize,
+    bytes: Share,
     /// Number of messages that have got their turn.
     served: Arc<AtomicU64>,
 }
 
 impl Queue {
     pub(crate) fn new(bytes_max: usize) -> Queue {
-        Queue { bytes: Arc::new(Semaphore::new(bytes_max)), bytes_max, served: Arc::default() }
+        Queue { bytes: Share::new(bytes_max), served: Arc::default() }
+    }
+
+    pub(crate) fn resize(&self, bytes_max: usize) {
+        self.bytes.resize(bytes_max);
     }
 
     /// Returns a queue that the messages of one connection pass before this one.
     pub(crate) fn share(&self) -> Queue {
-        Queue { served: Arc::clone(&self.served), ..Queue::new(self.bytes_max.div_ceil(SHARES)) }
+        Queue { served: Arc::clone(&self.served), bytes: self.bytes.fraction(SHARES) }
     }
 
     /// Waits for the turn of a message of `len` bytes, as long as the queue moves. A message longer
     /// than the limit waits until it is the only one.
     pub(crate) async fn wait(&self, len: usize) -> Result<Turn, Refusal> {
-        let len = u32::try_from(len.min(self.bytes_max)).unwrap_or(u32::MAX);
-        let mut acquiring = std::pin::pin!(Arc::clone(&self.bytes).acquire_many_owned(len));
+        let mut acquiring = std::pin::pin!(self.bytes.reserve(len));
         loop {
             let before = self.served.load(Ordering::Relaxed);
             if let Ok(turn) = timeout(PATIENCE, &mut acquiring).await {
                 self.served.fetch_add(1, Ordering::Relaxed);
-                return Ok(turn.expect("the semaphore is never closed"));
+                return Ok(turn);
             }
             if self.served.load(Ordering::Relaxed) == before {
                 return Err(Refusal::TooManyRequests);

@@ -78,15 +78,19 @@ impl Refusals {
 
     /// Logs that a connection was refused because clients already have `connections_max`
     /// connections.
-    pub(crate) fn warn_full(&self, address: &dyn fmt::Display, connections_max: usize) {
+    pub(crate) fn warn_full(
+        &self,
+        address: &dyn fmt::Display,
+        connections_max: usize,
+        limit: &str,
+    ) {
         let Some(unlogged) = self.count(Key::Full, Instant::now()) else { return };
         warn!(
             %address,
             connections_max,
             descriptors_max = descriptors::limit(),
             unlogged,
-            "{}: too many clients; raise the limit of open files (ulimit -n, or LimitNOFILE of \
-             systemd)",
+            "{}: too many clients; raise {limit}",
             self.message
         );
     }

@@ -12,6 +12,7 @@ use etcd_api::{Encode, Encoded};
 use futures_util::Stream;
 use http::Response;
 use http_body::{Body, Frame};
+use http2::PAYLOAD_BYTES_MAX;
 use parking_lot::Mutex;
 use tonic::Status;
 
@@ -19,7 +20,7 @@ use crate::piecewise::{Piecewise, PiecewiseBody, trailers};
 use crate::unary::{Reply, put_framed};
 
 /// Length of short messages after which they are passed on, even if more are ready, in bytes.
-const BATCH_BYTES: usize = 32 * 1024;
+const BATCH_BYTES: usize = 8 * 1024;
 
 type Source = Pin<Box<dyn Stream<Item = Result<Reply, Status>> + Send>>;
 
@@ -39,7 +40,11 @@ impl Replies {
     }
 
     fn into_body(self) -> tonic::body::Body {
-        tonic::body::Body::new(RepliesBody { replies: self, state: State::Between })
+        tonic::body::Body::new(RepliesBody {
+            replies: self,
+            state: State::Between,
+            rest: Bytes::new(),
+        })
     }
 
     fn poll_reply(&self, cx: &mut Context<'_>) -> Poll<Option<Result<Reply, Status>>> {
@@ -70,6 +75,8 @@ pub(crate) fn unwrap(mut response: Response<tonic::body::Body>) -> Response<toni
 struct RepliesBody {
     replies: Replies,
     state: State,
+    /// What is left of the last batch. The service counts it until it is asked for more.
+    rest: Bytes,
 }
 
 enum State {
@@ -112,18 +119,19 @@ impl Body for RepliesBody {
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let me = self.get_mut();
         loop {
+            if !me.rest.is_empty() {
+                let piece = me.rest.split_to(me.rest.len().min(PAYLOAD_BYTES_MAX));
+                return Poll::Ready(Some(Ok(Frame::data(piece))));
+            }
             match &mut me.state {
                 State::Between => {
-                    let batch = me.batch(cx);
-                    if !batch.is_empty() {
-                        return Poll::Ready(Some(Ok(Frame::data(batch.into()))));
-                    }
-                    if matches!(me.state, State::Between) {
+                    me.rest = me.batch(cx).into();
+                    if me.rest.is_empty() && matches!(me.state, State::Between) {
                         return Poll::Pending;
                     }
                 }
                 State::Within(message) => match ready!(message.poll_data(cx)) {
-                    Some(Ok(piece)) => return Poll::Ready(Some(Ok(Frame::data(piece)))),
+                    Some(Ok(piece)) => me.rest = piece,
                     Some(Err(status)) => me.state = State::Ending(status),
                     None => me.state = State::Between,
                 },

@@ -14,12 +14,14 @@
 use std::cell::Cell;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
 use etcd_api::Refusal;
 use http_body::{Body, Frame, SizeHint};
+use parking_lot::Mutex;
 use tokio::time::{Sleep, sleep};
 use tonic::Status;
 
@@ -32,10 +34,6 @@ pub(crate) const TINY_BYTES_MAX: usize = 2 * 1024;
 
 /// Maximum length of messages that need no turn, in bytes.
 const SMALL_BYTES_MAX: usize = 32 * 1024;
-
-/// Flow-control window of each stream, in bytes. A message that waits for its turn can have sent
-/// this much.
-pub(crate) const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
 
 /// Length of the head before each message, in bytes: a flag, and the message's length (big-endian).
 pub(crate) const HEAD_BYTES: usize = 5;
@@ -68,15 +66,25 @@ pub struct RequestBody {
     framing: Framing,
     /// `None` between messages, and for tiny ones.
     reading: Option<Box<Reading>>,
+    /// The memory of a message that has just become complete.
+    pub(crate) held: Option<Box<Held>>,
 }
 
+/// The number of bytes that a request's reader takes next, so that flow control lets them pass.
+#[derive(Clone, Default)]
+pub(crate) struct Wanted(pub(crate) Arc<AtomicUsize>);
+
+/// The turn of the next message, unless that was not expected to be long.
+pub(crate) type PassedTurn = Arc<Mutex<Option<[Turn; 2]>>>;
+
 /// Where the messages of a request come from.
-#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum MessageSource {
     /// The client.
-    Client,
+    Client(Option<Wanted>),
     /// Code that has made them from what the client sent, and that notices if the client stalls.
     Converted,
+    /// The same, if each message has got its turn before it was made.
+    Expanded(PassedTurn),
 }
 
 /// How a method uses its requests.
@@ -133,7 +141,15 @@ impl RequestBody {
             _ if path.starts_with("/v3") => Kind::Waiting,
             _ => Kind::Prompt,
         };
-        RequestBody { body, source, account, kind, framing: Framing::default(), reading: None }
+        RequestBody {
+            body,
+            source,
+            account,
+            kind,
+            framing: Framing::default(),
+            reading: None,
+            held: None,
+        }
     }
 
     fn reading(&mut self) -> &mut Reading {
@@ -143,9 +159,22 @@ impl RequestBody {
         })
     }
 
+    /// Returns the wait of a message of this length for its turn, if it needs one.
+    pub(crate) fn turn_for(&self, len: usize) -> Option<Waiting> {
+        if len <= if self.account.is_crowded() { TINY_BYTES_MAX } else { SMALL_BYTES_MAX } {
+            return None;
+        }
+        let [own, all] = self.account.queues();
+        Some(Box::pin(async move { Ok([own.wait(len).await?, all.wait(len).await?]) }))
+    }
+
     /// Takes bytes that have arrived. Returns them, unless they must wait for their turn.
     fn on_data(&mut self, data: Bytes) -> Result<Option<Bytes>, Status> {
         let Advance { has_ended, longest } = self.framing.advance(&data);
+        let passed = match &self.source {
+            MessageSource::Expanded(turn) => turn.lock().take(),
+            MessageSource::Client(_) | MessageSource::Converted => None,
+        };
         if self.framing.is_between() && self.reading.is_none() && data.len() <= TINY_BYTES_MAX {
             return Ok(Some(data));
         }
@@ -153,25 +182,25 @@ impl RequestBody {
             self.reading = None;
         }
         self.reading().arrival.on_data(data.len())?;
-        if longest <= SMALL_BYTES_MAX {
-            self.hold_if_complete();
+        let waiting = match passed {
+            Some(turns) => Some(Box::pin(std::future::ready(Ok(turns))) as Waiting),
+            None => self.turn_for(longest),
+        };
+        let Some(waiting) = waiting else {
+            self.proceed();
             return Ok(Some(data));
-        }
-        // What the client sends meanwhile stays in the buffers of HTTP/2.
-        let mut unseen = self.account.charge();
-        unseen.grow(self.framing.missing.min(STREAM_WINDOW_BYTES as usize))?;
-        let [own, all] = self.account.queues();
-        let waiting = async move {
-            let _unseen = unseen;
-            Ok([own.wait(longest).await?, all.wait(longest).await?])
         };
         let reading = self.reading();
         reading.turns = None;
-        reading.waiting = Some((data, Box::pin(waiting)));
+        reading.waiting = Some((data, waiting));
         Ok(None)
     }
 
-    fn hold_if_complete(&mut self) {
+    /// Asks for the rest of a message that may be read, or holds its memory if it is complete.
+    fn proceed(&mut self) {
+        if let MessageSource::Client(Some(Wanted(bytes))) = &self.source {
+            bytes.store(self.framing.missing, Ordering::Relaxed);
+        }
         if !self.framing.is_between() {
             return;
         }
@@ -179,13 +208,43 @@ impl RequestBody {
             return;
         };
         let turns = reading.turns.filter(|_| self.kind == Kind::Prompt);
-        HELD.set(Some(Box::new(Held { charge: reading.arrival.charge, _turns: turns })));
+        self.held = Some(Box::new(Held { charge: reading.arrival.charge, _turns: turns }));
+    }
+
+    /// Returns the next frame, without passing the memory of its message to the call.
+    pub(crate) fn poll_counted(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        loop {
+            if let Some(reading) = &mut self.reading
+                && let Some((data, waiting)) = &mut reading.waiting
+            {
+                let (turns, data) = (ready!(waiting.as_mut().poll(cx)), std::mem::take(data));
+                reading.waiting = None;
+                reading.turns = Some(turns.map_err(Status::from)?);
+                self.proceed();
+                return Poll::Ready(Some(Ok(Frame::data(data))));
+            }
+            let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) else {
+                return self.poll_stalled(cx).map(|status| Some(Err(status)));
+            };
+            let Some(frame) = frame.transpose()? else { return Poll::Ready(None) };
+            match frame.into_data() {
+                Ok(data) => {
+                    if let Some(data) = self.on_data(data)? {
+                        return Poll::Ready(Some(Ok(Frame::data(data))));
+                    }
+                }
+                Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
+            }
+        }
     }
 
     /// Call this while there are no bytes. Ready if they should have come.
     fn poll_stalled(&mut self, cx: &mut Context<'_>) -> Poll<Status> {
         let may_be_silent = self.kind == Kind::Stream && self.framing.is_between();
-        if may_be_silent || self.source == MessageSource::Converted {
+        if may_be_silent || !matches!(self.source, MessageSource::Client(_)) {
             return Poll::Pending;
         }
         let reading = self.reading();
@@ -239,29 +298,11 @@ impl Body for RequestBody {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let me = self.get_mut();
-        loop {
-            if let Some(reading) = &mut me.reading
-                && let Some((data, waiting)) = &mut reading.waiting
-            {
-                let (turns, data) = (ready!(waiting.as_mut().poll(cx)), std::mem::take(data));
-                reading.waiting = None;
-                reading.turns = Some(turns.map_err(Status::from)?);
-                me.hold_if_complete();
-                return Poll::Ready(Some(Ok(Frame::data(data))));
-            }
-            let Poll::Ready(frame) = Pin::new(&mut me.body).poll_frame(cx) else {
-                return me.poll_stalled(cx).map(|status| Some(Err(status)));
-            };
-            let Some(frame) = frame.transpose()? else { return Poll::Ready(None) };
-            match frame.into_data() {
-                Ok(data) => {
-                    if let Some(data) = me.on_data(data)? {
-                        return Poll::Ready(Some(Ok(Frame::data(data))));
-                    }
-                }
-                Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
-            }
+        let polled = me.poll_counted(cx);
+        if let Some(held) = me.held.take() {
+            HELD.set(Some(held));
         }
+        polled
     }
 
     fn is_end_stream(&self) -> bool {

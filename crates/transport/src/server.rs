@@ -14,7 +14,7 @@ use tracing::{debug, warn};
 use crate::connection::{self, Common, Phase};
 use crate::counters::ClientMetrics;
 use crate::listener::{Address, Listener, Security, Serves};
-use crate::memory::Memory;
+use crate::memory::PROGRESS_BYTES;
 use crate::options::Options;
 use crate::pages::Pages;
 use crate::peer::Remote;
@@ -62,6 +62,7 @@ pub struct Server {
     addresses: Vec<Bound>,
     /// Returns `None` when the last connection has ended.
     alive: mpsc::Receiver<()>,
+    metrics: Arc<ClientMetrics>,
     /// Keeps the threads running as long as the server.
     _shards: Arc<Shards>,
 }
@@ -94,7 +95,7 @@ struct Acceptor {
     shards: Arc<Shards>,
     /// State for connections, by shard.
     common: Vec<Arc<Common>>,
-    connections_max: Option<usize>,
+    options: Options,
     refusals: Arc<Refusals>,
     phase: watch::Receiver<Phase>,
     opened: watch::Receiver<bool>,
@@ -107,11 +108,13 @@ pub fn serve(plan: Plan<'_>) -> Server {
     let Plan { listeners, shards, routes, pages, tls, metrics, options, spans, opened } = plan;
     let (phase, phase_seen) = watch::channel(Phase::Serving);
     let (alive_held, alive) = mpsc::channel(1);
-    let memory = Memory::new(
-        options.total_bytes_max,
-        options.connection_bytes_max,
-        options.request_bytes_max,
-    );
+    let (memory, mut phases) = (Arc::clone(&options.memory), phase_seen.clone());
+    tokio::spawn(async move {
+        tokio::select! {
+            () = memory.sweep() => {}
+            _ = phases.wait_for(|phase| *phase == Phase::Closed) => {}
+        }
+    });
     let routes: Vec<Arc<Routes>> = shards.ids().map(|id| Arc::new(routes(id))).collect();
     let mut addresses = Vec::new();
     let mut accepting = Vec::new();
@@ -132,22 +135,17 @@ pub fn serve(plan: Plan<'_>) -> Server {
                 pages: Arc::clone(&pages),
                 metrics: Arc::clone(&metrics),
                 options: options.clone(),
-                memory: memory.clone(),
                 phase: phase_seen.clone(),
                 spans: spans.clone(),
                 at: listener.at.clone(),
                 refusals: Arc::clone(&refusals),
             })
         });
-        let connections_max = options.connections_max.map(|max| match listener.serves {
-            Serves::All | Serves::Calls => max,
-            Serves::Pages | Serves::Metrics => max.saturating_add(MONITORING_CONNECTIONS),
-        });
         let acceptor = Acceptor {
             common: common.collect(),
             listener,
             shards: Arc::clone(&shards),
-            connections_max,
+            options: options.clone(),
             refusals: Arc::clone(&refusals),
             phase: phase_seen.clone(),
             opened: opened.clone(),
@@ -155,7 +153,7 @@ pub fn serve(plan: Plan<'_>) -> Server {
         };
         accepting.push(tokio::spawn(acceptor.run()));
     }
-    Server { phase, accepting, addresses, alive, _shards: shards }
+    Server { phase, accepting, addresses, alive, metrics, _shards: shards }
 }
 
 impl Acceptor {
@@ -184,10 +182,16 @@ impl Acceptor {
     }
 
     fn admit(&self, socket: Socket, remote: Remote) -> io::Result<()> {
-        if let Some(max) = self.connections_max
-            && max <= self.shards.connections_len()
-        {
-            self.refusals.warn_full(&self.listener.at, max);
+        let extra = match self.listener.serves {
+            Serves::All | Serves::Calls => 0,
+            Serves::Pages | Serves::Metrics => MONITORING_CONNECTIONS,
+        };
+        let files = "the limit of open files (ulimit -n, or LimitNOFILE of systemd)";
+        let by_files = (self.options.connections_max.unwrap_or(usize::MAX), files);
+        let (max, limit) =
+            by_files.min((self.options.memory.connections_max(), "the memory limit"));
+        if max + extra <= self.shards.connections_len() {
+            self.refusals.warn_full(&self.listener.at, max + extra, limit);
             return Ok(());
         }
         let (id, assignment) = self.shards.assign();
@@ -240,11 +244,19 @@ impl Server {
         }
     }
 
-    /// Closes the server, waits up to `patience` for calls to finish, and drops the rest.
+    /// Closes the server, waits up to `patience` for calls to finish, and drops the rest. It waits
+    /// up to four times as long while clients still read their answers.
     pub async fn shutdown(mut self, patience: Duration) -> Shutdown {
         self.close().await;
-        // Nothing is ever sent: this returns when the last sender is dropped.
-        let finished = timeout(patience, self.alive.recv()).await.is_ok();
+        let mut finished = false;
+        for _ in 0..4 {
+            let sent = self.metrics.sent_bytes.value();
+            // Nothing is ever sent: this returns when the last sender is dropped.
+            finished = timeout(patience, self.alive.recv()).await.is_ok();
+            if finished || self.metrics.sent_bytes.value() - sent < PROGRESS_BYTES as u64 {
+                break;
+            }
+        }
         self.phase.send_replace(Phase::Closed);
         if finished {
             return Shutdown::Finished;

@@ -2,8 +2,9 @@
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::time::Duration;
 
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::{Domain, Protocol, Socket, TcpKeepalive, Type};
 use tokio::net::{TcpListener, lookup_host};
 
 /// Whether other processes may listen on the same port, each receiving some of the connections.
@@ -18,6 +19,14 @@ pub enum Sharing {
 
 /// Connections that the kernel queues until the server accepts them.
 const BACKLOG_LEN: i32 = 4096;
+
+/// Time between two probes on a quiet connection, as in etcd. They find clients whose machine is
+/// gone, and keep firewalls from forgetting the connection.
+const KEEPALIVE: Duration = Duration::from_secs(30);
+
+/// Bytes that the kernel takes beyond what is on its way. They count towards a container's memory,
+/// and would otherwise be megabytes for each client that does not read.
+const UNSENT_BYTES_MAX: u32 = 32 << 10;
 
 /// Resolves a host: returns its first IPv4 address, as etcd does, or else its first address. An
 /// empty host means every address of this machine. `None` if the name has no address.
@@ -56,8 +65,9 @@ fn open(address: SocketAddr, sharing: Sharing) -> io::Result<TcpListener> {
     // minute.
     socket.set_reuse_address(true)?;
     socket.set_reuse_port(sharing == Sharing::Shared)?;
-    // Accepted connections inherit this option, which detects clients whose machine is gone.
-    socket.set_keepalive(true)?;
+    // Accepted connections inherit these options.
+    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE))?;
+    socket.set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
     socket.set_nonblocking(true)?;
     socket.bind(&address.into())?;
     socket.listen(BACKLOG_LEN)?;

@@ -7,6 +7,7 @@ mod limits;
 mod listening;
 mod security;
 mod spans;
+mod timers;
 mod unary;
 mod waiting;
 

@@ -18,6 +18,7 @@ use http2::Head;
 use tonic::Status;
 use tonic::body::Body;
 
+use crate::memory::SHORT_BYTES_MAX;
 use crate::peer::Peer;
 use crate::piecewise::Piecewise;
 use crate::request::HEAD_BYTES;
@@ -40,6 +41,10 @@ pub enum Reply {
     InPieces(Piecewise),
 }
 
+/// Marks a response with this many bytes as one that waits for room before it is encoded.
+#[derive(Clone, Copy)]
+pub(crate) struct Long(pub(crate) usize);
+
 /// A unary call that runs.
 pub(crate) type UnaryCall = Pin<Box<dyn Future<Output = Result<Reply, Status>> + Send>>;
 
@@ -58,11 +63,32 @@ impl Reply {
     /// Returns the response for tonic.
     #[must_use]
     pub fn into_response(self) -> tonic::Response<Encoded> {
-        match self {
+        let long = self.long();
+        let mut response = match self {
             Reply::Whole(message) => tonic::Response::new(message),
             Reply::InPieces(message) => message.into_response(),
-        }
+        };
+        long.into_iter().for_each(|long| _ = response.extensions_mut().insert(long));
+        response
     }
+
+    fn long(&self) -> Option<Long> {
+        let len = match self {
+            Reply::Whole(message) => message.encoded_len(),
+            Reply::InPieces(message) => message.encoded_len(),
+        };
+        (SHORT_BYTES_MAX < len).then_some(Long(len))
+    }
+}
+
+/// Makes a response of tonic wait for room before it is encoded, if it is long.
+#[must_use]
+pub fn paced<M: prost::Message>(mut response: tonic::Response<M>) -> tonic::Response<M> {
+    let len = response.get_ref().encoded_len();
+    if SHORT_BYTES_MAX < len {
+        response.extensions_mut().insert(Long(len));
+    }
+    response
 }
 
 /// Appends a message of `len` bytes with its head.
@@ -82,6 +108,7 @@ pub(crate) fn framed(message: &Encoded) -> Bytes {
 
 /// Returns the result of a unary call as a response. Its message is encoded when it is asked for.
 pub(crate) fn response(result: Result<Reply, Status>) -> Response<Body> {
+    let long = result.as_ref().ok().and_then(Reply::long);
     let body = match result {
         Err(status) => return status.into_http(),
         Ok(Reply::InPieces(message)) => message.into_body(),
@@ -95,6 +122,7 @@ pub(crate) fn response(result: Result<Reply, Status>) -> Response<Body> {
         }
     };
     let mut response = Response::new(body);
+    long.into_iter().for_each(|long| _ = response.extensions_mut().insert(long));
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     response
 }

@@ -48,6 +48,8 @@ pub enum Capability {
     LevelAnnouncement,
     /// Comparing the data of members.
     Comparison,
+    /// Refusing writes beyond what fits into the memory limit, in both storage formats.
+    MemoryPlan,
 }
 
 impl Capability {
@@ -71,7 +73,7 @@ impl Capability {
             | Self::AcceptLoss
             | Self::DefaultImage => (4, [0, 2, 0]),
             Self::LevelAnnouncement => (5, [0, 3, 0]),
-            Self::Comparison => (6, [0, 3, 0]),
+            Self::Comparison | Self::MemoryPlan => (6, [0, 3, 0]),
         }
     }
 

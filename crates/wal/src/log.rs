@@ -77,14 +77,23 @@ impl Wal {
     /// The last unit is written again, usually into a new segment, before this returns: it could be
     /// read, but that does not prove that it is on the disk.
     pub fn open(disk: Arc<dyn Disk>, options: Options) -> Result<(Wal, Recovered), WalError> {
-        disk.create_dir(&options.dir)?;
-        disk.sync_dir(parent_of(&options.dir))?;
-        let lock = disk.lock(&options.dir)?;
-        let names = disk.list(&options.dir)?;
-        let replayed = match replay(&*disk, &options.dir, &names, OpenMode::Write)? {
-            Some(replayed) => replayed,
-            None => Replay::of_nothing(options.new_id),
-        };
+        Wal::open_after(disk, options, Ok)
+    }
+
+    /// Like [`Wal::open`], but passes the contents to `load` before it changes any file.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Wal::open`], and those of `load`.
+    pub fn open_after<T, E: From<WalError>>(
+        disk: Arc<dyn Disk>,
+        options: Options,
+        load: impl FnOnce(Recovered) -> Result<T, E>,
+    ) -> Result<(Wal, T), E> {
+        let (lock, names, mut replayed) = Wal::read(&*disk, &options)?;
+        let Outline { hard_state, mark, base, .. } = replayed.outline.clone();
+        let (entries, start) = (std::mem::take(&mut replayed.entries), replayed.start);
+        let loaded = load(Recovered { hard_state, mark, base, entries, start })?;
         let (mut spares, next_spare) = usable_spares(&disk, &options, &names, replayed.start)?;
         let active = if replayed.has_room_to_use() {
             Active::resume(&*disk, &options.dir, &replayed)?
@@ -94,13 +103,27 @@ impl Wal {
                 Err(error) if error.is_full() && !replayed.segments.is_empty() => {
                     Active::resume(&*disk, &options.dir, &replayed)?
                 }
-                Err(error) => return Err(error),
+                Err(error) => return Err(error.into()),
             }
         };
         let wal = Wal::continued(disk, options, lock, &replayed, active, spares, next_spare + 1);
-        let Replay { outline, entries, start, .. } = replayed;
-        let Outline { hard_state, mark, base, .. } = outline;
-        Ok((wal, Recovered { hard_state, mark, base, entries, start }))
+        Ok((wal, loaded))
+    }
+
+    /// Locks the directory and reads the log. Also returns the names of all files.
+    fn read(
+        disk: &dyn Disk,
+        options: &Options,
+    ) -> Result<(DirLock, Vec<String>, Replay), WalError> {
+        disk.create_dir(&options.dir)?;
+        disk.sync_dir(parent_of(&options.dir))?;
+        let lock = disk.lock(&options.dir)?;
+        let names = disk.list(&options.dir)?;
+        let replayed = match replay(disk, &options.dir, &names, OpenMode::Write)? {
+            Some(replayed) => replayed,
+            None => Replay::of_nothing(options.new_id),
+        };
+        Ok((lock, names, replayed))
     }
 
     /// Returns the log that continues what was read, in the segment `active`.

@@ -141,7 +141,7 @@ pub(super) fn collect(
         if !is_whole && reached.is_some() {
             break;
         }
-        bytes += moment.records.iter().map(|record| record.message.len()).sum::<usize>();
+        bytes += moment.bytes();
         (batch.tip.position.revision, batch.tip.position.digest) = (moment.revision, digest);
         (batch.tip.time, batch.keys) = (time, mark.keys);
         batch.timing = if is_whole { timing } else { Timing::Unknown };
@@ -199,10 +199,14 @@ fn changes(
             return Err(Failure::Gap);
         }
         digest = view.digest_at(part.revision, (all.revision, digest))?;
-        bytes += part.records.iter().map(|record| record.message.len()).sum::<usize>();
+        bytes += part.bytes();
         all.revision = part.revision;
         all.leases.extend(part.leases);
-        all.records.extend(part.records);
+        if all.records.is_empty() {
+            all.records = part.records;
+        } else {
+            all.records.extend(part.records);
+        }
     }
     if all.revision >= mark.position.revision && digest != mark.position.digest {
         return Err(Failure::Gap);

@@ -1,11 +1,14 @@
 //! Reads the frames of a client, and those among them that carry requests.
 
+use std::time::Duration;
+
 use bytes::Buf;
 
 use super::{Block, Closing, Connection, Event, Opening, Stream};
 use crate::credit;
 use crate::error::{Code, Error, ensure};
 use crate::frame::{Frame, NUMBER_MAX, PREFACE, StreamId, flag, kind};
+use crate::head::{TIMEOUT, parse_timeout};
 use crate::hpack::field_size;
 use crate::window::Window;
 
@@ -108,9 +111,12 @@ impl Connection {
     /// the decoder's table.
     fn on_block<'i>(&mut self, block: Block, bytes: &[u8]) -> Outcome<'i> {
         let (size_max, mut size) = (self.limits.header_bytes_max as usize, 0);
+        let mut timeout = None;
         self.decoder.decode(bytes, |name, value| {
             size += field_size(name, value);
-            if size <= size_max {
+            if name == TIMEOUT {
+                timeout = parse_timeout(value);
+            } else if size <= size_max {
                 self.fields.push(name, value);
             }
             check_header_bytes(size, size_max)
@@ -118,13 +124,18 @@ impl Connection {
         self.credit.spend_on_headers(bytes.len(), size)?;
         let outcome = match self.has_begun(block.stream) {
             true => self.on_trailers(block, size <= size_max),
-            false => self.on_request(block, size <= size_max),
+            false => self.on_request(block, size <= size_max, timeout),
         };
         self.fields.clear();
         outcome
     }
 
-    fn on_request<'i>(&mut self, block: Block, fits: bool) -> Outcome<'i> {
+    fn on_request<'i>(
+        &mut self,
+        block: Block,
+        fits: bool,
+        timeout: Option<Duration>,
+    ) -> Outcome<'i> {
         let Block { stream: id, is_end, depends_on_itself } = block;
         self.last = id;
         if let Closing::After(_) = self.closing {
@@ -146,17 +157,17 @@ impl Connection {
             return self.fail_stream(id, Code::Protocol);
         };
         let mut stream = Stream {
-            window: Window::new(self.limits.stream_window),
+            window: Window::default(),
             send_window: self.first_send_window,
             missing: head.content_length,
             is_receiving: true,
             is_sending: true,
         };
-        if let Err(code) = stream.take(0, 0, is_end) {
+        if let Err(code) = stream.take((0, 0), 0, is_end) {
             return self.fail_stream(id, code);
         }
         self.streams.insert(id, stream);
-        Ok(Some(Event::Request { stream: id, head, is_end }))
+        Ok(Some(Event::Request { stream: id, head, timeout, is_end }))
     }
 
     fn on_trailers<'i>(&mut self, block: Block, fits: bool) -> Outcome<'i> {
@@ -165,7 +176,7 @@ impl Connection {
             ensure(self.is_ignored(id), Code::StreamClosed, "headers came for a closed stream")?;
             return self.credit.spend(credit::FRAME).map(|()| None);
         };
-        if let Err(code) = stream.take(0, 0, block.is_end) {
+        if let Err(code) = stream.take((0, 0), 0, block.is_end) {
             return self.fail_stream(id, code);
         }
         if !block.is_end || block.depends_on_itself || !fits || !self.fields.are_trailers() {
@@ -181,9 +192,13 @@ impl Connection {
         let (id, bytes, is_end) = (frame.stream, frame.unpadded()?, frame.has(flag::END_STREAM));
         ensure(self.has_begun(id), Code::Protocol, "data came before the headers of its stream")?;
         let len = u32::try_from(frame.payload.len()).expect("a frame is short");
-        ensure(self.window.take(len), Code::FlowControl, "data exceeds the connection's window")?;
+        let size = self.limits.connection_window;
+        let fits = self.window.take(len, size);
+        ensure(fits, Code::FlowControl, "data exceeds the connection's window")?;
+        // If waiting requests could fill it, the others could never be completed.
+        self.window.release(len);
+        self.window.update(StreamId::CONNECTION, size, &mut self.out);
         let Some(stream) = self.streams.get_mut(&id) else {
-            self.release_connection(len);
             if !self.is_ignored(id) {
                 self.put_reset(id, Code::StreamClosed);
             }
@@ -191,8 +206,7 @@ impl Connection {
             let cost = if bytes.len() < FRAGMENT_BYTES_MIN { credit::FRAME } else { 0 };
             return self.credit.spend(cost).map(|()| None);
         };
-        if let Err(code) = stream.take(len, bytes.len(), is_end) {
-            self.release_connection(len);
+        if let Err(code) = stream.take((len, self.limits.stream_window), bytes.len(), is_end) {
             return self.fail_stream(id, code);
         }
         if is_end && !stream.is_sending {
@@ -221,7 +235,12 @@ fn check_header_bytes(bytes: usize, bytes_max: usize) -> Result<(), Error> {
 impl Stream {
     /// Counts a frame with a payload of `len` bytes, of which `data_len` belong to the body. After
     /// an error, the window is unchanged.
-    fn take(&mut self, len: u32, data_len: usize, is_end: bool) -> Result<(), Code> {
+    fn take(
+        &mut self,
+        (len, window): (u32, u32),
+        data_len: usize,
+        is_end: bool,
+    ) -> Result<(), Code> {
         if !self.is_receiving {
             return Err(Code::StreamClosed);
         }
@@ -230,6 +249,6 @@ impl Stream {
             *missing = left.ok_or(Code::Protocol)?;
         }
         self.is_receiving = !is_end;
-        if self.window.take(len) { Ok(()) } else { Err(Code::FlowControl) }
+        if self.window.take(len, window) { Ok(()) } else { Err(Code::FlowControl) }
     }
 }

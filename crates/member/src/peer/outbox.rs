@@ -162,7 +162,14 @@ impl State {
                 Poll::Ready(Ok(written)) => {
                     self.sent += written;
                 }
-                Poll::Pending => return Poll::Pending,
+                Poll::Pending => {
+                    // A slow peer may never take all.
+                    if self.waiting.len() / 2 < self.sent {
+                        self.counted = self.counted.saturating_sub(self.sent);
+                        self.waiting.drain(..std::mem::take(&mut self.sent));
+                    }
+                    return Poll::Pending;
+                }
             }
         }
         self.waiting.clear();

@@ -64,7 +64,6 @@ fn member(id: u64, urls: [&str; 2], host: &Host) -> Member {
         member_id: id,
         election_timeout: Duration::from_secs(1),
         quota_bytes: 0,
-        memory_bytes: usize::MAX,
     };
     let shared = Arc::new(Shared::new(identity, &replica, address));
     let metrics = Arc::new(Metrics::new(&config));

@@ -16,7 +16,7 @@ pub(crate) const ROWS: u64 = 64;
 const SHARE_BYTES: usize = 4;
 
 /// Memory of a row that is not packed, in bytes.
-pub(super) const ROW_BYTES: usize = size_of::<OnceLock<Written>>() + SHARE_BYTES;
+pub(crate) const ROW_BYTES: usize = size_of::<OnceLock<Written>>() + SHARE_BYTES;
 
 pub(super) struct Chunk {
     pub(super) first: Change,

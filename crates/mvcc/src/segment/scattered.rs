@@ -4,7 +4,7 @@ use std::fmt;
 use std::io;
 use std::sync::{Arc, Mutex};
 
-use super::{Entry, Segment, SegmentFile, Table, Unreadable};
+use super::{Entry, Segment, SegmentFile, Table};
 use crate::crc::RecordCrc;
 use crate::meta::{Kind, word_of};
 use crate::revision::Change;
@@ -57,48 +57,65 @@ impl Placed {
         let offset = usize::try_from(self.offset).expect("the file is in memory");
         &file[offset..][..self.entry.len as usize]
     }
-
-    /// Reads the record from its file, and verifies it.
-    pub(crate) fn read(&self, file: &dyn SegmentFile) -> Result<Vec<u8>, Unreadable> {
-        let mut record = vec![0; self.entry.len as usize];
-        let is_read = file.read_at(self.offset, &mut record).is_ok() && self.entry.fits(&record);
-        if is_read { Ok(record) } else { Err(Unreadable(self.change())) }
-    }
 }
 
-/// Returns segments of up to `segment_bytes` bytes with these records, oldest first; `None` if two
-/// records have the same change. They have no index, so no checkpoint can name them.
-pub(crate) fn scattered(
-    files: Vec<Arc<dyn SegmentFile>>,
-    mut records: Vec<Placed>,
-    segment_bytes: usize,
-) -> Option<Vec<Arc<Segment>>> {
-    records.sort_unstable_by_key(Placed::change);
-    if records.windows(2).any(|pair| pair[0].change() == pair[1].change()) {
-        return None;
+/// Makes segments of records that come in the order of their changes. They have no index, so no
+/// checkpoint can name them.
+pub(crate) struct Gatherer {
+    files: Arc<[Arc<dyn SegmentFile>]>,
+    size_max: u32,
+    segments: Vec<Arc<Segment>>,
+    /// The next segment.
+    table: Vec<Entry>,
+    pieces: Vec<Piece>,
+    size: u32,
+}
+
+impl Gatherer {
+    /// Number of records in a segment, whose entries are large until it is complete.
+    const RECORDS_MAX: usize = 64 << 10;
+
+    pub(crate) fn new(files: Vec<Arc<dyn SegmentFile>>, segment_bytes: usize) -> Gatherer {
+        let (segments, table, pieces, size) = Default::default();
+        let size_max = u32::try_from(segment_bytes).unwrap_or(u32::MAX);
+        Gatherer { files: files.into(), size_max, segments, table, pieces, size }
     }
-    let size_max = u32::try_from(segment_bytes).unwrap_or(u32::MAX);
-    let (files, mut segments) = (Arc::from(files), Vec::new());
-    let mut records = records.into_iter().peekable();
-    while records.peek().is_some() {
-        let (mut table, mut pieces, mut size) = (Vec::new(), Vec::new(), 0);
-        while let Some(Placed { entry, file, offset }) = records
-            .next_if(|next| table.is_empty() || next.entry.len <= size_max.saturating_sub(size))
-        {
-            table.push(Entry { offset: size, ..entry });
-            let is_continued = |last: &Piece| {
-                (last.file, last.offset + u64::from(size - last.start)) == (file, offset)
-            };
-            if !pieces.last().is_some_and(is_continued) {
-                pieces.push(Piece { start: size, file, offset });
-            }
-            size += entry.len;
+
+    /// Adds a record. Returns false if it is not later than the last one.
+    pub(crate) fn push(&mut self, Placed { entry, file, offset }: Placed) -> bool {
+        if self.table.last().is_some_and(|last| entry.change() <= last.change()) {
+            return false;
         }
-        let file = Arc::new(Scattered { files: Arc::clone(&files), pieces: pieces.into(), size });
-        let (table, damage) = (Table::new(&table), Mutex::default());
-        segments.push(Arc::new(Segment { file, checksum: 0, table, damage }));
+        let room = self.size_max.saturating_sub(self.size);
+        if room < entry.len || self.table.len() == Gatherer::RECORDS_MAX {
+            self.end_segment();
+        }
+        let start = self.size;
+        self.table.push(Entry { offset: start, ..entry });
+        let end_of = |last: &Piece| (last.file, last.offset + u64::from(start - last.start));
+        if self.pieces.last().map(end_of) != Some((file, offset)) {
+            self.pieces.push(Piece { start, file, offset });
+        }
+        self.size += entry.len;
+        true
     }
-    Some(segments)
+
+    fn end_segment(&mut self) {
+        if self.table.is_empty() {
+            return;
+        }
+        let (pieces, size) = (self.pieces.drain(..).collect(), std::mem::take(&mut self.size));
+        let file = Arc::new(Scattered { files: Arc::clone(&self.files), pieces, size });
+        let (table, damage) = (Table::new(&self.table), Mutex::default());
+        self.segments.push(Arc::new(Segment { file, checksum: 0, table, damage }));
+        self.table.clear();
+    }
+
+    /// Returns the segments, oldest first.
+    pub(crate) fn finish(mut self) -> Vec<Arc<Segment>> {
+        self.end_segment();
+        self.segments
+    }
 }
 
 impl SegmentFile for Scattered {

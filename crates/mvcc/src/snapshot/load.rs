@@ -1,5 +1,6 @@
 //! Loading snapshots. Streams are untrusted input, so everything in them is checked.
 
+mod census;
 mod pieces;
 mod records;
 
@@ -7,6 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+pub use self::census::Census;
 pub use self::records::{Records, RecordsError};
 use super::{ChunkKind, FORMAT, FORMAT_WITH_SEGMENTS, HEADER, MAGIC};
 use crate::encoding::KeyValue;
@@ -16,7 +18,6 @@ use crate::revision::Revision;
 use crate::segment::{Finding, Index, SegmentFile};
 use crate::spill::{Runs, ScratchError, Spill};
 use crate::store::{ByChange, ByKey, Store};
-use crate::version::Version;
 
 /// The files of segments, by their checksums.
 pub type SegmentFiles = BTreeMap<u64, Arc<dyn SegmentFile>>;
@@ -81,8 +82,6 @@ pub struct Loader {
     files: SegmentFiles,
     spill: Option<Spill>,
     versions: u64,
-    /// The latest versions of existing keys that are attached to a lease.
-    leased: Vec<Version>,
 }
 
 #[derive(Default)]
@@ -152,13 +151,11 @@ impl Loader {
                         Some(Some(segments)) => builder.finish_saved(segments),
                         Some(None) => Err(ByKey::SAME_CHANGE),
                     };
-                let store;
-                (store, self.leased) = built.map_err(|what| self.wrong(what))?;
+                let store = built.map_err(|what| self.wrong(what))?;
                 self.end(store, (self.versions, "the number of versions is wrong"), payload)?
             }
             (Stage::Segments(builder), ChunkKind::End) => {
-                let store;
-                (store, self.leased) = builder.finish();
+                let store = builder.finish();
                 let bytes = store.now().live_bytes as u64;
                 self.end(store, (bytes, "the size of the keys is wrong"), payload)?
             }
@@ -168,13 +165,6 @@ impl Loader {
         };
         self.chunks += 1;
         Ok(())
-    }
-
-    /// Returns the latest versions of existing keys that are attached to a lease, sorted by key,
-    /// and removes them from the loader. Searching the store for them would take as long as loading
-    /// it.
-    pub fn take_leased(&mut self) -> Vec<Version> {
-        std::mem::take(&mut self.leased)
     }
 
     /// Returns the loaded store.

@@ -6,20 +6,18 @@ use std::sync::Arc;
 
 use super::Store;
 use crate::key_range::KeyRange;
+use crate::log::Side;
 use crate::meta::{Meta, Stored};
 use crate::retained::is_kept;
 use crate::revision::{Change, Revision};
 use crate::save::{Held, is_set};
 use crate::segment::{Index, Segment, SegmentFile, Segments};
 use crate::slot::Slot;
+use crate::sorter::Sorter;
 use crate::tree::Tree;
-use crate::version::Version;
 use crate::view::View;
 
 const CONTRADICTION: &str = "a version contradicts the previous one";
-
-/// A store, and the latest versions of its keys that are attached to a lease, sorted by key.
-pub(crate) type Built = (Store, Vec<Version>);
 
 /// Builds a store from all versions that are kept, sorted by key and then by change.
 pub(crate) struct ByKey {
@@ -28,16 +26,24 @@ pub(crate) struct ByKey {
     /// The last version. It must be kept, given the one that follows.
     last: Option<Meta>,
     /// The versions from the compacted revision on.
-    log: Vec<(Slot, Stored)>,
+    log: Sorter<(Slot, Stored)>,
 }
 
-/// Builds a store from segments, oldest first. All values are cold.
+/// Builds a store from versions in the order of their changes, such as those of segments.
 pub(crate) struct ByChange {
     store: Store,
     slots: Slots,
     held: Vec<Held>,
     /// Versions that a compaction in progress had not dropped yet.
     dead: Vec<Change>,
+}
+
+/// Which versions may be missing among those that a builder gets.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Gaps {
+    None,
+    /// Any that a compaction drops.
+    Compacted,
 }
 
 /// The slots of the keys that were seen so far.
@@ -84,16 +90,16 @@ impl Store {
     /// Creates a store with the contents of a view, and no remembered hashes. It shares values and
     /// segments, but takes time and memory for each version. Its first save writes everything.
     pub fn copy_of(view: &View) -> Store {
-        let mut builder = ByKey::new(view.revision, view.compacted, view.digest);
-        for slot in view.slots(KeyRange::all()) {
-            let history: Vec<Stored> = view.history(slot, view.log.end()).collect();
-            for stored in history.into_iter().rev() {
-                builder.add(slot.key(), stored).expect("the versions of a view fit together");
-            }
+        let mut builder = ByChange::new(view.revision, view.compacted, view.digest);
+        let in_force = view.compacted.into_iter().flat_map(|at| view.all_at(KeyRange::all(), at));
+        let older = in_force.filter(|(_, it)| Some(it.meta.mod_revision()) < view.compacted);
+        let rows = view.log.rows(view.first_kept()..view.log.end());
+        for (slot, stored) in older.chain(rows.map(|row| (row.slot(), row.stored(Side::Own)))) {
+            let added = builder.add_version(slot.key(), stored, Gaps::None);
+            added.expect("the versions of a view fit together");
         }
         // Only now, because values may have been evicted meanwhile.
-        builder.store.now.segments = view.segments.detach(view.revision);
-        builder.finish().expect("the versions of a view fit together").0
+        builder.finish_unsaved(view.segments.detach(view.revision), view.revision)
     }
 
     fn to_build(revision: Revision, compacted: Option<Revision>, digest: u64) -> Store {
@@ -126,14 +132,11 @@ impl Store {
     }
 
     /// Builds the trees from all slots, sorted by key.
-    fn with_slots(mut self, slots: impl Iterator<Item = Slot>) -> Built {
-        let (mut deleted, mut leased) = (Vec::new(), Vec::new());
+    fn with_slots(mut self, slots: impl Iterator<Item = Slot>) -> Store {
+        let mut deleted = Vec::new();
         let live = Tree::from_sorted(slots.filter_map(|slot| {
             let latest = slot.lock();
             let (meta, is_absent) = (latest.stored.meta, latest.stored.is_absent());
-            if meta.lease().is_some() {
-                leased.push(self.now.version(&slot, latest.stored.clone()));
-            }
             drop(latest);
             if is_absent {
                 return None;
@@ -148,7 +151,7 @@ impl Store {
         (self.now.live, self.now.deleted) = (live, Tree::from_sorted(deleted));
         // Nothing is left to drop, but the rows at the compacted revision must count as released.
         self.compact_step(NonZeroUsize::MAX);
-        (self, leased)
+        self
     }
 }
 
@@ -157,7 +160,12 @@ impl ByKey {
 
     pub(crate) fn new(revision: Revision, compacted: Option<Revision>, digest: u64) -> ByKey {
         let store = Store::to_build(revision, compacted, digest);
-        ByKey { store, slots: Vec::new(), last: None, log: Vec::new() }
+        ByKey {
+            store,
+            slots: Vec::new(),
+            last: None,
+            log: Sorter::new(|(_, stored)| stored.meta.change()),
+        }
     }
 
     /// Adds the next version.
@@ -189,20 +197,15 @@ impl ByKey {
         Ok(())
     }
 
-    /// Gives the store the segments that have the values which it lacks.
-    pub(crate) fn read_from(&mut self, segments: Vec<Arc<Segment>>) {
-        self.store.now.segments = Segments::new(segments, self.store.now.revision);
-    }
-
     /// Finishes a store whose values are all in these segments. Its saves write only later ones.
     pub(crate) fn finish_saved(
         mut self,
         segments: Vec<Arc<Segment>>,
-    ) -> Result<Built, &'static str> {
-        self.read_from(segments.clone());
-        let (mut store, leased) = self.finish()?;
+    ) -> Result<Store, &'static str> {
+        self.store.now.segments = Segments::new(segments.clone(), self.store.now.revision);
+        let mut store = self.finish()?;
         store.hold_loaded(segments.into_iter().map(Held::new).collect());
-        Ok((store, leased))
+        Ok(store)
     }
 
     fn check_last(&self, superseded: Option<Revision>) -> Result<(), &'static str> {
@@ -214,13 +217,13 @@ impl ByKey {
         }
     }
 
-    pub(crate) fn finish(mut self) -> Result<Built, &'static str> {
+    pub(crate) fn finish(mut self) -> Result<Store, &'static str> {
         self.check_last(None)?;
-        self.log.sort_unstable_by_key(|(_, stored)| stored.meta.change());
-        if self.log.windows(2).any(|pair| pair[0].1.meta.change() == pair[1].1.meta.change()) {
-            return Err(ByKey::SAME_CHANGE);
-        }
-        for (slot, stored) in self.log {
+        let mut last = None;
+        for (slot, stored) in self.log.into_sorted() {
+            if last.replace(stored.meta.change()) == Some(stored.meta.change()) {
+                return Err(ByKey::SAME_CHANGE);
+            }
             self.store.add_row(&slot, stored);
         }
         Ok(self.store.with_slots(self.slots.into_iter()))
@@ -245,7 +248,11 @@ impl ByChange {
             if Some(meta.change()) <= last {
                 return Err("segments are out of order");
             }
-            if is_set(dead, record) { Ok(()) } else { self.add_version(key, meta) }
+            if !is_set(dead, record) {
+                let dropped = self.add_version(key, Stored { meta, body: None }, Gaps::None)?;
+                self.dead.extend(dropped.into_iter().flatten());
+            }
+            Ok(())
         })?;
         let mut held = Held::new(Arc::new(segment));
         if held.dead.len() != dead.len() {
@@ -258,34 +265,47 @@ impl ByChange {
         Ok(())
     }
 
-    fn add_version(&mut self, key: &[u8], meta: Meta) -> Result<(), &'static str> {
+    /// Adds the next version of a key. Returns the changes that turn out to be compacted.
+    pub(crate) fn add_version(
+        &mut self,
+        key: &[u8],
+        stored: Stored,
+        gaps: Gaps,
+    ) -> Result<[Option<Change>; 2], &'static str> {
+        let (meta, compacted) = (stored.meta, self.store.now.compacted);
         self.store.check_revision(&meta)?;
         let slot = self.slots.get_or_add(key);
         let mut latest = slot.lock();
         let before = (!latest.stored.is_absent()).then_some(latest.stored.meta);
-        if !meta.may_follow(before.as_ref()) {
+        let dropped = before.filter(|it| !is_kept(it, Some(meta.mod_revision()), compacted));
+        if !meta.may_follow(before.as_ref().filter(|_| dropped.is_none() || gaps == Gaps::None)) {
             return Err(CONTRADICTION);
         }
-        if let Some(before) = before
-            && !is_kept(&before, Some(meta.mod_revision()), self.store.now.compacted)
-        {
+        if let Some(dropped) = dropped {
+            self.store.memory.on_freed(latest.stored.resident_bytes());
+            self.store.now.live_bytes -= dropped.counted_bytes();
             latest.stored = Stored::ABSENT;
-            self.store.now.live_bytes -= before.counted_bytes();
-            self.dead.push(before.change());
         }
         drop(latest);
-        let stored = Stored { meta, body: None };
+        let mut dead = [dropped.map(|it| it.change()), None];
         if self.store.is_logged(&meta) {
             self.store.add_row(&slot, stored);
         } else if meta.is_tombstone() {
-            self.dead.push(meta.change());
+            dead[1] = Some(meta.change());
         } else {
             self.store.set_base(&slot, stored);
         }
-        Ok(())
+        Ok(dead)
     }
 
-    pub(crate) fn finish(mut self) -> Built {
+    /// Finishes a store at a revision. It reads its cold values from these segments, and its first
+    /// save writes everything.
+    pub(crate) fn finish_unsaved(mut self, segments: Segments, revision: Revision) -> Store {
+        (self.store.now.segments, self.store.now.revision) = (segments, revision);
+        self.store.with_slots(self.slots.into_sorted().into_iter())
+    }
+
+    pub(crate) fn finish(mut self) -> Store {
         self.store.hold_loaded(self.held);
         let Store { saving, now, .. } = &mut self.store;
         let saving = saving.as_mut().expect("the store has just got its segments");

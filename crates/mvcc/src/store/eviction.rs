@@ -15,7 +15,7 @@
 use std::num::NonZeroUsize;
 
 use super::{Progress, Store};
-use crate::log::{ROWS, Side};
+use crate::log::{ROW_BYTES, ROWS, Side};
 use crate::meta::Body;
 use crate::slot::{PREFETCHED, Slot};
 use crate::touch::touch_all;
@@ -143,6 +143,11 @@ impl Store {
             value_bytes: self.memory.value_bytes,
             ..disk
         }
+    }
+
+    /// Returns by how many bytes the index grows if all keys are deleted.
+    pub fn deletion_bytes(&self) -> usize {
+        self.now.live.len() * ROW_BYTES
     }
 
     /// Evicts the values of old history, and others until index and values fit into `budget` bytes

@@ -1,4 +1,4 @@
-//! Times that a driver sets or asks for beside the settings in [`Config`](crate::Config).
+//! Times and limits that a driver sets or asks for beside [`Config`](crate::Config).
 
 use std::time::Duration;
 
@@ -20,6 +20,17 @@ impl Raft {
     #[must_use]
     pub fn patience_ticks(&self) -> u32 {
         self.core.patience_ticks()
+    }
+
+    /// Changes [`Config::catch_up_bytes`](crate::Config::catch_up_bytes),
+    /// [`Config::uncommitted_bytes_max`](crate::Config::uncommitted_bytes_max) and
+    /// [`Config::inflight_bytes_max`](crate::Config::inflight_bytes_max) to those of `config`, for
+    /// a process whose memory limit has changed. The last counts as at least 1.
+    pub fn set_memory_limits(&mut self, config: &crate::Config) {
+        let own = &mut self.core.config;
+        own.catch_up_bytes = config.catch_up_bytes;
+        own.uncommitted_bytes_max = config.uncommitted_bytes_max;
+        own.inflight_bytes_max = config.inflight_bytes_max.max(1);
     }
 
     /// Sets how long a tick is. Members confirm each other's leader leases only if their election

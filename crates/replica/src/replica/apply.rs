@@ -34,9 +34,11 @@ pub(super) struct Backlog {
     executing: Option<Executing>,
     /// The entries after it.
     entries: VecDeque<Entry>,
+    /// The size of all that is not applied, in bytes.
+    bytes: usize,
     /// The number of keys that the commands of this flush may still read and write.
     keys_left: usize,
-    /// The tick until which the first entry waits, because it needs a value that is lost.
+    /// The tick until which the first entry waits for a lost value, or for a checkpoint.
     blocked_until: Option<u64>,
     /// How often it has been tried.
     attempts: u32,
@@ -54,10 +56,15 @@ impl Backlog {
         Backlog {
             executing: None,
             entries: VecDeque::new(),
+            bytes: 0,
             keys_left: keys_max,
             blocked_until: None,
             attempts: 0,
         }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
     }
 
     pub(super) fn is_executing(&self) -> bool {
@@ -77,6 +84,7 @@ impl Replica {
         if entries.is_empty() {
             return Ok(());
         }
+        self.backlog.bytes += entries.iter().map(Entry::size).sum::<usize>();
         self.backlog.entries.extend(entries);
         self.work_off()
     }
@@ -91,6 +99,10 @@ impl Replica {
     fn work_off(&mut self) -> Result<(), Fault> {
         let (before, mut prefetched) = (self.applied, 0);
         while !self.backlog.is_executing() && self.backlog.blocked_until.is_none() {
+            if !self.backlog.entries.is_empty() && self.must_save_first() {
+                self.backlog.blocked_until = Some(self.now + 1);
+                break;
+            }
             if prefetched == 0 {
                 prefetched = self.prefetch();
             }
@@ -141,7 +153,8 @@ impl Replica {
                     self.state_machine.apply_within(command, &mut self.backlog.keys_left);
                 match execution.map_err(|error| wrong(error.to_string()))? {
                     Execution::Done(command, applied) => self.on_executed(command, applied, id),
-                    Execution::TooLarge(command) => {
+                    Execution::TooLarge(mut command) => {
+                        self.limit_response(&mut command);
                         let job = ExecutionJob { at: id, member: self.id.0, command };
                         self.out.jobs.push(Job::Execution(job));
                         self.backlog.executing = Some(Executing { entry, since: self.now });
@@ -157,13 +170,14 @@ impl Replica {
 
     fn on_applied(&mut self, entry: &Entry) {
         self.applied = entry.id();
+        self.backlog.bytes -= entry.size();
         self.storage.on_applied(entry);
         self.transfers.applied_bytes += entry.size() as u64;
         self.take_check(entry);
     }
 
-    /// Tries a command again whose value was lost.
-    pub(super) fn retry_unreadable(&mut self) -> Result<(), Fault> {
+    /// Tries a command again that has waited.
+    pub(super) fn retry_blocked(&mut self) -> Result<(), Fault> {
         if self.backlog.blocked_until.take_if(|until| *until <= self.now).is_none() {
             return Ok(());
         }
@@ -251,6 +265,7 @@ impl Replica {
             }
         }
         lead.clock.on_applied(self.now, applied);
+        lead.growth.on_applied(applied);
     }
 
     /// Replaces the state by a snapshot from the leader.

@@ -65,12 +65,12 @@ impl Replica {
         }
     }
 
-    /// Frees the states whose time is over, on another thread.
+    /// Frees the states whose time is over, on another thread. If memory is short, it frees
+    /// all, and a full backup replaces the changes that were not uploaded.
     pub(super) fn free_uncompacted(&mut self) {
+        let len_max = if self.is_short_of_memory() { 0 } else { COMPACTIONS_MAX };
         let states = &mut self.uncompacted.states;
-        while states.front().is_some_and(|(end, _)| *end <= self.now)
-            || states.len() > COMPACTIONS_MAX
-        {
+        while states.front().is_some_and(|(end, _)| *end <= self.now) || states.len() > len_max {
             self.out.jobs.extend(states.pop_front().map(|(_, view)| Job::Discard(Box::new(view))));
         }
     }

@@ -9,6 +9,7 @@ use store::{AlarmAction, AlarmKind, Command, RequestId, SpaceVerdict};
 use super::Replica;
 use super::change::RemoteChange;
 use super::leases::Postponed;
+use super::memory::Growth;
 use crate::lease::LeaseClock;
 use crate::message::{ForwardRefusal, LeaseRequestKind};
 use crate::status::Full;
@@ -23,6 +24,7 @@ pub(super) struct Lead {
     /// Lease requests from other members that were not passed to the core yet.
     pub(super) requests: Vec<PeerRequest>,
     pub(super) postponed: Postponed,
+    pub(super) growth: Growth,
     /// Membership changes that other members have requested, and that must wait.
     pub(super) changes: Vec<RemoteChange>,
     /// The index of the command that raises or lowers an alarm; `None` before the first one.
@@ -87,6 +89,7 @@ impl Replica {
                 requests: Vec::new(),
                 postponed: Postponed::default(),
                 changes: Vec::new(),
+                growth: Growth::default(),
                 alarm: None,
                 is_space_short: false,
                 short_peers: BTreeMap::new(),
@@ -123,7 +126,9 @@ impl Replica {
 
     /// Returns whether space is short, and another leader would not help.
     pub(super) fn is_out_of_space(&self) -> bool {
-        (self.storage.space().has_yielded() && self.is_short_of_space()) || self.is_quorum_short()
+        (self.storage.space().has_yielded() && self.is_short_of_space())
+            || self.is_quorum_short()
+            || self.is_out_of_memory()
     }
 
     /// Proposes a command that no client waits for, and returns its index.
@@ -159,16 +164,17 @@ impl Replica {
             (true, false) if !is_quorum_short && self.yields_leadership() => return,
             (true, false) => SpaceVerdict::Raise,
             (false, _) => {
-                self.with_index_verdict(self.state_machine.space_verdict(member, quota), is_raised)
+                self.with_memory_verdict(self.state_machine.space_verdict(member, quota), is_raised)
             }
         };
-        let counted_bytes = self.state_machine.counted_bytes();
+        let (counted_bytes, refuses) =
+            (self.state_machine.counted_bytes(), self.is_out_of_memory());
         let Some(lead) = &mut self.lead else { return };
         if !is_raised && verdict == SpaceVerdict::Fine {
             lead.raised_at_bytes = 0;
         }
         if !is_disk_full && verdict == SpaceVerdict::Raise {
-            if counted_bytes <= lead.raised_at_bytes {
+            if counted_bytes <= lead.raised_at_bytes && !refuses {
                 return;
             }
             lead.raised_at_bytes = counted_bytes;
@@ -210,8 +216,10 @@ impl Replica {
             Some(Full::Disk)
         } else if by_quota != SpaceVerdict::Lower {
             Some(Full::Quota)
+        } else if self.stays_short_of_memory() {
+            Some(Full::Memory)
         } else {
-            (self.with_index_verdict(by_quota, true) != SpaceVerdict::Lower).then_some(Full::Index)
+            (self.with_memory_verdict(by_quota, true) != SpaceVerdict::Lower).then_some(Full::Index)
         }
     }
 

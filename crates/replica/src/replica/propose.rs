@@ -143,9 +143,17 @@ impl Replica {
         self.proposals.put_back(later);
     }
 
-    /// Proposes a client's command, unless the memory for new versions is used up.
+    /// Proposes a client's command, unless there is no memory for it.
     fn propose_command(&mut self, command: Bytes) -> Result<EntryId, ProposeError> {
-        if self.is_checkpoint_late() { Err(ProposeError::Busy) } else { self.core.propose(command) }
+        let growth = store::growth_of(&command);
+        if !self.has_memory_for(&command, growth) {
+            return Err(ProposeError::Busy);
+        }
+        let id = self.core.propose(command)?;
+        if let Some(lead) = &mut self.lead {
+            lead.growth.on_proposed(id.index, growth);
+        }
+        Ok(id)
     }
 
     fn propose_one(&mut self, sequence: u64) -> Sending {
@@ -336,7 +344,7 @@ impl Replica {
         }
     }
 
-    fn answer_proposal(&mut self, sequence: u64, reply: Reply) {
+    pub(super) fn answer_proposal(&mut self, sequence: u64, reply: Reply) {
         if let Some(proposal) = self.proposals.remove(sequence) {
             self.answer(proposal.ticket, reply);
         }

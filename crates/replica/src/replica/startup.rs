@@ -15,12 +15,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use disk::Disk;
+use disk::{Disk, OpenMode};
 use raft::{
     DurableState, EntryId, HardState, Index, Membership, Raft, RoleKind, SnapshotMeta, Term,
 };
 use store::{MemberAttributes, MembershipContext, StateMachine};
-use wal::{Batch, Recovered, Start, Wal, WalError};
+use wal::{Batch, Recovered, Start, Wal};
 
 use self::origin::{Candidates, Origin};
 use super::apply::Backlog;
@@ -43,7 +43,7 @@ use crate::quarantine::Quarantine;
 use crate::rollback::Files;
 use crate::segment_files::{PREFIX, SegmentDir, files_of};
 use crate::snapshot_file::{
-    Head, Loaded, SnapshotJob, list, name_of, read_head, remove_unfinished,
+    Head, Loaded, SnapshotJob, census, list, name_of, read_head, remove_unfinished,
 };
 use crate::snapshot_store::SnapshotStore;
 use crate::storage::{Checkpoints, Storage};
@@ -70,6 +70,19 @@ pub(super) fn read_identity(disk: &dyn Disk, dir: &Path) -> Result<Identity, Fau
     Err(fault)
 }
 
+pub(super) fn estimate_memory(disk: Arc<dyn Disk>, dir: &Path) -> Result<(usize, usize), Fault> {
+    /// An entry is in memory as a command, as a value and in the index.
+    const LOG_FACTOR: u64 = 4;
+
+    let newest = list(&*disk, dir)?.pop().ok_or_else(|| Fault::NoMember(dir.to_owned()))?;
+    let stored = census(&*disk, dir, &SegmentDir::open(disk.clone(), dir)?, newest)?;
+    let mut log = 0;
+    for name in disk.list(&dir.join(WAL))?.iter().filter(|name| name.ends_with(".wal")) {
+        log += disk.open(&dir.join(WAL).join(name), OpenMode::Read)?.size()?;
+    }
+    Ok((stored, usize::try_from(LOG_FACTOR * log).unwrap_or(usize::MAX)))
+}
+
 // === Creating ===
 
 /// Creates a member that has never run.
@@ -84,7 +97,7 @@ pub(super) fn create(
     }
     check_unused(&*disk, &dir)?;
     let (cluster_id, meta, mut state_machine) = begin(bootstrap);
-    let (mut wal, recovered) = open_wal(disk.clone(), &options)?;
+    let (mut wal, recovered) = Wal::open(disk.clone(), wal_options(&options))?;
     remove_unfinished(&*disk, &dir)?;
     let segments = SegmentDir::open(disk.clone(), &dir)?;
     segments.take_unused().iter().try_for_each(|name| disk.remove(&dir.join(name)))?;
@@ -180,17 +193,18 @@ pub(super) fn open(disk: Arc<dyn Disk>, options: Options) -> Result<Replica, Fau
     if !has_log(&*disk, &dir)? {
         return Err(incomplete("snapshots without a log".to_owned()));
     }
-    let (wal, recovered) = open_wal(disk.clone(), &options)?;
-    let Recovered { hard_state, mark, base, entries, .. } = recovered;
-    let Some(mark) = mark else {
-        return Err(incomplete("a log that names no snapshot".to_owned()));
-    };
-    let mut files = list(&*disk, &dir)?;
-    let unnamed: Vec<Index> = files.extract_if(.., |file| mark.id.index < *file).collect();
-    let holds = |id: EntryId| id == base || entries.iter().any(|entry| entry.id() == id);
-    let segments = SegmentDir::open(disk.clone(), &dir)?;
-    let candidates = Candidates { disk: &*disk, dir: &dir, segments: &segments, files: &files };
-    let Origin { loaded, damage, kept } = candidates.find(&mark, holds)?;
+    // No file changes before the checkpoint is loaded, which may fail for lack of memory.
+    let (wal, found) = Wal::open_after(disk.clone(), wal_options(&options), |mut log| {
+        let mark = log.mark.take().ok_or(incomplete("a log that names no snapshot".to_owned()))?;
+        let mut files = list(&*disk, &dir)?;
+        let unnamed: Vec<Index> = files.extract_if(.., |file| mark.id.index < *file).collect();
+        let holds = |id| id == log.base || log.entries.iter().any(|entry| entry.id() == id);
+        let segments = SegmentDir::open(disk.clone(), &dir)?;
+        let candidates = Candidates { disk: &*disk, dir: &dir, segments: &segments, files: &files };
+        Ok::<_, Fault>((candidates.find(&mark, holds)?, log, mark, unnamed, segments))
+    })?;
+    let (Origin { loaded, damage, kept }, log, mark, unnamed, segments) = found;
+    let Recovered { hard_state, base, entries, .. } = log;
     let Loaded { head, state_machine, bytes } = loaded;
     let identity = Identity { cluster_id: head.cluster_id, member_id: head.member_id };
     check_member(&dir, identity, &options)?;
@@ -240,10 +254,10 @@ fn check_member(dir: &Path, found: Identity, options: &Options) -> Result<(), Fa
     Ok(())
 }
 
-fn open_wal(disk: Arc<dyn Disk>, options: &Options) -> Result<(Wal, Recovered), WalError> {
+fn wal_options(options: &Options) -> wal::Options {
     let new_id = spread(options.core.seed ^ spread(options.core.id.0));
     let dir = options.dir.join(WAL);
-    Wal::open(disk, wal::Options { dir, segment_bytes: options.segment_bytes, new_id })
+    wal::Options { dir, segment_bytes: options.segment_bytes, new_id }
 }
 
 // === Both ===
@@ -298,6 +312,7 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         state_machine,
         applied,
         backlog: Backlog::new(options.executed_keys_max),
+        acknowledged_max: None,
         applied_membership: membership,
         clients: Clients::default(),
         proposals: Proposals::new(id, seed),

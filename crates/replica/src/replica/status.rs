@@ -10,6 +10,7 @@ impl Replica {
         let storage = &self.storage;
         let (checkpoints, space, repair) =
             (storage.checkpoints(), storage.space(), storage.repair());
+        let (footprint, pinned) = (self.state_machine.footprint(), self.pinned());
         Status {
             core: self.core.status(),
             cluster_id: self.identity.cluster_id,
@@ -21,8 +22,9 @@ impl Replica {
             log_bytes: checkpoints.log_bytes(),
             sizes: self.state_machine.view_now().sizes(),
             storage_format: self.storage.format(),
-            footprint: self.state_machine.store().footprint(),
-            index_bytes_max: self.options.storage.index_bytes_max,
+            footprint,
+            backlog_bytes: self.backlog.bytes(),
+            index_bytes_max: pinned.max.saturating_sub(pinned.used - footprint.index_bytes),
             segment_damage: repair.damage(),
             replaced: repair.replaced(),
             lost_len: repair.lost_len(),

@@ -68,7 +68,8 @@ impl Replica {
 
     /// Lets the core wait for the snapshots that are being sent, until too much log has piled up
     /// behind one. That transfer goes on, and the member then gets another snapshot, which has only
-    /// what it lacks. Without segments the next one is whole again, so the log may be as large.
+    /// what it lacks. Without segments the next one is whole again, so the log may be as large,
+    /// within its share of the memory.
     pub(super) fn watch_transfers(&mut self) {
         let sending = self.storage.files().tick_offers();
         let transfers = &mut self.transfers;
@@ -78,7 +79,9 @@ impl Replica {
         for Sending { to, is_resumable } in sending {
             let whole = if is_resumable { 0 } else { sizes.live_bytes + sizes.past_bytes };
             let piled = transfers.applied_bytes - transfers.offered_at[&to];
-            if piled <= kept.saturating_add(whole as u64) {
+            if piled
+                <= kept.saturating_add(whole as u64).min(self.options.storage.replayed_bytes_max)
+            {
                 self.core.extend_snapshot_timeout(to);
             } else if transfers.overtaken.insert(to) {
                 self.core.feed(Input::SnapshotFailed { to });

@@ -189,7 +189,7 @@ impl Replica {
         self.save_quarantine();
         self.watch_damage();
         let (storage, mut cx) = self.storage();
-        if let Err(fault) = storage.on_tick(&mut cx).and_then(|()| self.retry_unreadable()) {
+        if let Err(fault) = storage.on_tick(&mut cx).and_then(|()| self.retry_blocked()) {
             self.run_state.record_fault(fault);
         }
     }
@@ -280,10 +280,9 @@ impl Replica {
 
     /// Returns whether the writes during a slow compaction could raise the alarm.
     fn is_nearly_full(&self) -> bool {
-        let index_bytes = self.state_machine.store().footprint().index_bytes;
+        let pinned = self.pinned();
         let is_near = |quota: u64| quota / 4 * 3 <= self.state_machine.counted_bytes();
-        self.options.storage.index_bytes_max / 4 * 3 <= index_bytes
-            || self.options.quota_bytes.is_some_and(is_near)
+        pinned.max / 4 * 3 <= pinned.used || self.options.quota_bytes.is_some_and(is_near)
     }
 
     // === Peers ===

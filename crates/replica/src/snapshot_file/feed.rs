@@ -6,9 +6,11 @@
 //!
 //! ```text
 //! 0        4                        12
-//! "HFSL"   checksum of a segment    more checksums
+//! "HFSL"   checksum of a segment    more checksums; the size of the files that follow (7 bytes)
 //! "HFSG"   checksum of the segment  the next bytes of its file; none after the last
 //! ```
+//!
+//! Release 0.2.0 sends no size, and ignores it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -82,7 +84,9 @@ impl Feed {
         let lacking = saved.segments().filter(|segment| !stock.files.contains(&segment.checksum()));
         let mut lacking: BTreeMap<_, _> = lacking.map(|it| (it.checksum(), it)).collect();
         let named = saved.checksums().flat_map(u64::to_le_bytes);
-        let list = LIST_MAGIC.iter().copied().chain(named).collect();
+        let size = lacking.values().map(|it| it.file().size()).sum::<u64>().to_le_bytes();
+        let list =
+            LIST_MAGIC.iter().copied().chain(named).chain(size.into_iter().take(7)).collect();
         let mut parts = VecDeque::from([Part::Chunk(list)]);
         for chunk in snapshot.chunks_with(&saved) {
             let chunk = chunk?;
@@ -122,8 +126,10 @@ pub(crate) fn segment_piece(chunk: &[u8]) -> Option<(u64, &[u8])> {
     Some((u64::from_le_bytes(*checksum), bytes))
 }
 
-/// Returns the checksums in a chunk with the list of segments.
-pub(crate) fn segment_list(chunk: &[u8]) -> Option<BTreeSet<u64>> {
-    let (checksums, _) = chunk.strip_prefix(LIST_MAGIC)?.as_chunks();
-    Some(checksums.iter().copied().map(u64::from_le_bytes).collect())
+/// Returns the checksums in a chunk with the list of segments, and the size of those that will be
+/// sent, in bytes; zero if it is unknown.
+pub(crate) fn segment_list(chunk: &[u8]) -> Option<(BTreeSet<u64>, u64)> {
+    let (checksums, size) = chunk.strip_prefix(LIST_MAGIC)?.as_chunks();
+    let size = size.iter().rfold(0, |size, byte| size << 8 | u64::from(*byte));
+    Some((checksums.iter().copied().map(u64::from_le_bytes).collect(), size))
 }

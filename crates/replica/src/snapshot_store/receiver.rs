@@ -34,6 +34,9 @@ pub struct SnapshotReceiver {
     has_offered_stock: bool,
     /// Those files, until the sender has said which of them it needs.
     offered: SegmentFiles,
+    /// The size of the segments that are sent, if it is known, and of all that has arrived.
+    announced_bytes: u64,
+    arrived_bytes: u64,
     _receiving: Arc<()>,
 }
 
@@ -61,6 +64,8 @@ impl SnapshotReceiver {
             segments: store.segments.writer(),
             has_offered_stock: false,
             offered: SegmentFiles::new(),
+            announced_bytes: 0,
+            arrived_bytes: 0,
             _receiving: Arc::clone(&store.lock().receiving),
         })
     }
@@ -112,7 +117,7 @@ impl SnapshotReceiver {
     /// a fault with [`Fault::is_full`] if there is no space for it. Both end only this transfer.
     /// After any other fault the member must stop.
     pub fn push(&mut self, piece: &[u8]) -> Result<(), Fault> {
-        self.take_piece(piece).inspect_err(|fault| self.snapshot_store.on_failed(fault))
+        self.take_piece(piece).inspect_err(|fault| self.on_failed(fault))
     }
 
     /// Returns work that another thread can do while the next bytes are pushed, if there is new
@@ -123,6 +128,7 @@ impl SnapshotReceiver {
     }
 
     fn take_piece(&mut self, piece: &[u8]) -> Result<(), Fault> {
+        self.arrived_bytes += piece.len() as u64;
         self.scan.push(piece);
         while let Some(piece) = self.scan.next().map_err(refused)? {
             match piece {
@@ -148,8 +154,8 @@ impl SnapshotReceiver {
     }
 
     fn take_chunk(&mut self, chunk: Vec<u8>) -> Result<(), Fault> {
-        if let Some(named) = segment_list(&chunk) {
-            self.has_segments = true;
+        if let Some((named, bytes)) = segment_list(&chunk) {
+            (self.has_segments, self.announced_bytes) = (true, bytes);
             // What is left of earlier attempts may take the space that this one needs.
             self.snapshot_store.lock().spare.retain(|checksum, _| named.contains(checksum));
             let offered = std::mem::take(&mut self.offered).into_iter();
@@ -176,6 +182,10 @@ impl SnapshotReceiver {
         Ok(())
     }
 
+    fn on_failed(&self, fault: &Fault) {
+        self.snapshot_store.on_failed(fault, self.announced_bytes.max(self.arrived_bytes));
+    }
+
     /// Refuses a snapshot that cannot be loaded. This member's own files may be the cause, so the
     /// next attempt does without them.
     fn refuse(&self, error: &store::LoadError) -> Fault {
@@ -191,7 +201,7 @@ impl SnapshotReceiver {
     pub fn finish(mut self) -> Result<Message, Fault> {
         self.scan.finish().map_err(refused)?;
         let state_machine = self.loading.finish().map_err(|error| self.refuse(&error))?;
-        let bytes = self.sync().inspect_err(|fault| self.snapshot_store.on_failed(fault))?;
+        let bytes = self.sync().inspect_err(|fault| self.on_failed(fault))?;
         let mut message = self.announced.clone();
         let Body::InstallSnapshot { snapshot } = &mut message.body else {
             unreachable!("only an `InstallSnapshot` is received")

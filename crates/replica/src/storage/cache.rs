@@ -5,6 +5,7 @@ use std::num::NonZeroUsize;
 use mvcc::{Progress, Store};
 
 use super::Context;
+use crate::options::StorageOptions;
 
 /// Eviction takes this many times as many steps per turn as compaction, because most keys of a
 /// large store are cold already.
@@ -15,11 +16,12 @@ pub(crate) struct Cache {
     is_unfinished: bool,
     /// The memory for index and values that the process has room for, in bytes.
     affordable_bytes: usize,
+    short_ticks: u64,
 }
 
 impl Cache {
     pub(super) fn new() -> Cache {
-        Cache { is_unfinished: false, affordable_bytes: usize::MAX }
+        Cache { is_unfinished: false, affordable_bytes: usize::MAX, short_ticks: 0 }
     }
 
     /// Returns whether more values have to be evicted or adopted than the last turn had time for.
@@ -41,26 +43,31 @@ impl Cache {
         });
     }
 
-    /// Returns the memory for the store. A snapshot that arrives needs a second index.
+    /// Returns the memory for the store's index and values. As much again as the index stays free,
+    /// for work on all keys. The index of a snapshot that arrives may be larger than this one.
     pub(super) fn budget(&self, cx: &Context<'_>, is_receiving: bool) -> usize {
-        let second = if is_receiving { cx.state.store().footprint().index_bytes } else { 0 };
-        cx.options.storage.memory_bytes.saturating_sub(second).min(self.affordable_bytes)
+        let StorageOptions { memory_bytes, room_bytes, .. } = cx.options.storage;
+        let own = cx.state.store().footprint().index_bytes;
+        let counted = cx.state.footprint().index_bytes;
+        let (second, kept_free) = if is_receiving { (own, room_bytes / 2) } else { (0, counted) };
+        let room = room_bytes.saturating_sub(kept_free + counted - own);
+        memory_bytes.saturating_sub(second).min(room).min(self.affordable_bytes)
     }
 
-    /// Takes the memory that the process has now, and the most that it should have.
+    /// Takes the memory that the process has at a tick, in bytes.
     ///
     /// The budget counts what values need, not what the allocator holds: one value keeps a whole
     /// block, whose free space only values of a similar size can use. So while the process has too
     /// much, that many bytes of values go at each tick, until whole blocks are free.
-    pub(crate) fn note_process(&mut self, store: &Store, bytes: usize, bytes_max: usize) {
+    pub(crate) fn note_process(&mut self, store: &Store, bytes: usize, options: &StorageOptions) {
         let footprint = store.footprint();
         let others = bytes.saturating_sub(footprint.index_bytes + footprint.value_bytes);
-        self.affordable_bytes = bytes_max.saturating_sub(others);
+        self.affordable_bytes = options.process_bytes_max.saturating_sub(others);
+        self.short_ticks = if options.short_above_bytes < bytes { self.short_ticks + 1 } else { 0 };
     }
 
-    /// Returns whether the process uses more memory than it should.
-    pub(crate) fn is_short(&self, store: &Store) -> bool {
-        let footprint = store.footprint();
-        self.affordable_bytes < footprint.index_bytes + footprint.value_bytes
+    /// Returns for how many ticks the process has been too close to its limit.
+    pub(crate) fn short_ticks(&self) -> u64 {
+        self.short_ticks
     }
 }

@@ -17,6 +17,9 @@ use crate::job::BackgroundJob;
 /// full segment if that is less.
 const SPARED_BYTES_MIN: u64 = 1 << 20;
 
+/// Memory of an entry beyond its size in the log, in bytes.
+const ENTRY_BYTES: u64 = 96;
+
 /// The checkpoints of this member.
 #[derive(Debug)]
 pub(crate) struct Checkpoints {
@@ -99,6 +102,21 @@ impl Checkpoints {
 
     pub(crate) fn log_bytes(&self) -> u64 {
         self.log_bytes
+    }
+
+    /// Returns the memory that the log after the last checkpoint would take at a start, in bytes.
+    pub(super) fn replayed_bytes(&self, applied: Index) -> u64 {
+        let begun = if self.is_under_way() { self.begun_bytes } else { 0 };
+        match applied.0.saturating_sub(self.newest().0) {
+            // Only padding is left, which no checkpoint would remove.
+            0 => 0,
+            entries => self.log_bytes + begun + entries * ENTRY_BYTES,
+        }
+    }
+
+    /// Returns whether the next one must wait until the log is applied up to a damaged one.
+    pub(super) fn replaces_damaged(&self) -> bool {
+        self.damaged.is_some()
     }
 
     /// Returns whether a save runs, or the store does not have its result yet.

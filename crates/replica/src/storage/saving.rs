@@ -110,6 +110,8 @@ impl Storage {
             has_failed: self.space.has_checkpoint_failed(),
             is_space_tight: self.space.is_tight(),
             is_short_of_space: self.space.is_short(cx.journal),
+            needs_memory: self.unsaved(cx.state, cx.applied, cx.options).percent()
+                >= if self.cache.short_ticks() == 0 { 50 } else { 10 },
             stored: (sizes.live_bytes + sizes.past_bytes) as u64,
             unsaved: store.footprint().unsaved_bytes,
             pieces: (file.unsaved_bytes(), file.save_bytes(cx.options.storage.segment_bytes)),

@@ -21,6 +21,9 @@ const MEASURED_DIVISOR: u64 = 8;
 /// How long a shortage is still reported after the last attempt to receive a snapshot, in ticks.
 const UNRECEIVED_TICKS: u64 = 100;
 
+/// With this much of the memory for unsaved data in use, a failed checkpoint stops writes.
+const OVERDUE_PERCENT: u64 = 75;
+
 /// What the disk lacks. Each shortage is `None` if the last attempt succeeded.
 #[derive(Debug, Default)]
 pub(crate) struct Space {
@@ -32,6 +35,8 @@ pub(crate) struct Space {
     /// The tick of the last measurement, and the size of the unsaved versions then, in bytes.
     measured: (u64, u64),
     is_tight: bool,
+    /// Whether memory runs out because a checkpoint has failed.
+    is_overdue: bool,
     /// When a lack of space was last reported, and to which leader.
     reported: Option<(u64, MemberId)>,
     has_yielded: bool,
@@ -54,10 +59,11 @@ impl Space {
     }
 
     /// Returns whether the disk has no space for the log, in this file or for the next one, or
-    /// none beyond the reserve.
+    /// none beyond the reserve, or none for a checkpoint that cannot wait.
     pub(crate) fn is_short(&self, journal: &Journal) -> bool {
         let shortages = journal.shortage().into_iter().chain(&self.for_log_file);
-        shortages.chain(&self.for_reserve).any(|it| it.of == Resource::Space)
+        let overdue = self.for_checkpoint.iter().filter(|_| self.is_overdue);
+        shortages.chain(&self.for_reserve).chain(overdue).any(|it| it.of == Resource::Space)
     }
 
     /// Returns what the member lacks to receive a snapshot. It lasts from one attempt to the next,
@@ -99,6 +105,14 @@ impl Space {
     pub(super) fn on_log_file(&mut self, shortage: Option<Shortage>, journal: &Journal) {
         self.for_log_file = shortage;
         self.has_yielded &= self.for_log_file.is_some() || self.is_short(journal);
+    }
+
+    /// Takes how much of their memory the unsaved versions or the log use, in percent.
+    pub(super) fn note_unsaved(&mut self, percent: u64, journal: &Journal) {
+        let is_overdue = self.for_checkpoint.is_some() && OVERDUE_PERCENT <= percent;
+        if std::mem::replace(&mut self.is_overdue, is_overdue) {
+            self.has_yielded &= self.is_short(journal);
+        }
     }
 
     pub(super) fn on_loaded(&mut self) {

@@ -246,7 +246,7 @@ impl Reading {
         let gauges = [
             (
                 "holdfast_index_bytes",
-                "Memory of keys and history that cannot be evicted, in bytes.",
+                "Memory of keys, history and leases, with room to delete all keys, in bytes.",
                 index_bytes as u64,
             ),
             (

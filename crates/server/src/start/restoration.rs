@@ -75,6 +75,8 @@ impl Restoration {
     /// From here on, an error or Ctrl-C leaves nothing behind. If the process is killed, the mark
     /// stays: no member starts with the directory, and the restore can be repeated.
     pub(crate) fn begin(&self) -> Result<Begun> {
+        crate::budget::tuning::limit_pages();
+        transport::descriptors::raise_limit();
         founding_of(&self.founders, &mut resolve)?;
         check_empty(&self.data_dir)?;
         let ((dir, lock), cleanup) = Cleanup::guard(|| self.prepare())?;
@@ -135,7 +137,10 @@ impl Restoration {
             members: founding.members,
             snapshot: snapshot.state_machine.snapshot(),
         };
-        let options = options(&begun.dir, founding.member_id, self.format);
+        // The new member gets a copy of the index, and needs the memory of this one.
+        drop((view, snapshot));
+        let mut options = options(&begun.dir, founding.member_id, self.format);
+        options.follow_plan(&memory::Plan::new(crate::budget::process_inputs()));
         Replica::create(Arc::new(disk), options, bootstrap).and_then(Replica::close)?;
         restoring::end(&begun.dir)?;
         begun.cleanup.keep();

@@ -14,9 +14,11 @@ use std::task::{Context, Poll, ready};
 use std::vec;
 
 use etcd_api::Refusal;
-use member::{Bulk, Readers, Reservation, Reuse, refused};
+use member::{Bulk, Readers, Reuse};
+use mvcc::Version;
 use tokio::task::JoinHandle;
 use tonic::Status;
+use transport::Reservation;
 
 use super::WHOLE_BYTES_MAX;
 use super::idle::Idle;
@@ -78,11 +80,17 @@ impl Ahead {
             (true, true) => first_bytes,
             (true, false) => 2 * first_bytes.max(WINDOW_BYTES),
         };
+        let versions = || first.iter().map(|listed| &listed.version);
+        // A piece has a copy of at least one version.
+        let piece_bytes = versions().map(Version::encoded_len).max().unwrap_or(0);
+        let held = held_bytes.max(super::held_bytes(versions()));
+        let more = loaded_bytes + piece_bytes.max(WHOLE_BYTES_MAX);
         let pool = if is_all && reserved.is_none() { bulk.short() } else { bulk.long() };
         let reservation = match reserved {
             _ if is_all && first_bytes <= WHOLE_BYTES_MAX => None,
             Some(reserved) => Some(reserved),
-            None => Some(pool.reserve(held_bytes + loaded_bytes).await.map_err(refused)?),
+            None if is_all => Some(bulk.reserve_short(held, more).await?),
+            None => Some(pool.reserve(held, more).await?),
         };
         let idle = Idle::default();
         let yields = reservation.as_ref().map(|_| idle.in_the_way(pool.clone()));

@@ -63,14 +63,14 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_a_response_that_is_not_read_gives_way_and_only_if_another_waits() {
-        let (bulk, idle, minute) = (Bulk::new(0), Idle::default(), Duration::from_secs(60));
+        let (bulk, idle, minute) = (Bulk::default(), Idle::default(), Duration::from_secs(60));
         let pool = bulk.long().clone();
-        let _held = pool.reserve(usize::MAX).await.unwrap();
+        let _held = pool.reserve(0, usize::MAX).await.unwrap();
         let mut end = pin!(idle.in_the_way(pool.clone()));
         assert!(timeout(minute, &mut end).await.is_err(), "it ends although nobody waits");
 
         let loading = idle.loading();
-        tokio::spawn(async move { pool.reserve(0).await });
+        tokio::spawn(async move { pool.reserve(0, 1).await });
         assert!(timeout(minute, &mut end).await.is_err(), "it ends while it waits for the disk");
         drop(loading);
         for _ in 0..10 {
@@ -83,11 +83,11 @@ mod tests {
     /// Another stream may use up the window of the connection while the values are read.
     #[tokio::test(start_paused = true)]
     async fn response_gives_way_if_it_is_never_asked_again_after_a_load() {
-        let (bulk, idle) = (Bulk::new(0), Idle::default());
+        let (bulk, idle) = (Bulk::default(), Idle::default());
         let pool = bulk.long().clone();
-        let _held = pool.reserve(usize::MAX).await.unwrap();
+        let _held = pool.reserve(0, usize::MAX).await.unwrap();
         let end = idle.in_the_way(pool.clone());
-        tokio::spawn(async move { pool.reserve(0).await });
+        tokio::spawn(async move { pool.reserve(0, 1).await });
         drop(idle.loading());
         assert!(timeout(Duration::from_secs(5), end).await.is_ok(), "it keeps its memory");
     }

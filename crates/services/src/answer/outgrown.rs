@@ -11,8 +11,11 @@ use mvcc::Revision;
 use replica::Published;
 use tokio::time::sleep;
 
-/// Size that a view may always keep, in bytes.
+/// Size that a view may keep unless memory is short, in bytes.
 const KEPT_BYTES_MIN: u64 = 128 << 20;
+
+/// Size that it may keep even then, in bytes.
+const SHORT_BYTES_MIN: u64 = 1 << 20;
 
 /// Memory of a change besides its key and value, in bytes.
 const CHANGE_BYTES: u64 = 200;
@@ -47,13 +50,17 @@ impl Mark {
 pub(crate) fn outgrown(handle: &Handle) -> impl Future<Output = ()> + Send + use<> {
     let (handle, published) = (handle.clone(), handle.published());
     let (begun, sizes) = (Mark::of(&published), published.view.sizes());
+    let compacted = published.view.compacted();
     let bytes_max = KEPT_BYTES_MIN.max((sizes.live_bytes + sizes.past_bytes) as u64);
-    let kept = move || {
+    let is_too_much = move || {
         let now = handle.published();
-        begun.compacted_bytes(Mark::of(&now), now.view.compacted())
+        let written = Mark::of(&now).written_bytes.abs_diff(begun.written_bytes);
+        let is_old = SHORT_BYTES_MIN < written || now.view.compacted() != compacted;
+        bytes_max < begun.compacted_bytes(Mark::of(&now), now.view.compacted())
+            || (is_old && handle.bulk().is_short())
     };
     async move {
-        while kept() <= bytes_max {
+        while !is_too_much() {
             sleep(INTERVAL).await;
         }
     }

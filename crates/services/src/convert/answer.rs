@@ -60,7 +60,9 @@ impl KeyForm {
     fn stored(self, version: &Version) -> Option<&[u8]> {
         match self {
             KeyForm::Whole => Some(version.encoded().expect("only `Loaded` versions are encoded")),
-            KeyForm::KeyOnly => Some(version.encoded_key_only()),
+            KeyForm::KeyOnly => {
+                version.encoded().map(|all| &all[..version.encoded_key_only().len()])
+            }
             KeyForm::KeyAndLease => None,
         }
     }
@@ -78,12 +80,12 @@ impl KeyForm {
     }
 
     fn encode(self, version: &Version, buffer: &mut dyn BufMut) {
-        match self.stored(version) {
-            Some(bytes) => buffer.put_slice(bytes),
-            None => {
-                buffer.put_slice(version.encoded_key_only());
-                wire::put_number(buffer, wire::number_tag(6), lease_of(version));
-            }
+        if let Some(bytes) = self.stored(version) {
+            return buffer.put_slice(bytes);
+        }
+        buffer.put_slice(&version.encoded_key_only());
+        if let KeyForm::KeyAndLease = self {
+            wire::put_number(buffer, wire::number_tag(6), lease_of(version));
         }
     }
 }

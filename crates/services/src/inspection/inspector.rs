@@ -12,9 +12,12 @@ use member::{Handle, micros};
 use metrics::{Histogram, Process, Volume};
 use prost::Message;
 use replica::Published;
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::task::JoinSet;
+use transport::Workers;
 
 use crate::counters::{Metrics, RequestKind};
+
+static WORKERS: Workers = Workers::new(4);
 
 // The topics of questions between members. The numbers never change.
 const STATE: u8 = 1;
@@ -123,7 +126,7 @@ impl Inspector {
 impl Parts {
     /// Asks this member itself. Another thread answers, because the file system may block.
     async fn ask(self: Arc<Parts>, topic: u8) -> Result<PeerAnswer, Unanswered> {
-        let answer = spawn_blocking(move || {
+        let answer = WORKERS.run(move || {
             let at = Instant::now();
             Some(PeerAnswer { body: self.answer(topic)?.into(), at })
         });

@@ -27,22 +27,32 @@ use crate::convert::{self, Header, KeyForm, Loaded, RangeAnswer};
 pub(super) type PageStream = WhileServing<Parts>;
 
 impl KvService {
-    /// Returns the state for a read with the given consistency.
+    /// Returns the state for a read with the given consistency. A read that `lists` keys waits
+    /// until there is memory for them.
     pub(super) async fn state(
         &self,
         published: Arc<Published>,
         consistency: Consistency,
+        lists: bool,
     ) -> Result<Arc<Published>, Status> {
-        match consistency {
-            Consistency::Serializable => Ok(published),
+        let handle = self.admission.handle();
+        let published = match consistency {
+            Consistency::Serializable => published,
             Consistency::Linearizable => {
                 drop(published);
                 if let Some(follower) = self.admission.forwarder() {
                     Box::pin(follower.read_like_source()).await?;
                 }
-                self.admission.handle().read_index().await.map_err(refused)
+                handle.read_index().await.map_err(refused)?
             }
+        };
+        if !(lists && handle.bulk().is_crowded()) {
+            return Ok(published);
         }
+        drop(published);
+        Box::pin(handle.bulk().await_room()).await;
+        let published = handle.published();
+        self.admission.check_data(&published).map(|()| published)
     }
 
     pub(super) async fn read(
@@ -54,7 +64,7 @@ impl KvService {
         let published = self.admission.admit(metadata, learner).await?;
         let consistency = Consistency::of(request.serializable);
         let range = convert::range(request)?;
-        let published = self.state(published, consistency).await?;
+        let published = self.state(published, consistency, is_list(&range)).await?;
         self.admission.check_read(&published, sender, &range.key, &range.range_end)?;
         let view = &published.view;
         let recent = self.recent(view, &range);
@@ -100,13 +110,17 @@ impl KvService {
     ) -> Result<Reply, Status> {
         let (is_past, header) = (recent.is_some(), self.admission.header(&published));
         let view = published.view.clone();
-        let listed = match is_sorted_or_filtered(&range) && view.may_be_cold() {
-            true => range_effort(&view, recent.as_ref(), &range),
+        let effort = || range_effort(&view, recent.as_ref(), &range);
+        let limit = usize::try_from(range.limit).ok().filter(|limit| *limit > 0);
+        let listed = match is_sorted_or_filtered(&range) {
+            true => effort(),
+            false if is_past && !range.count_only => effort().min(limit.unwrap_or(usize::MAX)),
             false => 0,
         };
         let reserved = answer::reserve_list(self.admission.handle(), listed).await?;
-        let work = move || prepare(view, recent.as_ref(), range, header);
-        let (long, more) = self.admission.handle().bulk().run(work).await.map_err(refused)??;
+        let work = move || prepare(view, recent.as_ref(), range, header).map(|it| (it, reserved));
+        let ((long, more), reserved) =
+            self.admission.handle().bulk().run(work).await.map_err(refused)??;
         self.remember(&published.view, is_past, more);
         drop(published);
         long.answer(self.admission.handle(), reserved).await
@@ -124,7 +138,7 @@ impl KvService {
         let consistency = Consistency::of(request.serializable);
         let range = convert::range(request)?;
         pages::check(&range)?;
-        let published = self.state(published, consistency).await?;
+        let published = self.state(published, consistency, is_list(&range)).await?;
         self.admission.check_read(&published, &sender, &range.key, &range.range_end)?;
         let first = pages::first(&range, &published);
         let view = published.view.clone();
@@ -142,6 +156,11 @@ impl KvService {
         let (versions, end) = Ahead::open(pools, source, None, end).await?;
         Ok(self.admission.while_serving(&metadata, Parts::new(pages, versions, end)))
     }
+}
+
+/// Returns whether a range can have several versions in its response.
+pub(super) fn is_list(range: &Range) -> bool {
+    !range.range_end.is_empty() && !range.count_only && range.limit != 1
 }
 
 /// Returns whether a range must be read on another thread than that of its client.

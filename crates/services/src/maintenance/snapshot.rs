@@ -13,10 +13,10 @@ use raft::EntryId;
 use sha2::{Digest, Sha256};
 use store::{EtcdFile, Snapshot};
 use tokio::sync::mpsc;
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Status};
+use transport::Workers;
 use transport::expiring::{UNUSED_MAX, drop_in_background};
 
 use super::MaintenanceService;
@@ -24,6 +24,11 @@ use super::downgrade::storage_version;
 use crate::admission::{Learner, WhileServing};
 use crate::answer::outgrown;
 use crate::authentication::Sender;
+
+static WORKERS: Workers = Workers::new(4);
+
+/// Memory that a snapshot takes for each key, in bytes.
+const KEY_BYTES: usize = 32;
 
 /// Size of a part in bytes, as in etcd. The last parts may be smaller.
 const PART_BYTES: usize = 32 * 1024;
@@ -42,6 +47,10 @@ impl MaintenanceService {
         let (admission, client) = (self.admission.clone(), Sender::of(&request));
         let published = admission.admit_admin(&client, request.metadata(), Learner::Serves).await?;
         let client = admission.authenticator().prove(&published.auth, client);
+        let bytes = published.view.sizes().keys * KEY_BYTES + 4 * PARTS_AT_ONCE * PART_BYTES;
+        drop(published);
+        let reserved = admission.handle().bulk().snapshots().reserve(bytes).await;
+        let published = admission.handle().published();
         let version = storage_version(&published);
         let EntryId { index, term } = published.applied;
         let snapshot = self.admission.handle().snapshot().await.map_err(refused)?;
@@ -52,7 +61,7 @@ impl MaintenanceService {
         tokio::spawn(async move {
             let begun = Instant::now();
             let plan = move || SnapshotParts::new(&snapshot, index.0, term.0, version);
-            let mut snapshot = spawn_blocking(plan).await.ok();
+            let mut snapshot = WORKERS.run(plan).await.ok();
             let check = || admission.check_admin(&admission.handle().published(), &client);
             let sent = tokio::select! {
                 sent = send(&mut snapshot, &sender, check) => sent,
@@ -62,7 +71,7 @@ impl MaintenanceService {
                 Ok(()) => metrics.member.disk.snapshot_send.observe(begun.elapsed()),
                 Err(status) => drop(end.send(Err(status))),
             }
-            drop_in_background(snapshot);
+            drop_in_background(Some((snapshot, reserved)));
         });
         let parts = ReceiverStream::new(parts);
         Ok(self.admission.while_serving(request.metadata(), parts).despite_quarantine())
@@ -87,7 +96,7 @@ async fn send(
         };
         check()?;
         let mut rest = snapshot.take().ok_or_else(stopped)?;
-        let made = spawn_blocking(move || {
+        let made = WORKERS.run(move || {
             let parts: Result<Vec<_>, _> = rest.by_ref().take(PARTS_AT_ONCE).collect();
             (rest, parts)
         });

@@ -41,7 +41,7 @@ fn all(store: &Store) -> Vec<Version> {
 async fn list(store: &Store, readers: &Readers, form: KeyForm) -> Result<Encoding, Status> {
     let answer = RangeAnswer { header: None, versions: all(store), form, more: false, count: 0 };
     let Long { pieces, source, .. } = Long::of(answer.into(), Reuse::Unlikely);
-    let pools = (&Bulk::new(usize::MAX), readers);
+    let pools = (&Bulk::default(), readers);
     let (versions, _end) = Ahead::open(pools, source, None, std::future::pending()).await?;
     Ok(Encoding { pieces, versions })
 }

@@ -106,7 +106,6 @@ impl Member {
             member_id: MEMBER,
             election_timeout: timing.election,
             quota_bytes,
-            memory_bytes: usize::MAX,
         };
         let metrics = Arc::new(member::Metrics::new(&config));
         let shared = Arc::new(Shared::new(identity, &replica, address));

@@ -35,7 +35,9 @@
 
 mod group;
 mod lag;
+mod limits;
 mod load;
+mod memory;
 mod progress;
 mod slice;
 mod stream;
@@ -43,11 +45,11 @@ mod stream;
 mod tests;
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use etcd_api::etcdserverpb::WatchCreateRequest;
-use mvcc::{EventLimits, Revision, Version, View};
+use mvcc::{Revision, Version, View};
 
 use super::arena::{Arena, Key};
 use super::index::{Slot, Subscription};
@@ -55,7 +57,9 @@ use super::interest::{EmptyRange, Interest};
 use super::outgoing::{Notice, Outgoing};
 use crate::convert::Header;
 use group::{Group, GroupId};
+pub(super) use limits::Limits;
 pub(super) use load::Load;
+use memory::Memory;
 use progress::Progress;
 
 use stream::Last;
@@ -78,9 +82,12 @@ const DUPLICATE_ID: &str = "mvcc: duplicate watch ID provided on the WatchStream
 pub(super) struct Hub {
     /// The constant parts of the response headers.
     origin: Header,
-    /// The limits in force, and those while few streams are slow.
+    /// The limits in force, and those while events take little memory.
     limits: Limits,
     usual_limits: Limits,
+    memory: Memory,
+    /// The views that events of large revisions have begun to hold.
+    held_views: Vec<Weak<View>>,
     /// Seed for the random numbers in the trees of ranges.
     seed: u64,
     streams: Arena<Stream>,
@@ -109,32 +116,6 @@ pub(super) struct Hub {
     compacted_away: u64,
     /// An empty list between turns, kept to reuse its memory.
     touched: Vec<Key<Subscription>>,
-}
-
-/// Limits for the hub's queues and turns.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Limits {
-    /// Size from which on events are fragmented, in bytes, for watchers that allow it.
-    pub(super) divide_at: usize,
-    /// Size of a stream's queue from which on it gets no more events, in bytes.
-    pub(super) queue_bytes_max: usize,
-    /// Maximum size of a queued response after further events were added to it, in bytes.
-    pub(super) answer_bytes_max: usize,
-    /// Size of versions above which their events are encoded only while they are sent, in bytes.
-    pub(super) encoded_bytes_max: usize,
-    /// Limits for a slice of the log.
-    pub(super) slice: EventLimits,
-    /// Limits for the events that are loaded together. They reach at least as far as a slice.
-    pub(super) load: EventLimits,
-    /// Number of changes and messages after which a turn ends.
-    pub(super) turn_steps: usize,
-    /// Maximum number of groups. Each may read the whole log once.
-    pub(super) groups_max: usize,
-    /// Distance, in revisions, up to which a watcher waits for the group behind it instead of
-    /// getting its own.
-    pub(super) near_revisions: u64,
-    /// Number of slow streams above which all streams get smaller batches, to save memory.
-    pub(super) slow_streams_max: usize,
 }
 
 /// One watch of a client.
@@ -200,43 +181,6 @@ pub(super) struct Counts {
     pub(super) compacted_away: u64,
 }
 
-impl Limits {
-    /// Returns the limits for a server that fragments messages at `divide_at` bytes, and has
-    /// `answers_bytes` of memory for long responses.
-    pub(super) fn new(divide_at: usize, answers_bytes: usize) -> Limits {
-        let encoded_bytes_max = 4 << 20;
-        Limits {
-            divide_at,
-            queue_bytes_max: 256 << 10,
-            answer_bytes_max: 128 << 10,
-            encoded_bytes_max,
-            slice: EventLimits { events_max: 256, bytes_max: 128 << 10, changes_max: 256 },
-            load: EventLimits { events_max: 512, bytes_max: 512 << 10, changes_max: 2048 },
-            turn_steps: 2048,
-            groups_max: 8,
-            near_revisions: 1000,
-            // A slow stream holds one response in its connection, one taken and one queued.
-            slow_streams_max: answers_bytes / (3 * encoded_bytes_max),
-        }
-    }
-
-    /// Returns the limits while many streams are slow.
-    fn tightened(self) -> Limits {
-        const BYTES_MAX: usize = 32 << 10;
-        let tight = |limits: EventLimits| EventLimits {
-            bytes_max: limits.bytes_max.min(BYTES_MAX),
-            ..limits
-        };
-        Limits {
-            queue_bytes_max: self.queue_bytes_max.min(BYTES_MAX),
-            encoded_bytes_max: self.encoded_bytes_max.min(4 * BYTES_MAX),
-            slice: tight(self.slice),
-            load: tight(self.load),
-            ..self
-        }
-    }
-}
-
 impl Moment<'_> {
     fn revision(&self) -> Revision {
         self.view.revision()
@@ -267,6 +211,8 @@ impl Hub {
             origin,
             limits,
             usual_limits: limits,
+            memory: Memory::new(),
+            held_views: Vec::new(),
             seed,
             streams: Arena::new(),
             watchers: Arena::new(),
@@ -298,10 +244,12 @@ impl Hub {
     pub(super) fn close(&mut self, key: Key<Stream>) {
         for watcher in self.streams[key].watchers().collect::<Vec<_>>() {
             self.leave(watcher);
-            self.watchers.remove(watcher);
+            self.remove_watcher(watcher);
         }
         let stream = self.streams.remove(key);
         self.events_pending -= stream.events_len();
+        self.memory.events -= stream.memory();
+        self.memory.starved.retain(|other| *other != key);
         if let Some(tick) = stream.tick() {
             self.ticks.remove(&(tick, key));
         }
@@ -332,6 +280,7 @@ impl Hub {
             progress: Progress::of(request),
             last: Last::default(),
         });
+        self.memory.watchers += self.watchers[watcher].bytes();
         self.streams[stream].add(id, watcher);
         self.notify(stream, id, Notice::Created, now);
         if now.is_compacted(cursor) {
@@ -394,7 +343,7 @@ impl Hub {
     fn end(&mut self, stream: Key<Stream>, id: i64, notice: Notice, now: &Moment<'_>) {
         if let Some(watcher) = self.streams[stream].watcher(id) {
             self.leave(watcher);
-            self.watchers.remove(watcher);
+            self.remove_watcher(watcher);
         } else if !self.streams[stream].knows(id) {
             return;
         }
@@ -411,10 +360,22 @@ impl Hub {
     ) {
         let stream = &mut self.streams[key];
         let events_len = stream.events_len();
-        stream.take(into);
-        let blocked = stream.take_blocked();
+        self.memory.events -= stream.take(into);
+        let is_starved = stream.is_starved;
         self.events_pending -= events_len;
         self.events_sent += events_len as u64;
+        if !is_starved {
+            self.unblock(key, now);
+        }
+    }
+
+    /// Returns the views that events have begun to hold since the last call.
+    pub(super) fn drain_views(&mut self) -> impl Iterator<Item = Weak<View>> {
+        self.held_views.drain(..)
+    }
+
+    fn unblock(&mut self, key: Key<Stream>, now: &Moment<'_>) {
+        let blocked = self.streams[key].take_blocked();
         self.blocked_len -= blocked.len();
         for watcher in blocked {
             let WatcherState::Blocked(cursor) = self.watchers[watcher].place else {

@@ -127,14 +127,14 @@ impl Index {
     }
 
     /// Records that the watchers of a key want the change with this number. Subscriptions that get
-    /// their first change of the slice are added to `touched`.
+    /// their first change of the slice are added to `touched`. Returns how many want it.
     pub(super) fn note(
         &mut self,
         number: u32,
         version: &Version,
         touched: &mut Vec<Key<Subscription>>,
-    ) {
-        let subscriptions = &mut self.subscriptions;
+    ) -> usize {
+        let (subscriptions, mut noted) = (&mut self.subscriptions, 0);
         let mut note = |alike: &Alike| {
             for key in alike {
                 let subscription = &mut subscriptions[*key];
@@ -144,6 +144,7 @@ impl Index {
                         touched.push(*key);
                     }
                     subscription.wanted.push(number);
+                    noted += 1;
                 }
             }
         };
@@ -151,6 +152,7 @@ impl Index {
             note(alike);
         }
         self.ranges.holding(version.key(), &mut note);
+        noted
     }
 
     pub(super) fn subscription(&self, subscription: Key<Subscription>) -> &Subscription {
@@ -159,7 +161,9 @@ impl Index {
 
     /// Clears the list of wanted changes, after a slice was delivered.
     pub(super) fn forget(&mut self, subscription: Key<Subscription>) {
-        self.subscriptions[subscription].wanted.clear();
+        let wanted = &mut self.subscriptions[subscription].wanted;
+        wanted.clear();
+        wanted.shrink_to(256);
     }
 
     /// Returns all watchers.

@@ -26,7 +26,7 @@ use mvcc::{Kind, Resident, Revision, Version};
 
 use crate::convert::{Header, wire};
 use long::Events;
-pub(super) use long::{EventPieces, Referred, long_messages};
+pub(super) use long::{EventPieces, LargeRevision, Referred, long_messages};
 
 const WATCH_ID: u8 = wire::number_tag(2);
 const CREATED: u8 = wire::number_tag(3);
@@ -254,6 +254,12 @@ fn divide<E>(
 }
 
 impl Message {
+    /// Returns the memory that this takes for each stream, in bytes. Streams share the bytes only
+    /// until they send them.
+    pub(super) fn memory(&self) -> usize {
+        size_of::<Outgoing>() + self.bytes.len() + self.long.as_ref().map_or(0, |it| it.memory())
+    }
+
     /// Returns the number of events.
     pub(super) fn events_len(&self) -> usize {
         self.events_len

@@ -19,6 +19,7 @@ use tonic::Status;
 use super::arena::Key;
 use super::hub::{Counts, Hub, Limits, Load, Moment, Stream, Work};
 use super::outgoing::Outgoing;
+use super::sharing::{STARVED_INTERVAL, TOO_MANY, share_memory};
 use crate::authentication::Sender;
 use crate::convert::Header;
 use crate::counters::{LAGGING_MAX, Metrics, Watchers, key_span};
@@ -75,6 +76,8 @@ struct State {
     is_closed: bool,
     /// The numbers that were last added to the metrics.
     reported: Counts,
+    /// The memory that was last added to that of all shards: in all, and for watchers.
+    noted: [usize; 2],
 }
 
 /// The result of a turn.
@@ -82,7 +85,7 @@ struct Turn {
     work: Work,
     /// Number of responses that were queued.
     answers: u64,
-    /// Time of the next progress notification.
+    /// Time of the next progress notification, or of the next attempt to get memory.
     next_tick: Option<Duration>,
 }
 
@@ -128,14 +131,14 @@ impl Shard {
         };
         // Responses that may be fragmented are fragmented if they are longer than a request may be.
         let divide_at = limits.request_bytes_max + GRPC_OVERHEAD_BYTES;
-        let answers_bytes = admission.handle().bulk().long().bytes();
-        let hub = Hub::new(origin, Limits::new(divide_at, answers_bytes), random::random());
+        let hub = Hub::new(origin, Limits::new(divide_at), random::random());
         let state = State {
             hub,
             senders: BTreeMap::new(),
             auth: Auth::default(),
             wakers: BTreeMap::new(),
             failed: BTreeMap::new(),
+            noted: [0; 2],
             is_driven: false,
             is_closed: false,
             reported: Counts::default(),
@@ -194,7 +197,7 @@ impl Shard {
     pub(super) fn on_request(&self, stream: Key<Stream>, request: &RequestUnion) {
         let time = self.begun.elapsed();
         let auth = self.admission.handle().published().auth.clone();
-        self.with_state(|State { hub, senders, .. }, now| match request {
+        self.with_state(|State { hub, senders, noted, .. }, now| match request {
             RequestUnion::CreateRequest(create) => {
                 let refusal = senders.get(&stream).and_then(|sender| {
                     let key = if create.key.is_empty() { b"\0" } else { &create.key[..] };
@@ -208,6 +211,7 @@ impl Shard {
                         audit::log_watch(caller.as_ref(), key, refusal);
                     }
                     refusal
+                        .or_else(|| (!share_memory(self.handle(), hub, noted)).then_some(TOO_MANY))
                 });
                 match refusal {
                     Some(reason) => hub.refuse(stream, reason, now),
@@ -340,7 +344,10 @@ impl Shard {
         let mut state = self.state.lock();
         self.check_if_changed(&mut state, &published.auth, &now);
         let before = state.hub.answers_queued();
-        let work = state.hub.turn(&now);
+        let State { hub, noted, .. } = &mut *state;
+        share_memory(self.handle(), hub, noted);
+        let work = hub.turn(&now);
+        share_memory(self.handle(), hub, noted);
         let answers = state.hub.answers_queued() - before;
         for (load, versions) in state.hub.drain_loads() {
             tokio::spawn(Arc::clone(self).load(load, versions));
@@ -352,7 +359,12 @@ impl Shard {
             state.is_driven = false;
             return None;
         }
-        Some(Turn { work, answers, next_tick: state.hub.next_tick() })
+        let retry = state.hub.is_starved().then(|| self.begun.elapsed() + STARVED_INTERVAL);
+        Some(Turn {
+            work,
+            answers,
+            next_tick: retry.into_iter().chain(state.hub.next_tick()).min(),
+        })
     }
 
     /// Reads the values that some watchers wait for.

@@ -1,6 +1,7 @@
 //! The simulation of one seed: whole members, connections, clients and faults, driven by one queue
 //! of events.
 
+mod accounts;
 mod ask;
 pub mod backups;
 mod clones;

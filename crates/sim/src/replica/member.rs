@@ -69,6 +69,8 @@ pub(crate) struct Process {
     pub(crate) is_sync_due: bool,
     /// Whether ticks were missed while the process was paused or blocked.
     pub(crate) missed_ticks: bool,
+    /// Whether a checkpoint has ever had to wait for more than the disk's speed.
+    pub(crate) could_not_save: bool,
     /// Background jobs.
     pub(crate) jobs: BTreeMap<u64, Job>,
     pub(crate) published: Arc<Published>,
@@ -92,6 +94,7 @@ impl Process {
         let published = replica.published();
         Process {
             replica,
+            could_not_save: false,
             running: Running::Yes,
             inbox: Vec::new(),
             refused: Vec::new(),

@@ -6,6 +6,9 @@ use crate::command::{CallerRef, Command, DeleteRange, Operation, Txn};
 use crate::leases::{Attached, LeaseKeys};
 use crate::response::Rejection;
 
+/// Up to this number, the keys of a lease are checked one by one.
+const FEW_KEYS_MAX: usize = 16;
+
 /// What a client wants to do with keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
@@ -217,6 +220,10 @@ impl Rights<'_> {
     }
 
     fn check_keys(self, access: Access, keys: &LeaseKeys) -> Result<(), Rejection> {
+        // Counting takes a search for each permission, and most leases have few keys.
+        if keys.iter().len() <= FEW_KEYS_MAX {
+            return keys.iter().try_for_each(|key| self.check(access, key, &[]));
+        }
         let may = match self {
             Rights::Everything => true,
             Rights::OfUser(auth, user) => {

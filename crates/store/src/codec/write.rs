@@ -2,6 +2,7 @@
 
 mod follow;
 
+pub(crate) use self::follow::replay;
 pub(super) use self::follow::write as follow_change;
 use super::{
     COMMAND_FORMAT, CONTEXT_FORMAT, GROUP_BITS, MORE, auth_change, caller, change, kind, lengths,

@@ -1,9 +1,10 @@
 //! Reading etcd's database.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mvcc::{Records, Revision, SegmentFile, Store};
+use mvcc::{Change, Records, Revision, SegmentFile, Store};
 
 use super::message::{Field, fields};
 use super::pages::{DatabaseError, Reached, ReadAt, Tree};
@@ -126,9 +127,15 @@ impl<'f> EtcdDatabase<'f> {
 
     /// Reads and checks the whole file.
     pub(crate) fn contents(&self) -> Result<Contents, DatabaseError> {
+        self.contents_without(BTreeSet::new())
+    }
+
+    /// Reads the file, and removes the leases of the puts with these changes.
+    fn contents_without(&self, leased: BTreeSet<Change>) -> Result<Contents, DatabaseError> {
+        let (compacted, detached) = (self.meta.compacted.map(Revision), leased.len());
         let mut reached = Reached::default();
         let leases = self.leases(&mut reached)?;
-        let mut records = self.values.clone().map(Records::in_file).unwrap_or_default();
+        let mut records = Records::new(compacted, self.values.clone(), leased);
         let mut last = Revision::FIRST;
         let mut skips = Vec::new();
         self.tree.placed_records(KEY, &mut reached, |key, value, offset| {
@@ -153,12 +160,17 @@ impl<'f> EtcdDatabase<'f> {
                 self.tree.records(&bucket, &mut reached, |_, _| Ok(()))?;
             }
         }
-        let compacted = self.meta.compacted.map(Revision);
         let revision = compacted.map_or(last, |compacted| compacted.max(last));
-        let has_lease = |lease| leases.get(lease).is_some();
-        let (store, detached) = records
-            .finish(revision, compacted, has_lease)
-            .map_err(|error| invalid(KEY, &error.to_string()))?;
+        let store = records.finish(revision).map_err(|error| invalid(KEY, &error.to_string()))?;
+        let lost: BTreeSet<Change> = (store.now().leased())
+            .filter(|(_, meta)| meta.lease().and_then(|id| leases.get(id)).is_none())
+            .map(|(_, meta)| meta.change())
+            .collect();
+        if detached == 0 && !lost.is_empty() {
+            // This is rare, and only now is it known which versions are the latest.
+            drop(store);
+            return self.contents_without(lost);
+        }
         let attached = attached_in(&store, &leases).map_err(|what| invalid(KEY, what))?;
         let leases = Leases::of(leases, attached);
         Ok(Contents { store, leases, auth, detached, skips })

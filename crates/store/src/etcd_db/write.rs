@@ -258,8 +258,7 @@ impl Value<'_> {
     fn len(&self) -> usize {
         match self {
             Value::Bytes(bytes) => bytes.len(),
-            Value::Version(version) if version.is_tombstone() => version.encoded_key().len(),
-            Value::Version(version) => version.encoded_len(),
+            Value::Version(version) => version.record_len(),
         }
     }
 }

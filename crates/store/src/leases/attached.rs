@@ -16,6 +16,7 @@ const LEASE_BYTES: usize = 8;
 #[derive(Clone, Debug, Default)]
 pub struct Attached {
     entries: KeySet,
+    bytes: usize,
     /// A buffer to encode pairs in.
     scratch: Vec<u8>,
 }
@@ -29,11 +30,16 @@ pub struct LeaseKeys {
 
 impl Attached {
     /// Builds the set from pairs of lease and key, in any order.
-    pub(crate) fn of(pairs: Vec<(i64, &[u8])>) -> Attached {
-        let write = |(lease, key): (i64, &[u8])| [&prefix(lease), key].concat();
-        let mut entries: Vec<Vec<u8>> = pairs.into_iter().map(write).collect();
-        entries.sort_unstable();
-        Attached { entries: KeySet::from_sorted(entries), scratch: Vec::new() }
+    pub(crate) fn of(mut pairs: Vec<(i64, &[u8])>) -> Attached {
+        pairs.sort_unstable_by_key(|(lease, key)| (lease.cast_unsigned(), *key));
+        let bytes = pairs.iter().map(|(_, key)| memory_of(key)).sum();
+        let entries = pairs.into_iter().map(|(lease, key)| [&prefix(lease), key].concat());
+        Attached { entries: KeySet::from_sorted(entries), bytes, scratch: Vec::new() }
+    }
+
+    /// Returns the memory of the set in bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
     }
 
     /// Attaches a key, which must not be attached to the lease yet.
@@ -41,6 +47,7 @@ impl Attached {
         self.write(lease, key);
         let is_new = self.entries.insert(&self.scratch);
         assert!(is_new, "a key is attached to lease {lease} twice");
+        self.bytes += memory_of(key);
     }
 
     /// Detaches a key, which must be attached to the lease.
@@ -48,10 +55,12 @@ impl Attached {
         self.write(lease, key);
         let was_there = self.entries.remove(&self.scratch);
         assert!(was_there, "detaching a key that is not attached to lease {lease}");
+        self.bytes -= memory_of(key);
     }
 
     /// Detaches all keys of a lease.
     pub(crate) fn detach_all(&mut self, lease: i64) {
+        self.bytes -= self.keys(lease).map(memory_of).sum::<usize>();
         let (start, end) = bounds(lease);
         self.entries.remove_between(&start, end.as_ref().map(|end| &end[..]));
     }
@@ -89,6 +98,11 @@ impl LeaseKeys {
         };
         self.attached.between(&first, behind.as_deref()).len()
     }
+}
+
+/// Returns the memory of a pair with its place in the tree, in bytes.
+fn memory_of(key: &[u8]) -> usize {
+    key.len() + 72
 }
 
 /// Returns the encoded lease ID that precedes the lease's keys.

@@ -14,7 +14,7 @@ use crate::auth::Auth;
 use crate::cluster::Cluster;
 use crate::codec::Reader;
 use crate::follow::Incomplete;
-use crate::leases::{Lease, LeaseTable, Leases, attached_in, attached_of};
+use crate::leases::{Lease, LeaseTable, Leases, attached_in};
 use crate::state_machine::StateMachine;
 
 /// Reasons to reject a stream. Chunks are numbered from 0.
@@ -70,6 +70,7 @@ impl Snapshot {
     /// Builds a state machine that shares its values with the snapshot.
     pub(crate) fn rebuild(self) -> StateMachine {
         let store = Store::copy_of(&self.view);
+        drop(self.view);
         let attached = attached_in(&store, &self.leases);
         let attached = attached.expect("keys are attached to existing leases");
         let leases = Leases::of(self.leases, attached);
@@ -138,12 +139,11 @@ impl SnapshotLoader {
     pub fn finish(self) -> Result<StateMachine, LoadError> {
         let last = self.chunks.saturating_sub(1);
         let wrong = |what| LoadError::Wrong(last, what);
-        let Stage::Keys(mut loader) = self.stage else {
+        let Stage::Keys(loader) = self.stage else {
             return Err(LoadError::Unfinished(self.chunks));
         };
-        let leased = loader.take_leased();
         let store = loader.finish().map_err(LoadError::Keys)?;
-        let attached = attached_of(&leased, &self.leases).map_err(wrong)?;
+        let attached = attached_in(&store, &self.leases).map_err(wrong)?;
         let follow = self.follow.finish().ok_or(wrong("the pieces of a file do not fit"))?;
         let leases = Leases::of(self.leases, attached);
         let mut state_machine = StateMachine::of(store, leases, self.cluster, self.auth);

@@ -13,22 +13,28 @@ use std::task::{Context, Poll, Waker};
 
 use bytes::{Buf, Bytes};
 use etcd_api::Encode;
+use http::header::CONTENT_TYPE;
 use http::{Method, Response};
-use http2::{Connection, Head, StreamId};
+use http2::{Code, Connection, Head, StreamId};
+use tokio::time::Instant;
 use tonic::Status;
 
 use super::inflow::{Inflow, inflow};
-use super::outflow::{Outflow, Progress, has_room};
+use super::outflow::{Outflow, Progress, Room};
 use super::packing;
 use super::ready::CallWaker;
 use crate::dispatch::{Answer, AnswerBody, Dispatch, is_grpc};
-use crate::memory::Charge;
+use crate::memory::{Charge, UNREAD_TIMEOUT, Use};
 use crate::request::{HEAD_BYTES, TINY_BYTES_MAX, message_len};
 use crate::unary::{self, Reply, UnaryCall, UnaryId};
 
 /// A request and its response.
 pub(super) struct Call {
     pub(super) waker: Arc<CallWaker>,
+    /// When the client stops waiting.
+    pub(super) deadline: Option<Instant>,
+    /// The memory of a unary request that is not tiny.
+    request: Option<Charge>,
     head: Arc<Head>,
     state: State,
     /// The body of the request, unless it is a unary call.
@@ -56,16 +62,14 @@ enum State {
 
 impl Call {
     pub(super) fn new(dispatch: &Dispatch, head: Arc<Head>, waker: Arc<CallWaker>) -> Call {
-        match dispatch.unary(&head) {
-            Some((method, charge)) => {
-                let state = State::Arriving { method, charge, message: None };
-                Call { waker, head, state, inflow: None }
-            }
+        let (state, inflow) = match dispatch.unary(&head) {
+            Some((method, charge)) => (State::Arriving { method, charge, message: None }, None),
             None => {
                 let (state, inflow) = answering(dispatch, &head, &waker);
-                Call { waker, head, state, inflow: Some(inflow) }
+                (state, Some(inflow))
             }
-        }
+        };
+        Call { waker, deadline: None, request: None, head, state, inflow }
     }
 
     pub(super) fn is_arriving(&self) -> bool {
@@ -76,6 +80,27 @@ impl Call {
         matches!(self.state, State::Draining { .. })
     }
 
+    /// Returns whether the client has read nothing of the response for too long.
+    pub(super) fn is_unread(&self, now: Instant) -> bool {
+        let State::Sending(outflow) = &self.state else { return false };
+        outflow.stalled_since.is_some_and(|since| since + UNREAD_TIMEOUT <= now)
+    }
+
+    /// Ends the response with an error, and closes the stream.
+    pub(super) fn abort(&self, connection: &mut Connection, stream: StreamId, status: Status) {
+        if !is_grpc(&self.head.headers) {
+            return connection.reset(stream, Code::Cancel);
+        }
+        let mut head = status.into_http::<()>().into_parts().0;
+        if let State::Sending(_) = self.state {
+            head.headers.remove(CONTENT_TYPE);
+            connection.send_trailers(stream, &head.headers);
+        } else {
+            connection.send_head(stream, head.status, &head.headers, true);
+        }
+        connection.reset(stream, Code::NoError);
+    }
+
     /// Takes a part of the request. Returns how many bytes to release.
     pub(super) fn on_data(&mut self, dispatch: &Dispatch, bytes: &[u8], is_end: bool) -> usize {
         let State::Arriving { method, charge, message } = &mut self.state else {
@@ -84,7 +109,12 @@ impl Call {
         let is_whole = message.is_none()
             && bytes.first() == Some(&0)
             && message_len(bytes).is_some_and(|len| HEAD_BYTES + len == bytes.len())
-            && (bytes.len() <= TINY_BYTES_MAX || charge.grow(bytes.len()).is_ok());
+            && (bytes.len() <= TINY_BYTES_MAX
+                || self
+                    .request
+                    .insert(dispatch.account.charge(Use::Request))
+                    .grow(bytes.len())
+                    .is_ok());
         if is_whole {
             *message = Some(packing::copy(bytes));
         }
@@ -108,7 +138,7 @@ impl Call {
         let arrived = message.take().unwrap_or_default();
         let (state, inflow) = answering(dispatch, &self.head, &self.waker);
         let released = inflow.push(&arrived, false);
-        (self.state, self.inflow) = (state, Some(inflow));
+        (self.state, self.inflow, self.request) = (state, Some(inflow), None);
         released
     }
 
@@ -127,10 +157,14 @@ impl Call {
         connection: &mut Connection,
         stream: StreamId,
         waker: &Waker,
+        room: Room,
     ) -> Progress {
-        let progress = self.advance(connection, stream, &mut Context::from_waker(waker));
+        let progress = self.advance(connection, stream, &mut Context::from_waker(waker), room);
         if let Some(read @ 1..) = self.inflow.as_ref().map(Inflow::take_read) {
             connection.release(stream, read);
+        }
+        if let Some(wanted @ 1..) = self.inflow.as_ref().map(Inflow::take_wanted) {
+            connection.expect(stream, wanted);
         }
         progress
     }
@@ -140,13 +174,14 @@ impl Call {
         connection: &mut Connection,
         stream: StreamId,
         cx: &mut Context<'_>,
+        room: Room,
     ) -> Progress {
         let response = match &mut self.state {
             State::Arriving { .. } | State::Draining { .. } => return Progress::Waiting,
-            State::Sending(outflow) => return outflow.poll(connection, stream, cx),
+            State::Sending(outflow) => return outflow.poll(connection, stream, cx, room),
             State::Unary(call, charge) => {
                 let Poll::Ready(result) = call.as_mut().poll(cx) else { return Progress::Waiting };
-                match send_at_once(connection, stream, result, charge.take()) {
+                match send_at_once(connection, stream, result, charge.take(), room) {
                     Some(response) => response,
                     None => return Progress::Done,
                 }
@@ -161,14 +196,17 @@ impl Call {
             return Progress::Done;
         };
         self.state = State::Sending(Box::new(outflow));
-        self.advance(connection, stream, cx)
+        self.advance(connection, stream, cx, room)
     }
 }
 
 /// Passes a request to its service or page.
 fn answering(dispatch: &Dispatch, head: &Head, waker: &Arc<CallWaker>) -> (State, Inflow) {
-    let (inflow, body) = inflow(Waker::from(Arc::clone(waker)));
-    let answer = dispatch.answer(head.request(tonic::body::Body::new(body)));
+    let (inflow, body) =
+        inflow(Waker::from(Arc::clone(waker)), dispatch.account.charge(Use::Request));
+    let mut request = head.request(tonic::body::Body::new(body));
+    request.extensions_mut().insert(inflow.1.clone());
+    let answer = dispatch.answer(request);
     (State::Answering(Box::new(answer)), inflow)
 }
 
@@ -179,13 +217,14 @@ fn send_at_once(
     stream: StreamId,
     result: Result<Reply, Status>,
     charge: Option<Charge>,
+    room: Room,
 ) -> Option<Response<AnswerBody>> {
     if let Ok(Reply::Whole(message)) = &result {
         let len = message.encoded_len();
         let write = |out: &mut Vec<u8>| unary::put_framed(message, len, out);
-        if has_room(connection) && connection.send_call(stream, HEAD_BYTES + len, write) {
+        if room.is_left(connection) && connection.send_call(stream, HEAD_BYTES + len, write) {
             return None;
         }
     }
-    Some(unary::response(result).map(|body| AnswerBody::of_call(body, charge)))
+    Some(AnswerBody::of_call(unary::response(result), charge))
 }

@@ -8,21 +8,33 @@ use http::Response;
 use http::header::CONTENT_LENGTH;
 use http_body::Body;
 use http2::{Code, Connection, StreamId};
+use tokio::time::Instant;
 
 use crate::dispatch::AnswerBody;
 
 /// Number of unsent bytes from which on bodies wait. Otherwise the responses for a client that does
-/// not read would fill the memory.
-const OUTPUT_BYTES_MAX: usize = 64 << 10;
+/// not read would fill the memory. After half as many, a body gives way to the others.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Room(usize);
 
-/// Number of bytes after which a body gives way to the others of its connection.
-const SHARE_BYTES: usize = 32 << 10;
+impl Room {
+    pub(crate) const USUAL: Room = Room(64 << 10);
+    /// While many connections have unsent bytes.
+    pub(crate) const SMALL: Room = Room(8 << 10);
+
+    /// Returns whether there is room for more responses.
+    pub(super) fn is_left(self, connection: &mut Connection) -> bool {
+        connection.output().len() < self.0
+    }
+}
 
 /// A body that is being sent.
 pub(super) struct Outflow {
     body: AnswerBody,
     /// What is left of its last piece.
     piece: Bytes,
+    /// Since when the window of its stream has let nothing pass.
+    pub(super) stalled_since: Option<Instant>,
 }
 
 /// How far a response has come.
@@ -34,11 +46,6 @@ pub(super) enum Progress {
     Blocked,
     /// It is complete.
     Done,
-}
-
-/// Returns whether there is room for more responses.
-pub(super) fn has_room(connection: &mut Connection) -> bool {
-    connection.output().len() < OUTPUT_BYTES_MAX
 }
 
 impl Outflow {
@@ -55,7 +62,7 @@ impl Outflow {
         }
         let is_end = !wants_body || body.is_end_stream();
         connection.send_head(stream, head.status, &head.headers, is_end);
-        (!is_end).then(|| Outflow { body, piece: Bytes::new() })
+        (!is_end).then(|| Outflow { body, piece: Bytes::new(), stalled_since: None })
     }
 
     /// Sends a share of the body.
@@ -64,26 +71,33 @@ impl Outflow {
         connection: &mut Connection,
         stream: StreamId,
         cx: &mut Context<'_>,
+        room: Room,
     ) -> Progress {
-        let mut left = SHARE_BYTES;
+        let mut left = room.0 / 2;
         loop {
+            // Trailers need no window, and a blocked call continues only with one.
+            let may_end = self.piece.is_empty() && !connection.has_window();
+            if !may_end && (left == 0 || !room.is_left(connection)) {
+                return Progress::Blocked;
+            }
             if self.piece.is_empty() {
                 if let Some(progress) = self.next_piece(connection, stream, cx) {
                     return progress;
                 }
                 continue;
             }
-            if left == 0 || !has_room(connection) {
-                return Progress::Blocked;
-            }
             let len = self.piece.len().min(left);
             let is_end = len == self.piece.len() && self.body.is_end_stream();
             let sent = connection.send_data(stream, &self.piece[..len], is_end);
             self.piece.advance(sent);
             left -= sent;
+            self.stalled_since.take_if(|_| 0 < sent);
+            if sent < len && connection.has_stream_window(stream) {
+                return Progress::Blocked;
+            }
             if sent < len {
-                let is_open = connection.has_stream_window(stream);
-                return if is_open { Progress::Blocked } else { Progress::Waiting };
+                self.stalled_since.get_or_insert_with(Instant::now);
+                return Progress::Waiting;
             }
             if is_end {
                 return Progress::Done;
@@ -110,6 +124,10 @@ impl Outflow {
             }
             Some(Ok(Err(trailers))) => {
                 connection.send_trailers(stream, &trailers.into_trailers().unwrap_or_default());
+            }
+            // Clients of gRPC turn this code into the same status.
+            Some(Err(status)) if status.code() == tonic::Code::ResourceExhausted => {
+                connection.reset(stream, Code::EnhanceYourCalm);
             }
             Some(Err(_)) => connection.reset(stream, Code::Internal),
             None => _ = connection.send_data(stream, &[], true),

@@ -4,12 +4,14 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
+use http::Response;
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::Full;
 use tonic::Status;
 
 use super::traced::TracedBody;
 use crate::memory::Charge;
+use crate::unary::Long;
 
 /// The body of a response.
 pub(crate) struct AnswerBody {
@@ -18,6 +20,8 @@ pub(crate) struct AnswerBody {
     call: Option<Charge>,
     /// The memory of a content that exists as a whole before it is asked for.
     whole: Option<Charge>,
+    /// What is not encoded yet of a long answer, in bytes. Other answers never wait for room.
+    long_bytes: usize,
 }
 
 /// Where the bytes of a response come from.
@@ -34,15 +38,22 @@ pub(crate) enum Content {
 
 impl AnswerBody {
     /// Wraps the body of a gRPC call.
-    pub(crate) fn of_call(body: tonic::body::Body, call: Option<Charge>) -> AnswerBody {
-        AnswerBody::new(Content::Call(body), call)
+    pub(crate) fn of_call(
+        response: Response<tonic::body::Body>,
+        call: Option<Charge>,
+    ) -> Response<AnswerBody> {
+        AnswerBody::wrap(response.map(Content::Call), call)
     }
 
-    pub(super) fn new(content: Content, call: Option<Charge>) -> AnswerBody {
-        let mut body = AnswerBody { content, call, whole: None };
-        let len = body.size_hint().exact().and_then(|len| usize::try_from(len).ok());
-        body.whole = body.call.as_ref().zip(len).map(|(call, len)| call.account().answer(len));
-        body
+    pub(super) fn wrap(response: Response<Content>, call: Option<Charge>) -> Response<AnswerBody> {
+        let long_bytes = response.extensions().get().map_or(0, |Long(bytes)| *bytes);
+        response.map(|content| {
+            let mut body = AnswerBody { content, call, whole: None, long_bytes };
+            let len = body.size_hint().exact().and_then(|len| usize::try_from(len).ok());
+            // If there is no memory, the first piece fails.
+            body.whole = len.and_then(|len| body.call.as_ref()?.account().answer(len).ok());
+            body
+        })
     }
 }
 
@@ -54,9 +65,9 @@ impl Body for AnswerBody {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let AnswerBody { content, call, whole } = self.get_mut();
+        let AnswerBody { content, call, whole, long_bytes } = self.get_mut();
         let account = call.as_ref().map(Charge::account);
-        if let (Some(account), None) = (account, &whole) {
+        if let (Some(account), 1..) = (account, *long_bytes) {
             ready!(account.poll_room(cx));
         }
         let frame = ready!(match content {
@@ -65,13 +76,13 @@ impl Body for AnswerBody {
             Content::Page(body) => Pin::new(body).poll_frame(cx).map_err(|never| match never {}),
             Content::Empty => Poll::Ready(None),
         });
-        let counted = |bytes: Bytes| match account {
-            Some(account) => {
-                whole.take().unwrap_or_else(|| account.answer(bytes.len())).attach(bytes)
-            }
-            None => bytes,
+        let Some(frame) = frame.transpose()? else { return Poll::Ready(None) };
+        let (Some(account), Some(len)) = (account, frame.data_ref().map(Bytes::len)) else {
+            return Poll::Ready(Some(Ok(frame)));
         };
-        Poll::Ready(frame.map(|frame| frame.map(|frame| frame.map_data(counted))))
+        *long_bytes = long_bytes.saturating_sub(len);
+        let charge = whole.take().map_or_else(|| account.answer(len), Ok).map_err(Status::from)?;
+        Poll::Ready(Some(Ok(frame.map_data(|bytes| charge.attach(bytes)))))
     }
 
     fn is_end_stream(&self) -> bool {

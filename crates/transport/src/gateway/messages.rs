@@ -1,7 +1,7 @@
 //! The messages in the response of a call, and their JSON.
 
 use std::pin::Pin;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, Bytes, BytesMut};
@@ -12,9 +12,9 @@ use tonic::{Code, Status};
 
 use super::long::Conversion;
 use super::methods::{Method, Shape};
-use crate::memory::{Account, Charge};
-use crate::queue::Queue;
+use crate::memory::{Account, Charge, SHORT_BYTES_MAX};
 use crate::request::{HEAD_BYTES, message_len};
+use crate::workers::Workers;
 
 /// Fields have the names of `proto/`, and those without a value are left out. Clients rely on that:
 /// a keepalive of an expired lease has no `TTL`.
@@ -30,13 +30,10 @@ const ONE_BYTES_MAX: usize = 256 << 10;
 /// holds an event with two values of the usual maximum size.
 const LINE_BYTES_MAX: usize = 4 << 20;
 
-/// Length of the messages that other threads convert at a time, in bytes.
-const MEMORY_BYTES: usize = 16 << 20;
-
 /// Length of the text after which a piece of a long message ends, in bytes.
 const PIECE_BYTES: usize = 32 << 10;
 
-static CONVERSIONS: LazyLock<Queue> = LazyLock::new(|| Queue::new(MEMORY_BYTES));
+static CONVERTERS: Workers = Workers::new(2);
 
 /// Number of bytes after which reading a message gives way to other tasks.
 const TURN_BYTES_MAX: usize = 256 << 10;
@@ -55,20 +52,29 @@ pub(super) struct Messages {
     read: BytesMut,
     is_ended: bool,
     whole_bytes_max: usize,
-    /// Counts a single message while it is collected and converted. `None` for a stream, whose
-    /// lines are made only when there is room for them.
-    account: Option<Arc<Account>>,
+    account: Arc<Account>,
+    /// Counts a message while it is collected and converted.
     charge: Option<Charge>,
+    /// Whether that message is complete.
+    is_returned: bool,
 }
 
 impl Messages {
     pub(super) fn new(body: Body, answers: Shape, account: Arc<Account>) -> Messages {
-        let (whole_bytes_max, account) = match answers {
-            Shape::One => (ONE_BYTES_MAX, Some(account)),
-            Shape::Stream => (LINE_BYTES_MAX, None),
+        let whole_bytes_max = match answers {
+            Shape::One => ONE_BYTES_MAX,
+            Shape::Stream => LINE_BYTES_MAX,
         };
         let read = BytesMut::new();
-        Messages { body, read, is_ended: false, whole_bytes_max, account, charge: None }
+        Messages {
+            body,
+            read,
+            is_ended: false,
+            whole_bytes_max,
+            account,
+            charge: None,
+            is_returned: false,
+        }
     }
 
     /// Returns the next message; the status if the call has failed; `None` if it has succeeded.
@@ -77,8 +83,9 @@ impl Messages {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Message, Status>>> {
         let before = self.read.len();
-        if let (0, Some(account)) = (before, &self.account) {
-            ready!(account.poll_room(cx));
+        if std::mem::take(&mut self.is_returned) {
+            // The buffer may be as large as that message.
+            (self.charge, self.read) = (None, self.read[..].into());
         }
         loop {
             if let Some(len) = message_len(&self.read) {
@@ -86,10 +93,12 @@ impl Messages {
                     self.read.advance(HEAD_BYTES);
                     return Poll::Ready(Some(Ok(Message::Long(len))));
                 }
-                if let Some(account) = &self.account {
-                    self.charge.get_or_insert_with(|| account.answer(len));
+                if SHORT_BYTES_MAX < len && self.charge.is_none() {
+                    ready!(self.account.poll_room(cx));
+                    self.charge = Some(self.account.answer(len).map_err(Status::from)?);
                 }
                 if len <= self.read.len() - HEAD_BYTES {
+                    self.is_returned = self.charge.is_some();
                     self.read.advance(HEAD_BYTES);
                     return Poll::Ready(Some(Ok(Message::Whole(self.read.split_to(len).freeze()))));
                 }
@@ -152,9 +161,7 @@ pub(super) async fn to_json(method: &'static Method, message: Bytes) -> Result<V
     if message.len() <= SMALL_BYTES_MAX {
         return convert(&method.output, message);
     }
-    let turn = CONVERSIONS.wait(message.len()).await?;
-    let converted = tokio::task::spawn_blocking(|| convert(&method.output, message)).await;
-    drop(turn);
+    let converted = CONVERTERS.run(|| convert(&method.output, message)).await;
     converted.map_err(|error| Status::internal(error.to_string()))?
 }
 

@@ -104,13 +104,18 @@ impl Gateway {
             }
         };
         let writing = async {
-            let answered = |cx: &mut Context<'_>| (response.as_mut().poll(cx), take_held()).0;
+            let mut held = None;
+            let answered = |cx: &mut Context<'_>| {
+                let polled = response.as_mut().poll(cx);
+                held = take_held().or(held.take()).filter(|_| polled.is_pending());
+                polled
+            };
             let mut lines = pin!(std::future::poll_fn(answered).await.into_body());
             let mut kind = Data::Text;
             while let Some(Ok(Ok(chunk))) =
                 lines.frame().await.map(|frame| frame.map(Frame::into_data))
             {
-                let _unread = account.answer(chunk.len());
+                let Ok(_unread) = account.answer(chunk.len()) else { break };
                 // A long line has many chunks, which become the fragments of one message.
                 let line = chunk.strip_suffix(b"\n");
                 let is_last = line.is_some() || lines.is_end_stream();

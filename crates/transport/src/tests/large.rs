@@ -58,7 +58,7 @@ async fn answer_is_made_only_as_far_as_its_client_reads() {
 #[tokio::test]
 async fn long_requests_wait_for_memory_and_short_ones_do_not() {
     // There is memory for one long request.
-    let options = Options { request_bytes_max: 60_000, ..Options::default() };
+    let options = one_long_request();
     let harness = Harness::start(Setup { options, ..Setup::default() }).await;
     let mut client = Client::connect(harness.dial().await).await;
     let ask = |client: &Client| {
@@ -83,11 +83,17 @@ async fn long_requests_wait_for_memory_and_short_ones_do_not() {
 
 #[tokio::test]
 async fn waiting_requests_do_not_block_their_connection() {
-    let options = Options { request_bytes_max: 60_000, ..Options::default() };
+    let options = one_long_request();
     let harness = Harness::start(Setup { options, ..Setup::default() }).await;
     let client = Client::connect(harness.dial().await).await;
     let range_end = vec![0; 60_000].into();
     let request = RangeRequest { key: "key".into(), range_end, ..Default::default() };
     let ask = |_| async { client.clone().kv.range(request.clone()).await };
     futures_util::future::try_join_all((0..1000).map(ask)).await.unwrap();
+}
+
+fn one_long_request() -> Options {
+    let mut shares = ::memory::Plan::default().clients;
+    shares.long_requests = 60_000;
+    Options { memory: crate::Memory::new(&shares), ..Options::default() }
 }

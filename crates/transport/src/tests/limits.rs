@@ -101,10 +101,10 @@ async fn monitoring_is_answered_while_clients_have_all_connections() {
 }
 
 /// The HTTP/2 preface, and an empty SETTINGS frame.
-const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+pub(super) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
 /// Encodes an HTTP/2 frame: length (3 bytes), type, flags, stream (4 bytes) (RFC 9113 §4.1).
-fn frame(kind: u8, flags: u8, stream: u32, body: &[u8]) -> Vec<u8> {
+pub(super) fn frame(kind: u8, flags: u8, stream: u32, body: &[u8]) -> Vec<u8> {
     let len = u8::try_from(body.len()).unwrap();
     let mut frame = vec![0, 0, len, kind, flags];
     frame.extend((0..4).rev().map(|byte| u8::try_from(stream >> (8 * byte) & 0xff).unwrap()));

@@ -33,7 +33,7 @@ const ALLOWED: &[Allowed] = &[
     Allowed { name: "store", workspace: &["mvcc"], outside: Outside::Blocking },
     Allowed {
         name: "replica",
-        workspace: &["raft", "wal", "store", "mvcc", "disk"],
+        workspace: &["memory", "raft", "wal", "store", "mvcc", "disk"],
         outside: Outside::Blocking,
     },
     Allowed {
@@ -68,12 +68,13 @@ const ALLOWED: &[Allowed] = &[
     Allowed { name: "tls", workspace: &["settings"], outside: Outside::Any },
     Allowed {
         name: "transport",
-        workspace: &["etcd-api", "http2", "metrics", "settings", "tls"],
+        workspace: &["memory", "etcd-api", "http2", "metrics", "settings", "tls"],
         outside: Outside::Any,
     },
     Allowed {
         name: "member",
         workspace: &[
+            "memory",
             "disk",
             "etcd-api",
             "metrics",
@@ -144,6 +145,7 @@ const ALLOWED: &[Allowed] = &[
     Allowed {
         name: "server",
         workspace: &[
+            "memory",
             "backup",
             "backup-core",
             "ctl",
@@ -172,9 +174,10 @@ const ALLOWED: &[Allowed] = &[
     },
     Allowed { name: "client", workspace: &["etcd-api", "settings", "tls"], outside: Outside::Any },
     Allowed { name: "versions", workspace: &[], outside: Outside::Only(&[]) },
+    Allowed { name: "memory", workspace: &[], outside: Outside::Only(&[]) },
     Allowed { name: "ui", workspace: &[], outside: Outside::Only(&[]) },
     Allowed { name: "plugin", workspace: &["ctl", "planner", "etcd-api"], outside: Outside::Any },
-    Allowed { name: "planner", workspace: &["versions"], outside: Outside::Blocking },
+    Allowed { name: "planner", workspace: &["memory", "versions"], outside: Outside::Blocking },
     Allowed {
         name: "operator",
         workspace: &["planner", "etcd-api", "metrics"],

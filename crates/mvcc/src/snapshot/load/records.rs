@@ -1,15 +1,15 @@
 //! Building a store from the records of etcd's database, which are sorted by change.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
 use crate::changes::Changes;
 use crate::encoding::KeyValue;
-use crate::meta::{Kind, Stored, word_of};
-use crate::retained::is_kept;
+use crate::meta::{Kind, word_of};
 use crate::revision::{Change, Revision};
-use crate::segment::{Placed, SegmentFile, Unreadable, scattered};
-use crate::store::{ByKey, Store};
+use crate::segment::{Gatherer, Placed, SegmentFile, Segments, Unreadable};
+use crate::store::{ByChange, Gaps, Store};
 use crate::version::{Resident, encode};
 
 /// Why records are refused.
@@ -43,42 +43,52 @@ impl From<Unreadable> for RecordsError {
     }
 }
 
-/// Collects the records of etcd's database. Keys keep their create revisions and versions.
-#[derive(Default)]
+/// Builds a store from the records of etcd's database, in no more memory than the store takes. Keys
+/// keep their create revisions and versions.
 pub struct Records {
-    /// The database, if values stay there.
-    file: Option<Arc<dyn SegmentFile>>,
-    records: Vec<Record>,
-    /// The digest of the records in the order in which they came.
+    builder: ByChange,
+    /// The places of the values, if they stay in the database.
+    cold: Option<Gatherer>,
+    /// The puts that lose their leases.
+    detached: BTreeSet<Change>,
+    last: Option<Change>,
+    /// The digest of the records, and whether the store has exactly these.
     digest: u64,
+    is_unchanged: bool,
     scratch: Vec<u8>,
-}
-
-struct Record {
-    key: Box<[u8]>,
-    stored: Stored,
-    /// Where it is in the file, if its value is not in memory.
-    placed: Option<Placed>,
 }
 
 impl fmt::Debug for Records {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Records").field("len", &self.records.len()).finish_non_exhaustive()
+        f.debug_struct("Records").field("last", &self.last).finish_non_exhaustive()
     }
 }
 
 impl Records {
-    /// Begins a store that reads its values from the database. That file must not change.
-    pub fn in_file(file: Arc<dyn SegmentFile>) -> Records {
-        Records { file: Some(file), ..Records::default() }
+    /// Begins a store. With the database's `file`, it reads its values there, so that file must not
+    /// change. The puts of the `detached` changes lose their leases.
+    pub fn new(
+        compacted: Option<Revision>,
+        file: Option<Arc<dyn SegmentFile>>,
+        detached: BTreeSet<Change>,
+    ) -> Records {
+        Records {
+            builder: ByChange::new(Revision(u64::MAX), compacted, 0),
+            cold: file.map(|file| Gatherer::new(vec![file], usize::MAX)),
+            is_unchanged: detached.is_empty(),
+            detached,
+            last: None,
+            digest: 0,
+            scratch: Vec::new(),
+        }
     }
 
     /// Adds a record: the encoded `mvccpb.KeyValue` of a put, or only with the key for a deletion.
-    /// With its offset in the file of [`Records::in_file`], its value is cold.
+    /// With its offset in the database, its value is cold.
     ///
     /// # Errors
     ///
-    /// The encoding is invalid, or belongs to another change.
+    /// The encoding is invalid or belongs to another change, or the record contradicts the others.
     pub fn push(
         &mut self,
         change: Change,
@@ -96,75 +106,41 @@ impl Records {
         if fields.key.is_empty() || !is_its || i32::try_from(change.sub).is_err() {
             return Err(invalid);
         }
-        let fields = KeyValue { mod_revision: change.revision.0, ..fields };
+        if Some(change) <= self.last.replace(change) {
+            return Err(RecordsError::Contradiction("records are out of order"));
+        }
+        let is_detached = self.detached.contains(&change);
+        let lease = if is_detached { 0 } else { fields.lease };
+        let fields = KeyValue { mod_revision: change.revision.0, lease, ..fields };
         let mut stored;
         (stored, self.digest) =
             encode(word_of(change.sub, kind), &fields, self.digest, &mut self.scratch);
-        let offset = offset.filter(|_| self.file.is_some() && kind == Kind::Put);
-        let placed = offset.map(|offset| Placed::of(change, encoded).moved(0, offset));
-        stored.body = stored.body.filter(|_| placed.is_none());
-        self.records.push(Record { key: fields.key.into(), stored, placed });
+        if let (Some(cold), Some(offset), Kind::Put) = (&mut self.cold, offset, kind)
+            && !is_detached
+            && cold.push(Placed::of(change, encoded).moved(0, offset))
+        {
+            stored.body = None;
+        }
+        let dropped = self.builder.add_version(fields.key, stored, Gaps::Compacted);
+        self.is_unchanged &= dropped.map_err(RecordsError::Contradiction)? == [None; 2];
         Ok(())
     }
 
-    /// Builds the store. Records that a compaction should have removed are dropped. Keys whose
-    /// lease does not exist are detached from it; their number is returned.
+    /// Returns the store, without the records that a compaction should have removed.
     ///
     /// # Errors
     ///
-    /// The records contradict each other or the revisions, or the file fails.
-    pub fn finish(
-        self,
-        revision: Revision,
-        compacted: Option<Revision>,
-        has_lease: impl Fn(i64) -> bool,
-    ) -> Result<(Store, usize), RecordsError> {
-        let Records { file, mut records, digest, mut scratch } = self;
-        let change = |record: &Record| record.stored.meta.change();
-        let mut is_unchanged = records.is_sorted_by_key(change);
-        records.sort_unstable_by(|a, b| (&a.key, change(a)).cmp(&(&b.key, change(b))));
-        let mut builder = ByKey::new(revision, compacted, 0);
-        let (mut detached, mut cold) = (0, Vec::new());
-        let mut records = records.into_iter().peekable();
-        while let Some(mut record) = records.next() {
-            let next = records.peek().filter(|next| next.key == record.key);
-            let (meta, next) = (record.stored.meta, next.map(|next| change(next).revision));
-            if !is_kept(&meta, next, compacted) {
-                is_unchanged = false;
-                continue;
-            }
-            if next.is_none() && meta.lease().is_some_and(|lease| !has_lease(lease)) {
-                (detached, is_unchanged) = (detached + 1, false);
-                record.detach(file.as_deref(), &mut scratch)?;
-            }
-            cold.extend(record.placed);
-            builder.add(&record.key, record.stored).map_err(RecordsError::Contradiction)?;
+    /// A record is later than the revision, or the file fails.
+    pub fn finish(self, revision: Revision) -> Result<Store, RecordsError> {
+        if self.last.is_some_and(|last| revision < last.revision) {
+            return Err(RecordsError::Contradiction("a record is later than the revision"));
         }
-        drop(records);
-        let segments = scattered(Vec::from_iter(file), cold, usize::MAX);
-        builder.read_from(segments.ok_or(RecordsError::Contradiction(ByKey::SAME_CHANGE))?);
-        let (mut store, _) = builder.finish().map_err(RecordsError::Contradiction)?;
+        let segments = Segments::new(self.cold.map(Gatherer::finish).unwrap_or_default(), revision);
+        let mut store = self.builder.finish_unsaved(segments, revision);
         // The true digest includes changes that are gone. This one is the same on all members that
         // read the same records.
-        store.now.digest = if is_unchanged { digest } else { digest_of(&store)? };
-        Ok((store, detached))
-    }
-}
-
-impl Record {
-    /// Removes the lease of a put. Its value is then in memory.
-    fn detach(
-        &mut self,
-        file: Option<&dyn SegmentFile>,
-        scratch: &mut Vec<u8>,
-    ) -> Result<(), Unreadable> {
-        let read =
-            self.placed.take().zip(file).map(|(placed, file)| placed.read(file)).transpose()?;
-        let encoded = read.as_deref().or(self.stored.body.as_ref().map(|body| &body.slice));
-        let fields = encoded.and_then(KeyValue::decode).expect("the record was decoded before");
-        (self.stored, _) =
-            encode(self.stored.meta.word(), &KeyValue { lease: 0, ..fields }, 0, scratch);
-        Ok(())
+        store.now.digest = if self.is_unchanged { self.digest } else { digest_of(&store)? };
+        Ok(store)
     }
 }
 
@@ -198,8 +174,8 @@ mod tests {
         store
     }
 
-    fn records(store: &Store) -> Records {
-        let mut records = Records::default();
+    fn records(store: &Store, compacted: Option<Revision>, detached: &[Change]) -> Records {
+        let mut records = Records::new(compacted, None, detached.iter().copied().collect());
         for version in Changes::of(store.view()).iter_from(0) {
             let version = version.load().unwrap();
             records.push(version.change(), version.kind(), version.record(), None).unwrap();
@@ -212,10 +188,7 @@ mod tests {
         for is_compacted in [false, true] {
             let store = store(is_compacted);
             let view = store.now();
-            let (again, detached) = records(&store)
-                .finish(view.revision(), view.compacted(), |lease| lease == 7)
-                .unwrap();
-            assert_eq!(detached, 0);
+            let again = records(&store, view.compacted(), &[]).finish(view.revision()).unwrap();
             // The hash at the compacted revision itself is remembered from before.
             for revision in 5..=7 {
                 let hash = |view: &View| view.hash_kv(Some(Revision(revision)));
@@ -228,9 +201,10 @@ mod tests {
 
     #[test]
     fn what_a_compaction_left_behind_is_dropped_and_lost_leases_are_cleared() {
-        let (again, detached) =
-            records(&store(false)).finish(Revision(9), Some(Revision(6)), |_| false).unwrap();
-        assert_eq!(detached, 2, "a and b");
+        let store = store(false);
+        let leased: Vec<Change> = store.now().leased().map(|(_, meta)| meta.change()).collect();
+        assert_eq!(leased.len(), 2, "a and b");
+        let again = records(&store, Some(Revision(6)), &leased).finish(Revision(9)).unwrap();
         assert_eq!(again.now().revision(), Revision(9));
         assert_eq!(again.now().sizes().past_versions, 2, "c and its deletion");
         assert_eq!(again.now().get(b"a").unwrap().lease(), None);
@@ -238,13 +212,13 @@ mod tests {
 
     #[test]
     fn contradictions_are_refused() {
-        let mut records = records(&store(false));
+        let mut records = records(&store(false), None, &[]);
         let change = Change { revision: Revision(8), sub: 0 };
         for encoded in [&[][..], &[0x0a, 1, b'a'], &[0x0a, 1, b'a', 0x18, 7], &[1, 2, 3]] {
             let refused = records.push(change, Kind::Put, encoded, None);
             assert_eq!(refused, Err(RecordsError::Record(change)), "{encoded:?}");
         }
-        let refused = records.finish(Revision(5), None, |_| true).unwrap_err();
+        let refused = records.finish(Revision(5)).unwrap_err();
         assert!(matches!(refused, RecordsError::Contradiction(_)), "{refused}");
     }
 }

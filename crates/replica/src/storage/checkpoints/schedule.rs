@@ -27,6 +27,8 @@ pub(in crate::storage) enum Reason {
     Cleaning,
     /// The leader need not send the versions that are saved.
     Transfer,
+    /// Writes would soon have to wait, because unsaved versions or the log take too much memory.
+    Memory,
     /// The log has grown.
     Log,
     /// New versions fill a segment.
@@ -42,6 +44,7 @@ pub(in crate::storage) struct Facts {
     pub(in crate::storage) has_failed: bool,
     pub(in crate::storage) is_space_tight: bool,
     pub(in crate::storage) is_short_of_space: bool,
+    pub(in crate::storage) needs_memory: bool,
     /// All versions, and those that no segment has.
     pub(in crate::storage) stored: u64,
     pub(in crate::storage) unsaved: u64,
@@ -70,6 +73,8 @@ impl Checkpoints {
             Some(Reason::Damage)
         } else if facts.is_space_tight {
             Some(Reason::Space)
+        } else if facts.needs_memory {
+            Some(Reason::Memory)
         } else {
             self.due_by_size(facts, options)
         }
@@ -99,5 +104,46 @@ impl Checkpoints {
             return bytes;
         }
         bytes - spread(seed ^ self.newest().0) % (bytes / 4)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failed_checkpoint_is_repeated_although_nothing_else_makes_one_due() {
+        let checkpoints =
+            Checkpoints::new((Index(5), 100), [(Index(5), [].into())].into(), None, 0);
+        let options = Options {
+            dir: "member".into(),
+            core: raft::Config::new(raft::MemberId(1), 1),
+            tick_millis: 100,
+            segment_bytes: 1 << 20,
+            snapshot_log_bytes_min: 1 << 20,
+            storage: crate::StorageOptions::new(None, 1 << 20, 100),
+            request_ticks_max: 10,
+            executed_keys_max: 10,
+            command_bytes_max: 1000,
+            quota_bytes: None,
+            strict_reconfiguration: true,
+            learners_max: 1,
+            checks: crate::CheckOptions::default(),
+        };
+        let facts = Facts {
+            now: 1,
+            applied: Index(6),
+            layout: Layout::Snapshots,
+            has_failed: false,
+            is_space_tight: false,
+            is_short_of_space: false,
+            needs_memory: false,
+            stored: 100,
+            unsaved: 0,
+            pieces: (0, 1),
+        };
+        assert_eq!(checkpoints.due(&facts, &options), None);
+        let failed = Facts { has_failed: true, ..facts };
+        assert_eq!(checkpoints.due(&failed, &options), Some(Reason::Retry));
     }
 }

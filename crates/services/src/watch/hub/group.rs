@@ -1,10 +1,13 @@
 //! How groups move through the log, and how watchers join them.
 
-use mvcc::{EventFilter, KeyRange, Previous, Revision};
+use std::borrow::Borrow;
+use std::sync::Arc;
+
+use mvcc::{EventFilter, KeyRange, Previous, Revision, Version};
 
 use super::super::arena::Key;
 use super::super::index::{Index, Subscription};
-use super::super::outgoing::{Message, Notice, Outgoing};
+use super::super::outgoing::{LargeRevision, Message, Notice, Outgoing};
 use super::slice::Slice;
 use super::{Hub, Moment, Watcher, WatcherState, Work};
 use crate::convert::Header;
@@ -44,10 +47,13 @@ impl Hub {
     /// Sends changes up to `now` to the watchers. Does a limited amount of work.
     pub(in super::super) fn turn(&mut self, now: &Moment<'_>) -> Work {
         self.cancel_compacted(now);
+        self.feed_starved(now);
         let mut steps = 0;
         let work = loop {
             self.tidy(now);
-            let Some(at) = self.next_to_move(now) else { break Work::Done };
+            let Some(at) = self.next_to_move(now) else {
+                break if self.can_feed() { Work::Remains } else { Work::Done };
+            };
             if self.limits.turn_steps <= steps {
                 break Work::Remains;
             }
@@ -61,7 +67,13 @@ impl Hub {
     pub(in super::super) fn has_work(&self, now: &Moment<'_>) -> bool {
         let is_behind = |group: &Group| !group.is_empty() && group.position < now.next();
         let lowest = self.waiting.first().map(|(revision, _)| *revision);
-        self.groups.iter().any(is_behind) || lowest.is_some_and(|lowest| lowest <= now.next())
+        self.groups.iter().any(is_behind)
+            || lowest.is_some_and(|lowest| lowest <= now.next())
+            || self.can_feed()
+    }
+
+    fn can_feed(&self) -> bool {
+        self.is_starved() && 0 < self.memory.left()
     }
 
     /// Returns the next group to move, of those that are behind. Groups take turns.
@@ -81,29 +93,80 @@ impl Hub {
     fn advance(&mut self, at: usize, now: &Moment<'_>) -> usize {
         let Group { id, position, index: _ } = self.groups[at];
         self.moved = id;
-        let slow_streams = self.streams.len().min(self.blocked_len + self.loading_len);
         let usual = self.usual_limits;
-        self.limits = if usual.slow_streams_max < slow_streams { usual.tightened() } else { usual };
-        let found = now.view.follow(position, &ALL, &self.limits.slice);
+        self.limits = if self.memory.is_tight() { usual.tightened() } else { usual };
+        let changes_max = usual.revision_changes_max;
+        let found = now.view.follow_short(position, &ALL, &self.limits.slice, changes_max);
         let found = found.expect("groups at compacted revisions were removed");
+        if found.next == position {
+            return self.advance_large(at, now);
+        }
         let next = self.stop_behind(at).map_or(found.next, |stop| stop.min(found.next));
         assert!(position < next && next <= now.next(), "a group moves from {position} to {next}");
         let mut slice = Slice::before(now.view, next, &found.events);
         let mut touched = std::mem::take(&mut self.touched);
-        for (number, version) in slice.numbered() {
-            self.groups[at].index.note(number, version, &mut touched);
-        }
+        self.note_all(at, slice.numbered(), &mut touched);
         // All later messages have higher revisions, so clients can continue from this one.
         let upto = Revision(next.0 - 1);
         let header = Header { raft_term: now.term, ..self.origin }.at(upto);
         let mut steps = 1 + slice.len();
-        for subscription in touched.drain(..) {
-            steps += self.deliver(at, subscription, &mut slice, header, now);
+        for key in touched.drain(..) {
+            let Subscription { interest, wanted, .. } = self.groups[at].index.subscription(key);
+            steps += match slice.messages(header, wanted, interest.wish, &self.limits) {
+                Some(messages) => self.deliver(at, key, &messages),
+                None => self.begin_load(at, key, now),
+            };
         }
         self.touched = touched;
         self.groups[at].position = next;
         self.on_arrival(at);
         steps
+    }
+
+    /// Moves a group past one large revision. Returns the number of steps.
+    fn advance_large(&mut self, at: usize, now: &Moment<'_>) -> usize {
+        let position = self.groups[at].position;
+        let (changes, mut touched) = (now.view.positions(position..position.next()), Vec::new());
+        let versions = changes.clone().map(|it| now.view.event_at(it, Previous::Unwanted).version);
+        self.note_all(at, (0..).zip(versions), &mut touched);
+        let header = Header { raft_term: now.term, ..self.origin }.at(position);
+        let view = Arc::new(now.view.clone());
+        for key in touched {
+            let Subscription { interest, wanted, .. } = self.groups[at].index.subscription(key);
+            let (first, previous) = (changes.start, interest.wish.previous);
+            let divide_at = interest.wish.parts.divide_at(self.limits.divide_at);
+            let revision = LargeRevision { view: Arc::clone(&view), first, previous };
+            let messages = revision.messages(header, wanted, divide_at);
+            self.deliver(at, key, &messages);
+        }
+        self.held_views.push(Arc::downgrade(&view));
+        self.groups[at].position = position.next();
+        self.on_arrival(at);
+        changes.count()
+    }
+
+    /// Finds the subscriptions that want these changes. If their lists take too much memory, some
+    /// leave the group, and get the changes later.
+    fn note_all(
+        &mut self,
+        at: usize,
+        changes: impl Iterator<Item = (u32, impl Borrow<Version>)>,
+        touched: &mut Vec<Key<Subscription>>,
+    ) {
+        let (position, mut noted) = (self.groups[at].position, 0);
+        for (number, version) in changes {
+            noted += self.groups[at].index.note(number, version.borrow(), touched);
+            while self.limits.noted_max < noted && 1 < touched.len() {
+                let last = touched.pop().expect("there are several");
+                let Subscription { members, wanted, .. } = self.groups[at].index.subscription(last);
+                noted -= wanted.len();
+                for watcher in members.clone() {
+                    self.leave(watcher);
+                    self.block(watcher, position);
+                    self.starve(self.watchers[watcher].stream);
+                }
+            }
+        }
     }
 
     /// Returns the revision where a group must stop next: where a watcher waits, or where the next
@@ -117,28 +180,19 @@ impl Hub {
 
     /// Sends the changes of a slice to the watchers of a subscription. Watchers whose stream has no
     /// room are blocked.
-    fn deliver(
-        &mut self,
-        at: usize,
-        key: Key<Subscription>,
-        slice: &mut Slice<'_>,
-        header: Header,
-        now: &Moment<'_>,
-    ) -> usize {
+    fn deliver(&mut self, at: usize, key: Key<Subscription>, messages: &[Message]) -> usize {
         let Group { id: _, position, index } = &self.groups[at];
-        let (position, subscription) = (*position, index.subscription(key));
-        let wish = subscription.interest.wish;
-        let messages = slice.messages(header, &subscription.wanted, wish, &self.limits);
-        let Some(messages) = messages else { return self.begin_load(at, key, now) };
-        let members_len = subscription.members.len();
+        let (position, members_len) = (*position, index.subscription(key).members.len());
+        let bytes = messages.iter().map(Message::memory).sum();
         let mut without_room = Vec::new();
         for place in 0..members_len {
             let member = self.groups[at].index.subscription(key).members[place];
-            let stream = &self.streams[self.watchers[member].stream];
-            if self.limits.queue_bytes_max <= stream.queue_bytes() {
+            let stream = self.watchers[member].stream;
+            let is_full = self.limits.queue_bytes_max <= self.streams[stream].queue_bytes();
+            if is_full || !self.claim(stream, bytes) {
                 without_room.push(member);
             } else {
-                self.send_events(member, &messages);
+                self.send_events(member, messages);
             }
         }
         self.groups[at].index.forget(key);
@@ -158,6 +212,7 @@ impl Hub {
             let bytes_max = self.limits.answer_bytes_max;
             let is_new = stream.push_events(watcher.id, message, bytes_max, &mut watcher.last);
             self.answers_queued += u64::from(is_new);
+            self.memory.events += message.memory();
             self.events_pending += message.events_len();
         }
         if !stream.is_ready {
@@ -292,7 +347,7 @@ impl Hub {
 
     /// Ends the watch of a watcher that is in no list, because of a compaction.
     pub(super) fn compact_away(&mut self, key: Key<Watcher>, now: &Moment<'_>) {
-        let Watcher { stream, id, .. } = self.watchers.remove(key);
+        let Watcher { stream, id, .. } = self.remove_watcher(key);
         self.streams[stream].mark_ended(id);
         self.compacted_away += 1;
         let compacted = now.view.compacted().expect("the store was compacted");

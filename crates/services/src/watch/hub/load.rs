@@ -61,12 +61,15 @@ impl Hub {
         for member in members {
             self.leave(member);
             let stream = self.watchers[member].stream;
-            if self.limits.queue_bytes_max <= self.streams[stream].promised_bytes() {
+            if self.limits.queue_bytes_max <= self.streams[stream].promised_bytes()
+                || !self.claim(stream, usize::MAX)
+            {
                 self.block(member, from);
                 continue;
             }
             let load = *load.get_or_insert_with(|| {
-                let found = now.view.follow(from, &interest.filter(), &self.limits.load);
+                let (limits, changes_max) = (&self.limits.load, self.limits.revision_changes_max);
+                let found = now.view.follow_short(from, &interest.filter(), limits, changes_max);
                 let mut found = found.expect("groups at compacted revisions were removed");
                 steps += found.events.len();
                 leave_long_revision(&mut found, self.limits.encoded_bytes_max);
@@ -75,6 +78,7 @@ impl Hub {
             self.loads[load].members.insert(member);
             self.streams[stream].loading_bytes += self.loads[load].bytes;
             self.watchers[member].place = WatcherState::Loading(load);
+            self.memory.events += self.loads[load].bytes;
             self.loading_len += 1;
         }
         steps
@@ -138,6 +142,7 @@ impl Hub {
         for member in &load.members {
             self.streams[self.watchers[*member].stream].loading_bytes -= load.bytes;
         }
+        self.memory.events -= load.members.len() * load.bytes;
         self.loading_len -= load.members.len();
         load
     }
@@ -147,6 +152,7 @@ impl Hub {
         let load = &mut self.loads[key];
         assert!(load.members.remove(&watcher), "watcher {watcher:?} is not in its load");
         self.streams[self.watchers[watcher].stream].loading_bytes -= load.bytes;
+        self.memory.events -= load.bytes;
         self.loading_len -= 1;
     }
 

@@ -22,6 +22,9 @@ pub(in super::super) struct Stream {
     queue_bytes: usize,
     /// Length of the events that are being loaded for the queue, in bytes.
     pub(super) loading_bytes: usize,
+    /// Memory of the events in the queue, and of those that were taken last, in bytes.
+    memory: [usize; 2],
+    pub(super) is_starved: bool,
     /// Number of events in the queue.
     events_len: usize,
     /// A counter. It changes when events can no longer be added to earlier responses.
@@ -49,6 +52,8 @@ impl Stream {
             queue: VecDeque::new(),
             queue_bytes: 0,
             loading_bytes: 0,
+            memory: [0; 2],
+            is_starved: false,
             events_len: 0,
             epoch: 1,
             watches: BTreeMap::new(),
@@ -134,6 +139,7 @@ impl Stream {
     ) -> bool {
         let outgoing = Outgoing::events(id, message);
         self.queue_bytes += outgoing.weight();
+        self.memory[0] += message.memory();
         self.events_len += outgoing.events_len();
         if last.epoch == self.epoch && self.queue[last.at].add(message, bytes_max) {
             return false;
@@ -143,12 +149,21 @@ impl Stream {
         true
     }
 
-    pub(super) fn take(&mut self, into: &mut VecDeque<Outgoing>) {
+    /// Returns the memory of all its events, in bytes.
+    pub(super) fn memory(&self) -> usize {
+        self.memory[0] + self.memory[1] + self.loading_bytes
+    }
+
+    /// Takes the queue. Returns the memory of what was taken before, which has been sent.
+    pub(super) fn take(&mut self, into: &mut VecDeque<Outgoing>) -> usize {
         assert!(into.is_empty(), "{} messages were taken before and not sent", into.len());
         std::mem::swap(&mut self.queue, into);
         self.epoch += 1;
         self.queue_bytes = 0;
         self.events_len = 0;
+        let [queued, sent] = self.memory;
+        self.memory = [0, queued];
+        sent
     }
 
     /// Returns the number of events in the queue.

@@ -1,10 +1,12 @@
 //! Compares the hub with a model in which each watcher is a filter over the whole history.
 
+mod cases;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use etcd_api::etcdserverpb::WatchResponse;
 use etcd_api::mvccpb::{Event, KeyValue};
-use mvcc::{KeyRange, Kind, Progress as Compaction, Resident, Store, Version};
+use mvcc::{EventLimits, KeyRange, Kind, Progress as Compaction, Resident, Store, Version};
 use prost::Message;
 
 use super::*;
@@ -109,10 +111,13 @@ impl World {
             turn_steps: rng.pick(&[1, 10, 2_000]),
             groups_max: rng.pick(&[1, 2, 8]),
             near_revisions: rng.pick(&[0, 5, 1_000]),
-            slow_streams_max: rng.pick(&[0, 1, 100]),
+            revision_changes_max: rng.pick(&[0, 2, 2048]),
+            noted_max: rng.pick(&[2, 2048]),
         };
+        let mut hub = Hub::new(ORIGIN, limits, seed);
+        hub.set_bytes_max(rng.pick(&[0, 10_000, usize::MAX]));
         World {
-            hub: Hub::new(ORIGIN, limits, seed),
+            hub,
             segments: rng.one_in(2).then(Segments::default),
             loads: Vec::new(),
             rng,
@@ -157,7 +162,8 @@ impl World {
             24..27 => self.answer_load(),
             _ => self.compact(),
         }
-        let Hub { groups, waiting, blocked_len, .. } = &self.hub;
+        let Hub { groups, waiting, blocked_len, streams, memory, .. } = &self.hub;
+        assert_eq!(memory.events, streams.keys().map(|key| streams[key].memory()).sum::<usize>());
         let [is_split, waits, is_blocked] =
             [1 < groups.len(), !waiting.is_empty(), 0 < *blocked_len];
         for (what, is_met) in [("groups", is_split), ("waiting", waits), ("blocked", is_blocked)] {
@@ -425,7 +431,8 @@ impl World {
                 self.take(at);
                 self.read_all(at);
             }
-            if work == Work::Done && is_quiet {
+            // Taking frees memory, for which other streams may have waited.
+            if work == Work::Done && is_quiet && !self.with_hub(|hub, now| hub.has_work(now)) {
                 break;
             }
         }
@@ -521,78 +528,4 @@ fn every_watcher_is_told_what_a_filter_over_the_history_tells() {
     for what in situations.into_iter().chain(["groups", "waiting", "blocked"]) {
         assert!(met.contains_key(what), "the situation {what} never occurred");
     }
-}
-
-#[test]
-fn watcher_notices_a_compaction_only_when_what_it_wants_is_gone() {
-    let mut store = Store::new();
-    let mut hub = Hub::new(Header::default(), Limits::new(1 << 20, usize::MAX), 1);
-    let request = WatchCreateRequest { key: b"a".to_vec().into(), ..WatchCreateRequest::default() };
-    let stream = hub.open(Duration::ZERO, INTERVAL);
-    let view = store.view();
-    hub.create(stream, &request, Duration::ZERO, &Moment { view: &view, term: 1 });
-    let write_and_compact = |store: &mut Store| {
-        for _ in 0..3 {
-            let mut transaction = store.write();
-            transaction.put(b"a", b"", None);
-            let _ = transaction.commit();
-        }
-        store.compact(store.now().revision()).unwrap();
-    };
-    write_and_compact(&mut store);
-    let view = store.view();
-    let now = Moment { view: &view, term: 1 };
-    assert_eq!(hub.turn(&now), Work::Done);
-    assert_eq!((hub.counts(&now).events_pending, hub.counts(&now).compacted_away), (3, 0));
-
-    write_and_compact(&mut store);
-    while store.compact_step(16.try_into().unwrap()) == Compaction::Unfinished {}
-    let view = store.view();
-    let now = Moment { view: &view, term: 1 };
-    assert_eq!(hub.turn(&now), Work::Done);
-    assert_eq!((hub.counts(&now).events_pending, hub.counts(&now).compacted_away), (3, 1));
-}
-
-#[test]
-fn watcher_that_waits_for_the_disk_delays_no_other_and_keeps_its_previous_version() {
-    let (mut store, mut segments) = (Store::new(), Segments::default());
-    let put = |store: &mut Store, value: &[u8]| {
-        let mut transaction = store.write();
-        transaction.put(b"a", value, None);
-        transaction.commit()
-    };
-    put(&mut store, b"old");
-    segments.evict(&mut store);
-    let mut hub = Hub::new(Header::default(), Limits::new(1 << 20, usize::MAX), 1);
-    let [cold, other] = [true, false].map(|prev_kv| {
-        let request = WatchCreateRequest { key: "a".into(), prev_kv, ..Default::default() };
-        let (stream, now) =
-            (hub.open(Duration::ZERO, INTERVAL), Moment { view: store.now(), term: 1 });
-        hub.create(stream, &request, Duration::ZERO, &now);
-        hub.take(stream, &mut VecDeque::new(), &now);
-        stream
-    });
-    let take = |hub: &mut Hub, store: &Store, stream| {
-        let mut taken = VecDeque::new();
-        hub.take(stream, &mut taken, &Moment { view: store.now(), term: 1 });
-        let len = taken.len();
-        let bytes: Vec<u8> = taken.into_iter().flat_map(Outgoing::into_bytes).collect();
-        (len, WatchResponse::decode(&*bytes).unwrap().events)
-    };
-    let revision = put(&mut store, b"new");
-    hub.turn(&Moment { view: store.now(), term: 1 });
-    hub.progress(cold, &Moment { view: store.now(), term: 1 });
-    assert_eq!(take(&mut hub, &store, other).1.len(), 1);
-    assert_eq!(take(&mut hub, &store, cold).0, 0);
-
-    store.compact(revision).unwrap();
-    store.compact_step(std::num::NonZeroUsize::MAX);
-    segments.evict(&mut store);
-    let (load, versions) = hub.drain_loads().next().unwrap();
-    hub.on_loaded(
-        load,
-        &Resident::load_all(versions).unwrap(),
-        &Moment { view: store.now(), term: 1 },
-    );
-    assert_eq!(take(&mut hub, &store, cold).1[0].prev_kv.as_ref().unwrap().value, "old");
 }

@@ -11,12 +11,12 @@ use std::task::{Poll, ready};
 use bytes::Bytes;
 use futures_util::stream::poll_fn;
 use member::{Handle, Reuse};
-use mvcc::Version;
+use mvcc::{Previous, Version, View};
 use tonic::Status;
 use transport::{Piecewise, Reply};
 
 use super::{EVENT_KV, EVENT_PREV_KV, EVENT_TYPE, EVENTS, Message, divide, event_len, event_type};
-use crate::answer::{Ahead, Source, check_len};
+use crate::answer::{Ahead, Source, WHOLE_BYTES_MAX, check_len};
 use crate::convert::{Header, KeyForm, Listed, Loaded, wire};
 
 /// Length of a piece, in bytes. It is exceeded if the last version in it is longer.
@@ -32,10 +32,77 @@ pub(in super::super) struct Referred {
 /// The events of one message.
 #[derive(Debug)]
 pub(super) struct Events {
-    events: Vec<Referred>,
+    events: References,
     /// Length of their fields, in bytes.
     pub(super) len: usize,
     has_cold: bool,
+}
+
+#[derive(Debug)]
+enum References {
+    Listed(Vec<Referred>),
+    /// The changes with these numbers.
+    InRevision(LargeRevision, Vec<u32>),
+}
+
+/// A revision with so many changes that references to their versions would take too much memory.
+#[derive(Clone, Debug)]
+pub(in super::super) struct LargeRevision {
+    pub(in super::super) view: Arc<View>,
+    /// The position of its first change.
+    pub(in super::super) first: u64,
+    pub(in super::super) previous: Previous,
+}
+
+impl LargeRevision {
+    fn event(&self, number: u32) -> Referred {
+        let event = self.view.event_at(self.first + u64::from(number), self.previous);
+        Referred { version: event.version, previous: event.previous }
+    }
+
+    /// Like [`long_messages`], for the changes with these numbers.
+    pub(in super::super) fn messages(
+        &self,
+        header: Header,
+        wanted: &[u32],
+        divide_at: Option<usize>,
+    ) -> Vec<Message> {
+        let sized = Vec::from_iter(wanted.iter().map(|it| (*it, self.event(*it).encoded_len())));
+        let message = |part: &[(u32, usize)], more_follows| {
+            let len = part.iter().map(|(_, len)| wire::field_len(*len)).sum();
+            let events = References::InRevision(self.clone(), part.iter().map(|it| it.0).collect());
+            Events { events, len, has_cold: self.view.may_be_cold() }.message(header, more_follows)
+        };
+        divide(header, &sized, divide_at, |(_, len)| *len, message)
+    }
+}
+
+impl Events {
+    fn count(&self) -> usize {
+        match &self.events {
+            References::Listed(events) => events.len(),
+            References::InRevision(_, numbers) => numbers.len(),
+        }
+    }
+
+    fn get(&self, at: usize) -> Option<Referred> {
+        match &self.events {
+            References::Listed(events) => events.get(at).cloned(),
+            References::InRevision(revision, numbers) => Some(revision.event(*numbers.get(at)?)),
+        }
+    }
+
+    /// Returns the memory of the references, and of the values that are loaded without a
+    /// reservation, in bytes.
+    pub(super) fn memory(&self) -> usize {
+        let each = if let References::Listed(_) = self.events { 512 } else { size_of::<u32>() };
+        self.count() * each + if self.len <= WHOLE_BYTES_MAX { self.len } else { 0 }
+    }
+
+    fn message(self, header: Header, more_follows: bool) -> Message {
+        let Message { bytes, .. } = Message::new(header, &[], more_follows);
+        Message { bytes, header_len: 0, events_len: self.count(), long: Some(Arc::new(self)) }
+    }
 }
 
 /// Encodes a response piece by piece. It is given the versions when it needs them.
@@ -73,9 +140,8 @@ pub(in super::super) fn long_messages(
     divide(header, events, divide_at, Referred::encoded_len, |part, more_follows| {
         let len = part.iter().map(|event| wire::field_len(event.encoded_len())).sum();
         let has_cold = part.iter().flat_map(Referred::versions).any(Version::is_cold);
-        let long = Some(Arc::new(Events { events: part.to_vec(), len, has_cold }));
-        let Message { bytes, .. } = Message::new(header, &[], more_follows);
-        Message { bytes, header_len: 0, events_len: part.len(), long }
+        let events = References::Listed(part.to_vec());
+        Events { events, len, has_cold }.message(header, more_follows)
     })
 }
 
@@ -97,7 +163,7 @@ impl EventPieces {
             reuse: Reuse::Unlikely,
         };
         let pools = (handle.bulk(), handle.readers());
-        // Unlike a range, this holds no view, so it does not grow while the client reads.
+        // The shard watches the views of large revisions, and other events hold none.
         let (mut versions, end) = Ahead::open(pools, source, None, pending()).await?;
         let pieces = poll_fn(move |context| self.poll_next(|| versions.poll_version(context)));
         Ok(Reply::InPieces(Piecewise::new(len, pieces, end)))
@@ -106,10 +172,8 @@ impl EventPieces {
     /// Returns the versions in the order in which they are needed.
     fn versions(&self) -> impl Iterator<Item = Listed> + Send + use<> {
         let shared = Arc::clone(&self.events);
-        let versions = (0..shared.events.len()).flat_map(move |at| {
-            let Referred { version, previous } = shared.events[at].clone();
-            std::iter::once(version).chain(previous)
-        });
+        let events = (0..).map_while(move |at| shared.get(at));
+        let versions = events.flat_map(|it| std::iter::once(it.version).chain(it.previous));
         versions.map(|version| Listed { form: KeyForm::Whole, version })
     }
 
@@ -119,7 +183,7 @@ impl EventPieces {
     ) -> Poll<Option<Result<Bytes, Status>>> {
         let piece = &mut self.piece;
         while piece.len() < PIECE_BYTES
-            && let Some(event) = self.events.events.get(self.done)
+            && let Some(event) = self.events.get(self.done)
         {
             let version = ready!(next_version())?;
             if self.lacks_previous {

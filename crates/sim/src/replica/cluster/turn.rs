@@ -99,6 +99,7 @@ impl Cluster {
     fn go_on(&mut self, at: usize) -> Verdict {
         match self.members[at].process().replica.flush() {
             Ok(output) => {
+                self.check_accounts(at)?;
                 self.follow_rollback(at)?;
                 self.act(at, output)?;
             }

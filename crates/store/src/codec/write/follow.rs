@@ -3,12 +3,22 @@
 use super::super::follow_change;
 use super::{bytes, counted, list, signed, unsigned};
 use crate::command::FollowChange;
-use crate::record::key_of;
+use crate::record::{Record, key_of};
 
 /// Returns about how many bytes `write` adds.
 pub(super) fn len_hint(change: &FollowChange) -> usize {
     const HEAD_BYTES: usize = 16;
     HEAD_BYTES + change.bytes_hint()
+}
+
+/// Encodes a [`FollowChange::Replay`].
+pub(crate) fn replay(out: &mut Vec<u8>, granted: &[(i64, i64)], records: &[Record]) {
+    out.push(follow_change::REPLAY);
+    leases(out, granted);
+    list(out, records, |out, record| {
+        counted(out, &key_of(record.change, record.kind));
+        counted(out, &record.message);
+    });
 }
 
 pub(in super::super) fn write(out: &mut Vec<u8>, change: &FollowChange) {
@@ -36,12 +46,7 @@ pub(in super::super) fn write(out: &mut Vec<u8>, change: &FollowChange) {
             bytes(out, update);
         }
         FollowChange::Replay { leases: granted, records } => {
-            out.push(follow_change::REPLAY);
-            leases(out, granted);
-            list(out, records, |out, record| {
-                counted(out, &key_of(record.change, record.kind));
-                counted(out, &record.message);
-            });
+            replay(out, granted, records);
         }
         FollowChange::ReplayPieces { bytes } => {
             out.push(follow_change::REPLAY_PIECES);

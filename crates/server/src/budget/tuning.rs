@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
 
-use crate::budget::is_limit_tight;
+use super::process_inputs;
 
 /// The time for which freed memory is kept, in milliseconds. With the default of 10, the next batch
 /// of requests faults it in again, which takes a tenth of the CPU time of a write.
@@ -31,30 +31,41 @@ const COPIES: (&str, &str) = ("GLIBC_TUNABLES", "glibc.cpu.x86_rep_movsb_thresho
 const PROGRAM: &str = "/proc/self/exe";
 const NAME: &str = "/proc/self/comm";
 
-/// Starts this program again with these settings. Returns if the delay is given already, or
-/// if that fails, as it does without `/proc`. Call it before any file is kept open.
+/// Starts this program again with the settings that are not given. Returns if all are, or if that
+/// fails, as it does without `/proc`. Call it before any file is kept open.
 pub(crate) fn configure() {
-    let mut arguments = env::args_os();
-    let Some(first) = arguments.next() else { return };
-    if env::var_os(DELAY.0).is_some() {
-        if fs::read(NAME).is_ok_and(|name| name == b"exe\n") {
-            // `ps` and `pkill` go by this name.
-            _ = fs::write(NAME, Path::new(&first).file_name().unwrap_or_default().as_bytes());
-        }
-        return;
-    }
-    // If a loader has started this program, `PROGRAM` is the loader.
-    let line = fs::read("/proc/self/cmdline").unwrap_or_default();
-    if line.split(|byte| *byte == 0).next() != Some(first.as_bytes()) {
-        return;
-    }
-    let mut again = Command::new(PROGRAM);
     let allocator: &[_] =
-        if is_limit_tight() { &TIGHT } else { &[DELAY, LARGE_FACTOR, COLLECTING] };
+        if process_inputs().is_tight() { &TIGHT } else { &[DELAY, LARGE_FACTOR, COLLECTING] };
     let settings = allocator.iter().copied().chain(is_amd().then_some(COPIES));
-    again.arg0(first).args(arguments);
-    again.envs(settings.filter(|(name, _)| env::var_os(name).is_none()));
-    _ = again.exec();
+    let missing = Vec::from_iter(settings.filter(|(name, _)| env::var_os(name).is_none()));
+    if let Some(mut again) = this_program().filter(|_| !missing.is_empty()) {
+        _ = again.envs(missing).exec();
+    }
+    if let Some(first) = env::args_os().next()
+        && fs::read(NAME).is_ok_and(|name| name == b"exe\n")
+    {
+        // `ps` and `pkill` go by this name.
+        _ = fs::write(NAME, Path::new(&first).file_name().unwrap_or_default().as_bytes());
+    }
+}
+
+/// Turns huge pages off if there is little memory. Unlike the other settings, this also works for
+/// commands, and after the limit was lowered.
+pub(crate) fn limit_pages() {
+    if process_inputs().is_tight() && env::var_os(TIGHT[1].0).is_none() {
+        _ = rustix::thread::disable_transparent_huge_pages(true);
+    }
+}
+
+/// Returns the command that runs this program again, with the same arguments.
+pub(crate) fn this_program() -> Option<Command> {
+    let mut arguments = env::args_os();
+    let first = arguments.next()?;
+    // If a loader has started this program, `PROGRAM` is the loader.
+    let line = fs::read("/proc/self/cmdline").ok()?;
+    let mut again = Command::new(PROGRAM);
+    again.arg0(&first).args(arguments);
+    (line.split(|byte| *byte == 0).next() == Some(first.as_bytes())).then_some(again)
 }
 
 fn is_amd() -> bool {

@@ -1,0 +1,130 @@
+//! Reads how much memory the process can have.
+
+use std::fs;
+use std::path::Path;
+
+/// What `statfs` returns for a tmpfs, whose files count as memory.
+const TMPFS_MAGIC: rustix::fs::FsWord = 0x0102_1994;
+
+/// Reads a file of the kernel; `None` if that fails.
+type Read<'r> = &'r dyn Fn(&Path) -> Option<String>;
+
+/// The memory that the process can have, in bytes, as far as it is known.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Limits {
+    /// Above this, the kernel throttles or kills the process. Only if it is below the machine's.
+    pub(super) cgroup: Option<usize>,
+    /// Above this, the kernel certainly kills it, because nothing can be swapped.
+    pub(super) fatal: Option<usize>,
+    pub(super) machine: Option<usize>,
+}
+
+impl Limits {
+    pub(super) fn now() -> Limits {
+        Limits::read(&|path| fs::read_to_string(path).ok())
+    }
+
+    fn read(read: Read<'_>) -> Limits {
+        let info = read(Path::new("/proc/meminfo")).unwrap_or_default();
+        let total = |name| {
+            let total = info.lines().find_map(|line| line.strip_prefix(name))?;
+            total.trim().strip_suffix(" kB")?.parse::<usize>().ok()?.checked_mul(1024)
+        };
+        let machine = total("MemTotal:");
+        // Version 1 writes "no limit" as a number just below 2^63.
+        let binds = |limit: &usize| *limit < machine.unwrap_or(1 << 62);
+        let limit = |files| cgroup_limit(read, files).filter(binds);
+        let max = limit(("memory.max", Some("memory.limit_in_bytes")));
+        let is_fatal = |_: &usize| {
+            total("SwapTotal:") == Some(0) || limit(("memory.swap.max", None)) == Some(0)
+        };
+        let cgroup = max.into_iter().chain(limit(("memory.high", None))).min();
+        Limits { cgroup, fatal: max.filter(is_fatal), machine }
+    }
+}
+
+/// Returns the size of the files in a directory if they are in memory, in bytes.
+pub(super) fn bytes_in_memory(dir: &Path) -> usize {
+    let is_tmpfs = rustix::fs::statfs(dir).is_ok_and(|it| it.f_type == TMPFS_MAGIC);
+    let entries = is_tmpfs.then(|| fs::read_dir(dir).ok()).flatten().into_iter().flatten();
+    entries.filter_map(|entry| usize::try_from(entry.ok()?.metadata().ok()?.len()).ok()).sum()
+}
+
+/// Returns the lowest limit of the process's cgroup and of its visible ancestors, in either version
+/// of cgroups. See the kernel's `admin-guide/cgroup-v2.rst` and `admin-guide/cgroup-v1/memory.rst`.
+fn cgroup_limit(read: Read<'_>, (v2, v1): (&str, Option<&str>)) -> Option<usize> {
+    let groups = read(Path::new("/proc/self/cgroup"))?;
+    let mounts = read(Path::new("/proc/self/mountinfo"))?;
+    let has_memory = |list: &str| list.split(',').any(|name| name == "memory");
+    // Each line is `ID:CONTROLLERS:PATH`. That of version 2 has no controllers.
+    let group = |is_wanted: &dyn Fn(&str) -> bool| {
+        let mut lines = groups.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
+        lines.find(|(controllers, _)| is_wanted(controllers)).map(|(_, path)| Path::new(path))
+    };
+    // Each line is `ID PARENT DEVICE ROOT MOUNT_POINT … - TYPE SOURCE OPTIONS`.
+    let limit_of_mount = |line: &str| {
+        let (mount, file_system) = line.split_once(" - ")?;
+        let [_, _, _, root, point, ..] = mount.split(' ').collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        let (group, file) = match file_system.split(' ').collect::<Vec<_>>()[..] {
+            ["cgroup2", ..] => (group(&str::is_empty)?, v2),
+            ["cgroup", _, options] if has_memory(options) => (group(&has_memory)?, v1?),
+            _ => return None,
+        };
+        // A container often has only its own part of the hierarchy mounted.
+        let directories = group.strip_prefix(root).ok()?.ancestors();
+        let texts = directories.filter_map(|below| read(&Path::new(point).join(below).join(file)));
+        // Version 2 writes "no limit" as `max`.
+        texts.filter_map(|text| text.trim().parse::<usize>().ok()).min()
+    };
+    mounts.lines().filter_map(limit_of_mount).min()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const GIB: usize = 1 << 30;
+    const V2: &str = "30 25 0:26 / /c rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate";
+
+    fn limit(groups: &str, mounts: &str, files: &[(&str, &str)]) -> Option<usize> {
+        let meminfo = ("/proc/meminfo", "MemTotal:       16777216 kB\nMemFree: 1 kB\n");
+        let known = [("/proc/self/cgroup", groups), ("/proc/self/mountinfo", mounts), meminfo];
+        let limits = Limits::read(&|path| {
+            let file = known.iter().chain(files).find(|(name, _)| Path::new(name) == path);
+            file.map(|(_, text)| format!("{text}\n"))
+        });
+        assert_eq!(limits.machine, Some(16 * GIB));
+        limits.cgroup
+    }
+
+    #[test]
+    fn limit_is_the_lowest_of_the_cgroup_and_its_ancestors() {
+        assert_eq!(limit("0::/", V2, &[("/c/memory.max", "3000")]), Some(3000));
+        assert_eq!(limit("0::/", V2, &[("/c/memory.max", "max")]), None);
+        let files = [
+            ("/c/a/memory.max", "5000"),
+            ("/c/a/b:1/memory.max", "4000"),
+            ("/c/a/b:1/c/memory.max", "max"),
+            ("/c/a/other/memory.max", "1"),
+        ];
+        assert_eq!(limit("0::/a/b:1/c", V2, &files), Some(4000));
+        assert_eq!(limit("", "nonsense - cgroup2", &files), None);
+    }
+
+    #[test]
+    fn limit_of_version_1_is_found_in_the_part_that_is_mounted() {
+        let groups = "5:cpu,cpuacct:/other\n4:memory:/pods/p\n0::/";
+        let mounts = format!("{V2}\n40 36 0:36 /pods/p /m ro - cgroup cgroup rw,memory");
+        assert_eq!(limit(groups, &mounts, &[("/m/memory.limit_in_bytes", "4096")]), Some(4096));
+        let unlimited = [("/m/memory.limit_in_bytes", "9223372036854771712")];
+        assert_eq!(limit(groups, &mounts, &unlimited), None);
+    }
+
+    #[test]
+    fn limit_above_which_the_process_is_throttled_counts_too() {
+        let files = [("/c/memory.max", "3000"), ("/c/memory.high", "2000")];
+        assert_eq!(limit("0::/", V2, &files), Some(2000));
+    }
+}

@@ -1,0 +1,101 @@
+//! Single situations of the hub.
+
+use super::*;
+
+#[test]
+fn watcher_notices_a_compaction_only_when_what_it_wants_is_gone() {
+    let mut store = Store::new();
+    let mut hub = Hub::new(Header::default(), Limits::new(1 << 20), 1);
+    let request = WatchCreateRequest { key: b"a".to_vec().into(), ..WatchCreateRequest::default() };
+    let stream = hub.open(Duration::ZERO, INTERVAL);
+    let view = store.view();
+    hub.create(stream, &request, Duration::ZERO, &Moment { view: &view, term: 1 });
+    let write_and_compact = |store: &mut Store| {
+        for _ in 0..3 {
+            let mut transaction = store.write();
+            transaction.put(b"a", b"", None);
+            let _ = transaction.commit();
+        }
+        store.compact(store.now().revision()).unwrap();
+    };
+    write_and_compact(&mut store);
+    let view = store.view();
+    let now = Moment { view: &view, term: 1 };
+    assert_eq!(hub.turn(&now), Work::Done);
+    assert_eq!((hub.counts(&now).events_pending, hub.counts(&now).compacted_away), (3, 0));
+
+    write_and_compact(&mut store);
+    while store.compact_step(16.try_into().unwrap()) == Compaction::Unfinished {}
+    let view = store.view();
+    let now = Moment { view: &view, term: 1 };
+    assert_eq!(hub.turn(&now), Work::Done);
+    assert_eq!((hub.counts(&now).events_pending, hub.counts(&now).compacted_away), (3, 1));
+}
+
+#[test]
+fn watcher_that_waits_for_the_disk_delays_no_other_and_keeps_its_previous_version() {
+    let (mut store, mut segments) = (Store::new(), Segments::default());
+    let put = |store: &mut Store, value: &[u8]| {
+        let mut transaction = store.write();
+        transaction.put(b"a", value, None);
+        transaction.commit()
+    };
+    put(&mut store, b"old");
+    segments.evict(&mut store);
+    let mut hub = Hub::new(Header::default(), Limits::new(1 << 20), 1);
+    let [cold, other] = [true, false].map(|prev_kv| {
+        let request = WatchCreateRequest { key: "a".into(), prev_kv, ..Default::default() };
+        let (stream, now) =
+            (hub.open(Duration::ZERO, INTERVAL), Moment { view: store.now(), term: 1 });
+        hub.create(stream, &request, Duration::ZERO, &now);
+        hub.take(stream, &mut VecDeque::new(), &now);
+        stream
+    });
+    let take = |hub: &mut Hub, store: &Store, stream| {
+        let mut taken = VecDeque::new();
+        hub.take(stream, &mut taken, &Moment { view: store.now(), term: 1 });
+        let len = taken.len();
+        let bytes: Vec<u8> = taken.into_iter().flat_map(Outgoing::into_bytes).collect();
+        (len, WatchResponse::decode(&*bytes).unwrap().events)
+    };
+    let revision = put(&mut store, b"new");
+    hub.turn(&Moment { view: store.now(), term: 1 });
+    hub.progress(cold, &Moment { view: store.now(), term: 1 });
+    assert_eq!(take(&mut hub, &store, other).1.len(), 1);
+    assert_eq!(take(&mut hub, &store, cold).0, 0);
+
+    store.compact(revision).unwrap();
+    store.compact_step(std::num::NonZeroUsize::MAX);
+    segments.evict(&mut store);
+    let (load, versions) = hub.drain_loads().next().unwrap();
+    hub.on_loaded(
+        load,
+        &Resident::load_all(versions).unwrap(),
+        &Moment { view: store.now(), term: 1 },
+    );
+    assert_eq!(take(&mut hub, &store, cold).1[0].prev_kv.as_ref().unwrap().value, "old");
+}
+
+#[test]
+fn streams_that_are_not_read_take_no_more_than_the_share_and_delay_no_small_event() {
+    let (mut store, mut hub) = (Store::new(), Hub::new(ORIGIN, Limits::new(1 << 20), 1));
+    hub.set_bytes_max(1 << 20);
+    let streams = Vec::from_iter(["large"; 100].into_iter().chain(["small"]).map(|key| {
+        let request = WatchCreateRequest { key: key.into(), ..Default::default() };
+        let stream = hub.open(Duration::ZERO, INTERVAL);
+        hub.create(stream, &request, Duration::ZERO, &Moment { view: store.now(), term: 1 });
+        stream
+    }));
+    store.write().put(b"large", &[0; 100_000], None);
+    store.write().put(b"small", &[0; 6000], None);
+    let now = Moment { view: store.now(), term: 1 };
+    let mut take = |stream| {
+        while hub.turn(&now) == Work::Remains {}
+        assert!(hub.bytes() < (1 << 20) + 110_000, "{} bytes", hub.bytes());
+        let mut taken = VecDeque::new();
+        hub.take(stream, &mut taken, &now);
+        taken.iter().map(Outgoing::events_len).sum::<usize>()
+    };
+    assert_eq!(take(streams[100]), 1);
+    assert_eq!(streams.repeat(40).into_iter().map(take).sum::<usize>(), 100);
+}
