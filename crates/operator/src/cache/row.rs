@@ -274,7 +274,7 @@ impl Row<Pod> for PodRow {
             ready.and_then(|found| found.last_transition_time.as_ref().map(|time| time.0));
         let observed = ObservedPod {
             data: None,
-            storage: StorageReport { fault: damage(pod), has_segments: false },
+            storage: StorageReport { fault: damage(pod), ..StorageReport::default() },
             created: pod.creation_timestamp().map(|time| time.0),
             uid: Uid(pod.uid()?),
             is_deleting: pod.metadata.deletion_timestamp.is_some(),

@@ -62,6 +62,7 @@ impl Pods {
             && self.unjudged.contains(&ordinal)
         {
             pod.storage = storage(&Storage::of_older_member(status, pod.is_ready()));
+            pod.storage.unplanned_bytes = u64::try_from(status.db_size).unwrap_or(0) >> 22 << 22;
         }
     }
 
@@ -95,14 +96,17 @@ impl Pods {
 
 fn storage(told: &Storage) -> StorageReport {
     let kind = if told.is_blocked { StorageFault::Blocked } else { StorageFault::Short };
+    let lacks_space = told.problem.starts_with(DISK_FULL);
     // The details change with every attempt, and would change the status as often.
-    let why = match told.problem.starts_with(DISK_FULL) {
+    let why = match lacks_space {
         true => format!("{DISK_FULL}: raise spec.storage.size"),
         false => one_line(&told.problem),
     };
     StorageReport {
         fault: (!why.is_empty()).then_some((kind, why)),
         has_segments: told.has_segments,
+        lacks_space,
+        unplanned_bytes: 0,
     }
 }
 

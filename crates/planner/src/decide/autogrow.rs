@@ -27,7 +27,10 @@ pub(crate) fn growth(view: &View<'_>) -> Option<VolumeGrowth> {
             && !volume.is_growing()
     };
     let rests = before.as_ref().is_none_or(|before| view.has_passed(before.at.0, PAUSE_SECONDS));
-    let is_due = volumes.iter().any(|volume| volume.storage.is_nearly_full)
+    // A member that is fed may need more than is free, long before its volume is nearly full.
+    let lacks_space =
+        view.wanted().filter_map(|at| view.pod(at)).any(|pod| pod.storage.lacks_space);
+    let is_due = (lacks_space || volumes.iter().any(|volume| volume.storage.is_nearly_full))
         && volumes.iter().all(|volume| has_size(volume))
         && rests;
     let largest = volumes.iter().filter_map(|volume| in_bytes(volume.size.as_ref()?)).max();

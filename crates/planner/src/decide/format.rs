@@ -6,7 +6,7 @@
 //! Segments`. Every other cluster with data counts as one with snapshots.
 
 use super::{autogrow, versions};
-use crate::Capability::Segments;
+use crate::Capability::{MemoryPlan, Segments};
 use crate::crd::{Reason, StorageFormat, in_bytes, quantity_of};
 use crate::observed::{Identity, View};
 
@@ -81,9 +81,33 @@ fn is_starting(view: &View<'_>) -> bool {
     view.leader_report().is_none() && view.observed.cluster.status.quorum.is_none()
 }
 
+fn memory_limit(view: &View<'_>) -> Option<u64> {
+    in_bytes(&view.spec.resources.limits.as_ref()?.get("memory")?.0)
+}
+
 fn lacks_memory(view: &View<'_>) -> bool {
-    let limit = view.spec.resources.limits.as_ref().and_then(|limits| limits.get("memory"));
-    limit.and_then(|limit| in_bytes(&limit.0)).is_some_and(|limit| limit < 2 * quota_bytes(view))
+    memory_limit(view).is_some_and(|limit| limit < 2 * quota_bytes(view))
+}
+
+/// Says so if the data of older members may not fit into the memory plan of the requested version.
+pub(crate) fn small_memory(view: &View<'_>) -> Option<String> {
+    let stored = view.observed.pods.values().map(|pod| pod.storage.unplanned_bytes).max()?;
+    // They do not say how many keys they have. The smallest take three times their counted size.
+    let needed = memory::limit_for(usize::try_from(stored).ok()?.saturating_mul(3)) as u64;
+    let is_small = 0 < stored && memory_limit(view)? < needed;
+    let remedy = match has_segments(view) {
+        true => "unless holdfast_index_bytes is below half of holdfast_index_limit_bytes",
+        false => "or switch to spec.storage.format: Segments",
+    };
+    (is_small && !MemoryPlan.is_missing_in(&view.spec.version)).then(|| {
+        format!(
+            "with {} of data, members of version {} may refuse writes or fail to start: raise \
+             resources.limits.memory (up to {} for the smallest values), {remedy}",
+            quantity_of(stored),
+            view.spec.version,
+            quantity_of(needed)
+        )
+    })
 }
 
 /// Says so if the volumes can be full before the quota is. Segments take up to one and a half times

@@ -49,6 +49,11 @@ pub struct StorageReport {
     pub fault: Option<(StorageFault, String)>,
     /// Whether it says that it has segments. Versions before 0.3.0 do not say.
     pub has_segments: bool,
+    /// Whether its disk is too small, if only for the data of its leader beside its own.
+    pub lacks_space: bool,
+    /// The size of its keys and their history in bytes, if its version has no memory plan. It is
+    /// rounded, so that it seldom changes.
+    pub unplanned_bytes: u64,
 }
 
 /// What keeps a member from storing entries.

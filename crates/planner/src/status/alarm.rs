@@ -17,8 +17,8 @@ pub(super) fn message(view: &View<'_>) -> Option<String> {
         }
         Alarm::NoSpace => format!(
             "the alarm NOSPACE refuses writes: delete keys (`kubectl raft top {name} -n \
-             {namespace}` shows the largest), or raise spec.server.quotaBytes or \
-             spec.storage.size; it then ends by itself within a minute"
+             {namespace}` shows the largest), or raise spec.server.quotaBytes, \
+             spec.storage.size or the memory limit; it then ends by itself within a minute"
         ),
         // It is reported as a danger to the last copy.
         Alarm::LogLost => return None,

@@ -1,6 +1,7 @@
 //! Events that announce consequences which users may not expect, before they happen.
 
 use crate::crd::{ConditionStatus, ConditionType, ImageStatus, RaftClusterStatus, Reason};
+use crate::decide::format::small_memory;
 use crate::decide::refuse::beyond_version;
 use crate::observed::View;
 use crate::step::{Event, EventReason, PublishAfter, Severity};
@@ -36,6 +37,10 @@ pub(super) fn changes(view: &View<'_>, after: &RaftClusterStatus) -> Vec<Event> 
             ImageStatus::UNPUBLISHED
         );
         notices.push((EventReason::ImageNotPublished, Severity::Warning, text));
+    }
+    if before.versions.target != after.versions.target {
+        let text = small_memory(view);
+        notices.extend(text.map(|text| (EventReason::MemoryMayNotFit, Severity::Warning, text)));
     }
     if let (Some(claim), Some(own)) = (&before.claim, &after.operator)
         && before.operator == after.operator

@@ -101,6 +101,8 @@ pub enum EventReason {
     RestartPending,
     /// The members run the default image of version 0.1.0, whose name Holdfast does not own.
     ImageNotPublished,
+    /// The members are about to be upgraded, and their data may need a higher memory limit then.
+    MemoryMayNotFit,
     /// Authentication was turned on.
     AuthEnabled,
     /// Authentication was turned off.
@@ -184,6 +186,7 @@ impl EventReason {
             EventReason::AuthPending => "AuthPending",
             EventReason::RestartPending => "RestartPending",
             EventReason::ImageNotPublished => "ImageNotPublished",
+            EventReason::MemoryMayNotFit => "MemoryMayNotFit",
             EventReason::AuthEnabled => "AuthEnabled",
             EventReason::AuthDisabled => "AuthDisabled",
             EventReason::RootUserChanged => "RootUserChanged",

@@ -48,6 +48,8 @@ pub(super) fn tell(pod: &mut ObservedPod, word: &str, version: &str) {
         "short" => (StorageFault::Short, "the disk is nearly full"),
         "full" => (StorageFault::Blocked, "the disk is full"),
         "damaged" => (StorageFault::Damaged, "its data is damaged"),
+        "unfed" => return pod.storage.lacks_space = true,
+        "large" => return pod.storage.unplanned_bytes = 1 << 30,
         other => return pod.data = Some(data(other, version)),
     };
     pod.storage.fault = Some((fault, why.to_owned()));
