@@ -228,7 +228,7 @@ impl Cluster {
     ) -> Result<()> {
         let mut words: Vec<OsString> = self.words(at).into_iter().map(OsString::from).collect();
         words.extend(flags.iter().map(OsString::from));
-        let program = match &self.network {
+        let mut program = match &self.network {
             None => self.program.clone(),
             Some(network) => {
                 let namespace = network.namespace(at);
@@ -238,6 +238,10 @@ impl Cluster {
                 programs::on_path("ip")?
             }
         };
+        if let Some(group) = self.options.groups.get(at) {
+            words.splice(0..0, group.shell_words().into_iter().chain([program.into()]));
+            program = programs::on_path("sh")?;
+        }
         let variables = [&self.options.variables[..], variables].concat();
         let member = &mut self.members[at];
         member.starts += 1;

@@ -25,6 +25,7 @@
 
 pub mod address;
 pub mod alone;
+pub mod cgroup;
 pub mod client;
 pub mod cluster;
 pub mod converge;

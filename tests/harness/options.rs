@@ -1,5 +1,8 @@
 //! Options of a test cluster.
 
+use std::sync::Arc;
+
+use crate::cgroup::Group;
 use crate::programs::Server;
 
 /// Where the data is stored.
@@ -37,6 +40,8 @@ pub struct Options {
     pub storage: Storage,
     /// Network between the members.
     pub wires: Wires,
+    /// The control groups of the first members.
+    pub groups: Vec<Arc<Group>>,
 }
 
 impl Options {
@@ -47,6 +52,7 @@ impl Options {
         Options {
             server,
             members,
+            groups: Vec::new(),
             flags: Vec::new(),
             variables: Vec::new(),
             storage: Storage::Disk,

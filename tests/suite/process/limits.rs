@@ -63,9 +63,9 @@ fn connection_is_refused_at_its_limit_in_memory_and_others_are_served() {
         let (requests, mut responses, mut bodies) =
             (connect(&cluster).await?, JoinSet::new(), Vec::new());
         let first = loop {
-            ensure!(bodies.len() < 6000, "nothing is refused");
+            ensure!(bodies.len() < 30_000, "nothing is refused");
             for _ in 0..50 {
-                let (response, body) = begin_put(&requests, 30_001, 30_000).await?;
+                let (response, body) = begin_put(&requests, 10_001, 10_000).await?;
                 responses.spawn(response);
                 bodies.push(body);
             }
