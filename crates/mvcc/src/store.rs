@@ -23,7 +23,7 @@ use crate::revision::{Change, Revision};
 use crate::slot::Slot;
 use crate::tree::Probe;
 use crate::version::{self, Version};
-use crate::view::View;
+use crate::view::{View, long_key_bytes};
 
 /// A multi-version key-value store. It is the only writer of its slots, so it cannot be cloned:
 /// see [`Store::copy_of`] and [`Store::lend`].
@@ -202,6 +202,7 @@ impl Store {
         let before = now.log.append(&mut self.appender, slot, own);
         if !before.is_tombstone() {
             now.live_bytes -= before.counted_bytes();
+            now.long_key_bytes -= long_key_bytes(slot.key());
             now.past_bytes += before.counted_bytes();
             now.past_versions += 1;
         }
@@ -210,6 +211,7 @@ impl Store {
             now.past_versions += 1;
         } else {
             now.live_bytes += meta.counted_bytes();
+            now.long_key_bytes += long_key_bytes(slot.key());
         }
     }
 }

@@ -36,6 +36,8 @@ pub struct View {
     pub(crate) compacted: Option<Revision>,
     pub(crate) digest: u64,
     pub(crate) live_bytes: usize,
+    /// The sum of [`long_key_bytes`] for all existing keys.
+    pub(crate) long_key_bytes: usize,
     pub(crate) past_bytes: usize,
     pub(crate) past_versions: usize,
     /// Hashes from before the last compactions, oldest first.
@@ -87,6 +89,13 @@ pub struct Sizes {
     pub past_bytes: usize,
 }
 
+/// Returns the room that the deletion of a long key needs, in bytes. A revision cannot be divided,
+/// so its tombstones, its backup and its replay each copy all its keys. The share of a second index
+/// has room for those of a usual length.
+pub(crate) fn long_key_bytes(key: &[u8]) -> usize {
+    2 * key.len().saturating_sub(80)
+}
+
 impl View {
     pub(crate) fn empty() -> View {
         View {
@@ -99,6 +108,7 @@ impl View {
             compacted: None,
             digest: 0,
             live_bytes: 0,
+            long_key_bytes: 0,
             past_bytes: 0,
             past_versions: 0,
             compactions: Arc::default(),

@@ -15,7 +15,7 @@ use crate::segment::{Index, Segment, SegmentFile, Segments};
 use crate::slot::Slot;
 use crate::sorter::Sorter;
 use crate::tree::Tree;
-use crate::view::View;
+use crate::view::{View, long_key_bytes};
 
 const CONTRADICTION: &str = "a version contradicts the previous one";
 
@@ -127,6 +127,7 @@ impl Store {
     /// Gives an empty slot the put that was in force at the compacted revision.
     fn set_base(&mut self, slot: &Slot, base: Stored) {
         self.now.live_bytes += base.meta.counted_bytes();
+        self.now.long_key_bytes += long_key_bytes(slot.key());
         self.memory.on_resident(base.resident_bytes());
         slot.lock().stored = base;
     }
@@ -284,6 +285,7 @@ impl ByChange {
         if let Some(dropped) = dropped {
             self.store.memory.on_freed(latest.stored.resident_bytes());
             self.store.now.live_bytes -= dropped.counted_bytes();
+            self.store.now.long_key_bytes -= long_key_bytes(slot.key());
             latest.stored = Stored::ABSENT;
         }
         drop(latest);

@@ -145,9 +145,9 @@ impl Store {
         }
     }
 
-    /// Returns by how many bytes the index grows if all keys are deleted.
+    /// Returns the memory that a deletion of all keys needs, in bytes.
     pub fn deletion_bytes(&self) -> usize {
-        self.now.live.len() * ROW_BYTES
+        self.now.live.len() * ROW_BYTES + self.now.long_key_bytes
     }
 
     /// Evicts the values of old history, and others until index and values fit into `budget` bytes

@@ -9,6 +9,7 @@ use crate::meta::Meta;
 use crate::save::is_set;
 use crate::segment::Index;
 use crate::slot::SLOT_BYTES;
+use crate::view::long_key_bytes;
 
 /// Number of bits that remember the keys that were seen: 16 MiB.
 const SEEN_BITS: u64 = 1 << 27;
@@ -59,7 +60,7 @@ impl Census {
             self.seen[bit / 8] |= 1 << (bit % 8);
             let copies = 1 + usize::from(meta.lease().is_some());
             // With the row of its deletion.
-            self.bytes += copies * (SLOT_BYTES + key.len()) + ROW_BYTES;
+            self.bytes += copies * (SLOT_BYTES + key.len()) + ROW_BYTES + long_key_bytes(key);
         }
         self.bytes += ROW_BYTES;
     }
