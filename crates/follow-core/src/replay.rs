@@ -28,7 +28,7 @@ const INTERVALS: [(Care, Duration); 3] = [
 ];
 
 /// Maximum size of the changes that are made after one comparison of users, in bytes.
-const ROUND_BYTES_MAX: usize = 32 << 20;
+const ROUND_BYTES_MAX: usize = 8 << 20;
 
 impl<W: World> Follower<W> {
     /// Makes the changes of the source here, as they come. Users and roles are taken over after the
@@ -92,6 +92,7 @@ impl<W: World> Follower<W> {
             return self.propose(change).await;
         }
         let encoded = change.encode();
+        drop(change);
         for at in (0..encoded.len()).step_by(PIECE_BYTES) {
             let bytes = encoded.slice(at..encoded.len().min(at + PIECE_BYTES));
             let piece = FollowChange::Piece { at: at as u64, bytes };
@@ -165,9 +166,9 @@ fn check_known(view: &View, changes: &Changes) -> Result<(), Error> {
     let is_same = |record: &Record, version: &Version| {
         record.kind == version.kind() && version.has_record(&record.message)
     };
-    // The source may have dropped some of them by a compaction.
-    let is_known =
-        |record: &&Record| known.events.iter().any(|event| is_same(record, &event.version));
+    // The source may have dropped some of them by a compaction. The others keep their order.
+    let mut events = known.events.iter();
+    let mut is_known = |record: &&Record| events.any(|event| is_same(record, &event.version));
     match changes.records.iter().find(|record| !is_known(record)) {
         None => Ok(()),
         Some(record) => Err(Error::Diverged(format!(

@@ -1,6 +1,6 @@
 //! The changes of the source, as a watch of all its keys sends them.
 
-use std::collections::VecDeque;
+use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -22,8 +22,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataValue;
 use tonic::{Request, Status, Streaming};
 
-/// Bytes that a record takes in addition to its message: its key and lengths.
-const RECORD_BYTES: usize = 24;
+/// Memory of a record that waits, besides its message, in bytes.
+const RECORD_BYTES: usize = 128;
 
 /// A watch of all keys. It is read all the time, because one that falls behind delays writes at the
 /// source.
@@ -101,24 +101,31 @@ async fn read(
     changes: &mpsc::UnboundedSender<Result<Changes, CallError>>,
     (waiting_bytes, waiting_bytes_max): (&AtomicUsize, usize),
 ) -> Result<(), CallError> {
-    let mut events = VecDeque::new();
-    let mut answer = first;
+    let pass_on = |next: Changes| {
+        let waiting = waiting_bytes.fetch_add(next.bytes, Ordering::Relaxed);
+        if waiting > waiting_bytes_max {
+            return Err(CallError::Failed(format!(
+                "the source changes faster than it can be copied: {waiting} bytes wait"
+            )));
+        }
+        changes.send(Ok(next)).map_err(|_| ended())
+    };
+    let (mut answer, mut open) = (first, None::<Changes>);
     loop {
         check(&answer)?;
-        events.extend(answer.events);
-        if !answer.fragment {
-            while let Some(next) = take_revision(&mut events)? {
-                let waiting = waiting_bytes.fetch_add(next.bytes, Ordering::Relaxed);
-                if waiting > waiting_bytes_max {
-                    return Err(CallError::Failed(format!(
-                        "the source changes faster than it can be copied: {waiting} bytes wait"
-                    )));
-                }
-                if changes.send(Ok(next)).is_err() {
-                    return Ok(());
-                }
-            }
+        // An event takes several times the memory of its record, so fragments are not collected.
+        for event in answer.events {
+            let revision = revision_of(&event)?;
+            open.take_if(|open| open.revision != revision).map_or(Ok(()), pass_on)?;
+            let empty = || Changes {
+                revision,
+                records: Vec::with_capacity(1),
+                leases: Vec::new(),
+                bytes: 0,
+            };
+            add(open.get_or_insert_with(empty), event)?;
         }
+        open.take_if(|_| !answer.fragment).map_or(Ok(()), pass_on)?;
         answer = next_answer(answers).await?;
     }
 }
@@ -169,35 +176,29 @@ fn check(answer: &api::WatchResponse) -> Result<(), CallError> {
     ))))
 }
 
-/// Takes the events of the first revision.
-fn take_revision(events: &mut VecDeque<Event>) -> Result<Option<Changes>, CallError> {
-    let revision = match events.front() {
-        Some(event) => revision_of(event),
-        None => return Ok(None),
+/// Adds the next event of a revision.
+fn add(changes: &mut Changes, event: Event) -> Result<(), CallError> {
+    let sub = u32::try_from(changes.records.len()).map_err(|_| invalid(changes.revision))?;
+    let change = Change { revision: Revision(changes.revision), sub };
+    let is_put = event.r#type() == EventType::Put;
+    let kv = event.kv.unwrap_or_default();
+    let (kind, message) = if is_put {
+        changes.leases.extend(Some(kv.lease).filter(|lease| *lease != 0));
+        (Kind::Put, kv)
+    } else {
+        (Kind::Delete, KeyValue { key: kv.key, ..KeyValue::default() })
     };
-    let len = events.iter().take_while(|event| revision_of(event) == revision).count();
-    let invalid = |_| CallError::Failed(format!("the source sent an invalid revision {revision}"));
-    let revision = u64::try_from(revision).map_err(invalid)?;
-    let mut changes =
-        Changes { revision, records: Vec::with_capacity(len), leases: Vec::new(), bytes: 0 };
-    for (sub, event) in events.drain(..len).enumerate() {
-        let change =
-            Change { revision: Revision(revision), sub: u32::try_from(sub).map_err(invalid)? };
-        let is_put = event.r#type() == EventType::Put;
-        let kv = event.kv.unwrap_or_default();
-        let (kind, message) = if is_put {
-            changes.leases.extend(Some(kv.lease).filter(|lease| *lease != 0));
-            (Kind::Put, kv)
-        } else {
-            (Kind::Delete, KeyValue { key: kv.key, ..KeyValue::default() })
-        };
-        let message = Bytes::from(message.encode_to_vec());
-        changes.bytes += message.len() + RECORD_BYTES;
-        changes.records.push(Record { change, kind, message });
-    }
-    Ok(Some(changes))
+    let message = Bytes::from(message.encode_to_vec());
+    changes.bytes += message.len() + RECORD_BYTES;
+    changes.records.push(Record { change, kind, message });
+    Ok(())
 }
 
-fn revision_of(event: &Event) -> i64 {
-    event.kv.as_ref().map_or(0, |kv| kv.mod_revision)
+fn revision_of(event: &Event) -> Result<u64, CallError> {
+    let revision = event.kv.as_ref().map_or(0, |kv| kv.mod_revision);
+    u64::try_from(revision).map_err(|_| invalid(revision))
+}
+
+fn invalid(revision: impl Display) -> CallError {
+    CallError::Failed(format!("the source sent an invalid revision {revision}"))
 }

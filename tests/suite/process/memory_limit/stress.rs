@@ -165,6 +165,10 @@ impl Run<'_> {
     async fn converge_among(&mut self, members: usize, step: &str) -> Result<()> {
         let (first, mut peaks) = (self.revision(0).await?, Vec::new());
         for at in 0..members {
+            if at == SPARE {
+                let has_all = async || self.revision(at).await.ok().filter(|its| first <= *its);
+                wait::until_async("the copy", self.scenario.patience(), has_all).await?;
+            }
             ensure!(first <= self.revision(at).await?, "member {at} has lost writes");
             let peak = launcher::usage::memory(self.cluster.process_mut(at)?.id())?.peak;
             peaks.push(peak * 1e6 / f64::from(1 << 20));
