@@ -29,6 +29,9 @@ const FILES: [&str; 15] = [
 /// Services whose responses have the type `crate::Encoded` in the server's trait.
 const ENCODED_SERVICES: [&str; 2] = ["KV", "Watch"];
 
+/// Another response with that type, because it has a value.
+const ENCODED_RESPONSE: &str = ".v3electionpb.LeaderResponse";
+
 /// The method whose requests have the type `crate::Undecoded` in the server's trait.
 const UNDECODED_METHOD: &str = "Txn";
 
@@ -48,6 +51,11 @@ impl ServiceGenerator for Services {
                 if method.proto_name == UNDECODED_METHOD {
                     method.input_type = "crate::Undecoded".to_owned();
                 }
+            }
+        }
+        for method in &mut service.methods {
+            if method.output_proto_type == ENCODED_RESPONSE {
+                method.output_type = "crate::Encoded".to_owned();
             }
         }
         self.servers.generate(service, buf);

@@ -7,20 +7,21 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
+use etcd_api::Encoded;
 use etcd_api::etcdserverpb::WatchCreateRequest;
-use etcd_api::mvccpb::KeyValue;
 use etcd_api::v3electionpb as api;
 use etcd_api::v3electionpb::election_server::Election;
-use member::refused;
+use member::{Reuse, refused};
 use mvcc::{EventFilter, EventLimits, KeyRange, Previous, Revision, Version};
-use prost::Message;
 use store::{DeleteRange, Operation, Put};
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
+use transport::{Replies, Reply};
 
 use crate::admission::{Admission, WhileServing};
-use crate::call::{Counted, Method};
-use crate::convert::Header;
+use crate::answer::{Long, UNRESERVED_BYTES_MAX, of_parts};
+use crate::call::Method;
+use crate::convert::{Header, put_answer};
 use crate::counters::Metrics;
 use crate::queue::{self, Queues, plain};
 use crate::watch::WatchService;
@@ -104,10 +105,7 @@ impl ElectionService {
         Ok(api::ResignResponse { header: Some(header.message()) })
     }
 
-    async fn find(
-        queues: Queues,
-        request: api::LeaderRequest,
-    ) -> Result<api::LeaderResponse, Status> {
+    async fn find(queues: Queues, request: api::LeaderRequest) -> Result<Reply, Status> {
         let admission = &queues.admission;
         let published = admission.handle().read_index().await.map_err(refused)?;
         let leader = queues.first(&published, &queue::oldest(&request.name))?;
@@ -150,14 +148,15 @@ fn without_leader() -> Status {
     Status::unknown("\"leader\" field must be provided")
 }
 
-async fn answer(
-    queues: &Queues,
-    header: Header,
-    leader: Version,
-) -> Result<api::LeaderResponse, Status> {
-    let leader = queues.admission.handle().readers().load_one(leader).await?;
-    let kv = KeyValue::decode(leader.encoded()).expect("the store encodes versions so");
-    Ok(api::LeaderResponse { header: Some(header.message()), kv: Some(kv) })
+/// Returns a `LeaderResponse`, which has the fields of a `PutResponse`.
+async fn answer(queues: &Queues, header: Header, leader: Version) -> Result<Reply, Status> {
+    let (handle, len) = (queues.admission.handle(), leader.encoded_len());
+    let parts = put_answer(header, Some(leader));
+    if len <= UNRESERVED_BYTES_MAX {
+        return of_parts(handle, parts, Reuse::Likely).await;
+    }
+    // In pieces, all observers share the store's copy of the value.
+    Long::of(parts, Reuse::Likely).answer(handle, None).await
 }
 
 /// Follows the leaders of an election.
@@ -176,7 +175,7 @@ enum Observation {
     Nothing(WatchCreateRequest),
 }
 
-type Next = Pin<Box<dyn Future<Output = (Observer, Result<api::LeaderResponse, Status>)> + Send>>;
+type Next = Pin<Box<dyn Future<Output = (Observer, Result<Reply, Status>)> + Send>>;
 
 /// The responses of `Observe`.
 pub(crate) struct Leaders {
@@ -185,13 +184,13 @@ pub(crate) struct Leaders {
 }
 
 impl Observer {
-    async fn next(mut self) -> (Observer, Result<api::LeaderResponse, Status>) {
+    async fn next(mut self) -> (Observer, Result<Reply, Status>) {
         let response = self.wait().await;
         (self, response)
     }
 
     /// Waits for the next value or the next leader.
-    async fn wait(&mut self) -> Result<api::LeaderResponse, Status> {
+    async fn wait(&mut self) -> Result<Reply, Status> {
         loop {
             let changes = match self.look()? {
                 Observation::Leader(header, leader) => {
@@ -241,7 +240,7 @@ impl Observer {
 }
 
 impl Stream for Leaders {
-    type Item = Result<api::LeaderResponse, Status>;
+    type Item = Result<Reply, Status>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let Some(next) = &mut self.next else { return Poll::Ready(None) };
@@ -253,7 +252,7 @@ impl Stream for Leaders {
 
 #[tonic::async_trait]
 impl Election for ElectionService {
-    type ObserveStream = Counted<WhileServing<Leaders>>;
+    type ObserveStream = Replies;
 
     async fn campaign(
         &self,
@@ -284,7 +283,7 @@ impl Election for ElectionService {
     async fn leader(
         &self,
         request: Request<api::LeaderRequest>,
-    ) -> Result<Response<api::LeaderResponse>, Status> {
+    ) -> Result<Response<Encoded>, Status> {
         self.methods
             .leader
             .answer(async {
@@ -292,13 +291,14 @@ impl Election for ElectionService {
                 Self::find(queues, request.into_inner()).await.map_err(plain)
             })
             .await
+            .map(|reply| reply.into_inner().into_response())
     }
 
     async fn observe(
         &self,
         request: Request<api::LeaderRequest>,
     ) -> Result<Response<Self::ObserveStream>, Status> {
-        self.methods.observe.stream(self.follow(request)).await
+        Ok(Replies::response(self.methods.observe.stream(self.follow(request)).await?.into_inner()))
     }
 
     async fn resign(
