@@ -66,7 +66,7 @@ pub(crate) async fn report_alarm(handle: Handle) {
                 largest = largest(&rows),
                 "alarm NOSPACE refuses writes, because {}, or delete keys and compact; see \
                  `holdfast usage`",
-                cause_and_remedy(&status)
+                cause_and_remedy(&status, &handle.bulk().plan())
             );
         } else if was_raised && !is_raised {
             info!("alarm NOSPACE has ended");
@@ -76,8 +76,11 @@ pub(crate) async fn report_alarm(handle: Handle) {
     }
 }
 
-fn cause_and_remedy(status: &Status) -> &'static str {
+fn cause_and_remedy(status: &Status, plan: &memory::Plan) -> &'static str {
     match status.full {
+        Some(Full::Index | Full::Memory) if plan.limit / 2 < plan.files => {
+            "the files on a tmpfs fill the memory: raise the memory limit or use a disk"
+        }
         Some(Full::Index) if status.storage_format == Some(StorageFormat::Snapshots) => {
             "the data fills its memory: raise the memory limit or set --storage-format=segments"
         }

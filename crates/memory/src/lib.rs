@@ -29,8 +29,8 @@ const PROGRAM_BYTES: usize = 24 * MIB;
 /// If files in memory leave less than this, the store takes no more writes.
 const BESIDE_FILES_MIN: usize = 96 * MIB;
 
-/// What an idle connection takes.
-const CONNECTION_BYTES: usize = 8 << 10;
+/// What an idle connection takes, with HTTP/2 and without TLS.
+pub const CONNECTION_BYTES: usize = 8 << 10;
 
 /// What a plan follows from. Sizes are in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +52,8 @@ pub struct Inputs {
 pub struct Plan {
     /// The memory that is divided.
     pub limit: usize,
+    /// What files on a tmpfs take besides.
+    pub files: usize,
     /// Keys, values and leases.
     pub store: StoreShares,
     /// Entries of the Raft log.
@@ -107,7 +109,7 @@ pub struct LogShares {
 /// The shares of clients' connections. Sizes are in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientShares {
-    /// The number of connections.
+    /// The number of connections of [`CONNECTION_BYTES`]. Others count as several.
     pub connections: usize,
     /// All calls with their requests.
     pub calls: usize,
@@ -162,6 +164,7 @@ impl Plan {
         let evict_above = budget.midpoint(limit).clamp(limit - limit / 4, limit - limit / 8);
         Plan {
             limit,
+            files: inputs.files,
             store: StoreShares {
                 budget,
                 room: room.max(budget.saturating_add(budget / 4)),

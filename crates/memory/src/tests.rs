@@ -64,7 +64,9 @@ fn manual_has_the_table_of_three_sizes() {
         let Plan { store, clients, .. } = Plan::new(Inputs::container(limit));
         // A key of 60 bytes, with one change since the last compaction.
         let keys = store.index / 400 / 10_000 * 10;
-        let (index, budget, clients) = (store.index / MIB, store.budget / MIB, clients.connections);
+        // A connection with TLS counts as two.
+        let (index, budget, clients) =
+            (store.index / MIB, store.budget / MIB, clients.connections / 2);
         let row = format!("| {name} | {index} MiB | {keys} thousand | {budget} MiB | {clients} |");
         assert!(manual.contains(&row), "docs/operating.md lacks the row {row}");
     }

@@ -12,7 +12,7 @@ use memory::{Inputs, LIMIT_MIN, Plan};
 use replica::StorageFormat;
 use settings::Config;
 use tokio::task::spawn_blocking;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 use transport::addresses::GRPC_OVERHEAD_BYTES;
 
@@ -22,9 +22,9 @@ use crate::layout;
 /// A budget below this was probably meant in another unit, in bytes.
 const BYTES_SMALL: usize = 16 << 20;
 
-/// How often the limits are read, and the size of files that are in memory.
+/// How often the limits and the size of files in memory are read: at rest, and during writes.
 const LIMITS_INTERVAL: Duration = Duration::from_secs(1);
-const FILES_INTERVAL: Duration = Duration::from_millis(50);
+const WRITING_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How often a member that joins looks whether it knows its format.
 const FORMAT_INTERVAL: Duration = Duration::from_secs(1);
@@ -97,9 +97,16 @@ pub(crate) async fn follow_limits(config: Config, handle: Handle) {
             tuning::limit_pages();
             log(&config);
         }
-        // Files grow as fast as clients write.
-        let is_urgent = 0 < now.files && !now.is_machine;
-        sleep(if is_urgent { FILES_INTERVAL } else { LIMITS_INTERVAL }).await;
+        if now.is_machine {
+            sleep(LIMITS_INTERVAL).await;
+            continue;
+        }
+        // Writes can use up a lowered limit, or fill a tmpfs, within a second.
+        let (applied, begun) = (handle.published().applied, Instant::now());
+        sleep(WRITING_INTERVAL).await;
+        while handle.published().applied == applied && begun.elapsed() < LIMITS_INTERVAL {
+            sleep(2 * WRITING_INTERVAL).await;
+        }
     }
 }
 

@@ -11,7 +11,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use tls::{Identity, ReadAhead, ServerTls, handshake_failure};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
@@ -21,6 +21,7 @@ use crate::dispatch::Dispatch;
 use crate::driver::{DriverError, drive};
 use crate::http1::Exchange;
 use crate::listener::{Address, Security, Serves};
+use crate::memory::Use;
 use crate::opening::{Opening, recognize};
 use crate::options::Options;
 use crate::pages::{Channel, Pages};
@@ -41,8 +42,15 @@ pub(crate) enum Phase {
     Closed,
 }
 
+/// Connections for monitoring, while clients have used up the memory.
+static SPARE: Semaphore = Semaphore::const_new(crate::server::MONITORING_CONNECTIONS);
+
 /// Maximum number of headers in a request over HTTP/1.
 const HTTP1_HEADERS_MAX: usize = 1000;
+
+/// The memory that TLS adds to a connection, and that of hyper's buffers for HTTP/1, in bytes.
+const TLS_BYTES: usize = 8 << 10;
+const HTTP1_BYTES: usize = 32 << 10;
 
 /// State shared by the connections of one listener on one shard.
 pub(crate) struct Common {
@@ -80,6 +88,15 @@ struct Opened {
     identity: Option<Identity>,
 }
 
+impl Opened {
+    /// Returns its memory while it is idle, in bytes.
+    fn bytes(&self) -> usize {
+        let tls = if let Channel::Tls = self.channel { TLS_BYTES } else { 0 };
+        let http = if let Protocol::Http1 = self.protocol { HTTP1_BYTES } else { 0 };
+        ::memory::CONNECTION_BYTES + tls + http
+    }
+}
+
 #[derive(Clone, Copy)]
 enum Protocol {
     Http1,
@@ -101,6 +118,9 @@ pub(crate) enum ConnectionError {
     /// The TLS handshake failed.
     #[error("{}", handshake_failure(.0))]
     Handshake(io::Error),
+    /// Other connections have taken the memory.
+    #[error("connections have used up their memory: close some, or raise the memory limit")]
+    NoMemory,
     /// The client does not read its answers.
     #[error("the client has stopped reading large answers")]
     Stalled,
@@ -123,6 +143,7 @@ impl ConnectionError {
             ConnectionError::TlsOnPlain
             | ConnectionError::PlainOnTls
             | ConnectionError::Handshake(_)
+            | ConnectionError::NoMemory
             | ConnectionError::Http2(DriverError::Protocol(_) | DriverError::NoMemory) => true,
             ConnectionError::Silent(_)
             | ConnectionError::Stalled
@@ -153,6 +174,13 @@ pub(crate) async fn serve(
         let Some(opened) = opened.map_err(|_| ConnectionError::Silent(limit))?? else {
             return Ok(());
         };
+        let (mut charge, mut _spare) = (account.charge(Use::Connection), None);
+        if charge.grow(opened.bytes()).is_err() {
+            let monitors = matches!(common.serves, Serves::Pages | Serves::Metrics);
+            _spare = Some(
+                SPARE.try_acquire().ok().filter(|_| monitors).ok_or(ConnectionError::NoMemory)?,
+            );
+        }
         let peer = Arc::new(Peer { remote, identity: opened.identity });
         let dispatch = Dispatch {
             routes: Arc::clone(&common.routes),

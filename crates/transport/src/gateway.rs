@@ -21,7 +21,6 @@
 //!
 //! - A WebSocket takes no token from a cookie, and none is opened for an origin that `--cors`
 //!   lacks.
-//! - `Grpc-Timeout` is not read. A client ends a call by closing its request.
 //! - Errors have the fields of etcd 3.5 too, which some clients still read.
 //!
 //! References: grpc-gateway's `runtime` at 2.29, protobuf's JSON mapping.

@@ -40,6 +40,8 @@ pub(crate) struct Timed<S> {
     exchange: Exchange,
     account: Arc<Account>,
     head_timeout: Duration,
+    /// Counts hyper's buffer, which keeps the size of the longest headers.
+    kept: Charge,
     /// Runs once the client has closed its side.
     closed: Option<Pin<Box<Sleep>>>,
 }
@@ -69,7 +71,8 @@ impl Exchange {
         account: Arc<Account>,
         head_timeout: Duration,
     ) -> Timed<S> {
-        Timed { stream, exchange: self.clone(), account, head_timeout, closed: None }
+        let kept = account.charge(Use::Connection);
+        Timed { stream, exchange: self.clone(), account, head_timeout, kept, closed: None }
     }
 }
 
@@ -79,7 +82,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Timed<S> {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let Timed { stream, exchange, account, head_timeout, closed } = self.get_mut();
+        let Timed { stream, exchange, account, head_timeout, kept, closed } = self.get_mut();
         let mut state = exchange.0.lock();
         if state.head.as_mut().is_some_and(|(timer, _)| timer.as_mut().poll(cx).is_ready()) {
             return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
@@ -96,7 +99,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for Timed<S> {
                 buffer.advance(len);
                 if !state.is_upgraded && !account.is_busy() {
                     let begin = || (Box::pin(sleep(*head_timeout)), account.charge(Use::Request));
-                    let counted = state.head.get_or_insert_with(begin).1.grow(len);
+                    let head = &mut state.head.get_or_insert_with(begin).1;
+                    let enlarged = 2 * (head.bytes() + len).saturating_sub(READ_BYTES_MAX);
+                    let counted = head.grow(len).and_then(|()| kept.raise_to(enlarged));
                     counted.map_err(|_| io::ErrorKind::OutOfMemory)?;
                 }
                 return Poll::Ready(Ok(()));

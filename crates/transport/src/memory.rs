@@ -3,6 +3,7 @@
 //!
 //! | counted | until | when there is much | at the limit |
 //! | --- | --- | --- | --- |
+//! | a connection, and buffers that never shrink | its end | | it is closed |
 //! | a call and its headers | its end | | new calls are refused |
 //! | a request | the call is answered | windows narrow | its call is refused |
 //! | a long piece of an answer | the socket has taken it | long answers wait | it is aborted |
@@ -20,7 +21,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use ::memory::ClientShares;
+use ::memory::{CONNECTION_BYTES, ClientShares};
 use bytes::Bytes;
 use etcd_api::Refusal;
 use parking_lot::Mutex;
@@ -54,13 +55,14 @@ pub(crate) enum Use {
     Request,
     Answer,
     Buffer,
+    Connection,
 }
 
 /// The memory of all connections.
 #[derive(Debug)]
 pub struct Memory {
     /// Bytes, by [`Use`].
-    totals: [AtomicUsize; 4],
+    totals: [AtomicUsize; 5],
     connections_max: AtomicUsize,
     calls_max: AtomicUsize,
     calls_of_one_max: AtomicUsize,
@@ -80,7 +82,7 @@ pub struct Memory {
 pub(crate) struct Account {
     memory: Arc<Memory>,
     /// Bytes, by [`Use`].
-    held: [AtomicUsize; 4],
+    held: [AtomicUsize; 5],
     /// This connection's part of the queue for long requests.
     share: Queue,
     /// Number of bytes that the socket has taken.
@@ -320,7 +322,7 @@ impl Account {
         let eighths = match kind {
             _ if own <= max / 512 => 8,
             Use::Request => 7,
-            Use::Call | Use::Answer | Use::Buffer => 5,
+            Use::Call | Use::Answer | Use::Buffer | Use::Connection => 5,
         };
         let total = || memory.total(Use::Call) + memory.total(Use::Request) + bytes;
         own < STEP_BYTES
@@ -355,6 +357,9 @@ impl Charge {
         let is_below = |factor| memory.total(self.kind) < factor * memory.unsent_max.load(Relaxed);
         let fits = match self.kind {
             Use::Call | Use::Request => account.admits(self.kind, bytes),
+            Use::Connection => {
+                memory.total(self.kind) + bytes <= memory.connections_max() * CONNECTION_BYTES
+            }
             // These exist already. Only answers of unknown length come here without waiting.
             Use::Answer => is_below(2),
             Use::Buffer => self.bytes + bytes <= SHORT_BYTES_MAX || is_below(1),
@@ -372,6 +377,15 @@ impl Charge {
     pub(crate) fn set(&mut self, bytes: usize) -> Result<(), Refusal> {
         self.shrink_to(bytes);
         if self.bytes < bytes { self.grow(bytes - self.bytes) } else { Ok(()) }
+    }
+
+    /// Counts at least this many bytes.
+    pub(crate) fn raise_to(&mut self, bytes: usize) -> Result<(), Refusal> {
+        self.set(bytes.max(self.bytes))
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
     }
 
     /// Counts at most this many bytes.

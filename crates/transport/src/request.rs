@@ -26,7 +26,7 @@ use tokio::time::{Sleep, sleep};
 use tonic::Status;
 
 use crate::arrival::Arrival;
-use crate::memory::{Account, Charge};
+use crate::memory::{Account, Charge, Use};
 use crate::queue::Turn;
 
 /// Maximum length of a message that is counted as part of its call, in bytes.
@@ -66,6 +66,8 @@ pub struct RequestBody {
     framing: Framing,
     /// `None` between messages, and for tiny ones.
     reading: Option<Box<Reading>>,
+    /// Counts tonic's buffer for a stream, which keeps the size of the longest message.
+    kept: Option<Charge>,
     /// The memory of a message that has just become complete.
     pub(crate) held: Option<Box<Held>>,
 }
@@ -148,6 +150,7 @@ impl RequestBody {
             kind,
             framing: Framing::default(),
             reading: None,
+            kept: None,
             held: None,
         }
     }
@@ -179,7 +182,12 @@ impl RequestBody {
             return Ok(Some(data));
         }
         if has_ended && self.kind == Kind::Stream {
-            self.reading = None;
+            let len = data.len() + self.reading.take().map_or(0, |it| it.arrival.charge.bytes());
+            if SMALL_BYTES_MAX < len {
+                self.kept
+                    .get_or_insert_with(|| self.account.charge(Use::Connection))
+                    .raise_to(len)?;
+            }
         }
         self.reading().arrival.on_data(data.len())?;
         let waiting = match passed {

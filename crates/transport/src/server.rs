@@ -29,7 +29,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Number of connections beyond the limit that addresses for HTTP pages accept, so that probes and
 /// metrics are answered while clients use all others.
-const MONITORING_CONNECTIONS: usize = 32;
+pub(crate) const MONITORING_CONNECTIONS: usize = 32;
 
 /// Everything that a server needs to start.
 pub struct Plan<'a> {

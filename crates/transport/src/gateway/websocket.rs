@@ -32,11 +32,14 @@ use tonic::body::Body;
 use super::methods::{self, Shape};
 use super::{Gateway, Pending, errors};
 use crate::arrival::Arrival;
-use crate::memory::Account;
+use crate::memory::{Account, Charge, Use};
 use crate::request::take_held;
 
 /// Size of the buffer for reading, in bytes.
 const BUFFER_BYTES: usize = 4096;
+
+/// Maximum length of a frame that is sent, in bytes. The buffer for writing never shrinks.
+const FRAGMENT_BYTES_MAX: usize = 16 << 10;
 
 /// What a connection does after its upgrade.
 pub(crate) type Session = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -84,8 +87,13 @@ impl Gateway {
         mut response: Pending,
     ) {
         let is_between = Arc::new(AtomicBool::new(true));
-        let stream =
-            Metered { stream, arrival: Arrival::new(account), is_between: is_between.clone() };
+        let kept = account.charge(Use::Connection);
+        let stream = Metered {
+            stream,
+            kept,
+            arrival: Arrival::new(account),
+            is_between: is_between.clone(),
+        };
         let config = WebSocketConfig::default()
             .read_buffer_size(BUFFER_BYTES)
             .max_frame_size(Some(self.document_bytes_max))
@@ -119,7 +127,13 @@ impl Gateway {
                 // A long line has many chunks, which become the fragments of one message.
                 let line = chunk.strip_suffix(b"\n");
                 let is_last = line.is_some() || lines.is_end_stream();
-                let text = chunk.slice(..line.map_or(chunk.len(), <[u8]>::len));
+                let mut text = chunk.slice(..line.map_or(chunk.len(), <[u8]>::len));
+                while FRAGMENT_BYTES_MAX < text.len() {
+                    let kind = OpCode::Data(std::mem::replace(&mut kind, Data::Continue));
+                    let fragment =
+                        Fragment::message(text.split_to(FRAGMENT_BYTES_MAX), kind, false);
+                    sink.send(Message::Frame(fragment)).await?;
+                }
                 let fragment = Fragment::message(text, OpCode::Data(kind), is_last);
                 sink.send(Message::Frame(fragment)).await?;
                 kind = if is_last { Data::Text } else { Data::Continue };
@@ -161,6 +175,8 @@ fn accept(headers: &mut HeaderMap) -> Result<Response<Body>, Status> {
 struct Metered<S> {
     stream: S,
     arrival: Arrival,
+    /// Counts the buffer for reading, which keeps the size of the longest message.
+    kept: Charge,
     /// Whether a message has ended since the last bytes arrived.
     is_between: Arc<AtomicBool>,
 }
@@ -183,9 +199,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for Metered<S> {
             }
             Poll::Ready(()) => {
                 me.is_between.store(false, Ordering::Relaxed);
-                Poll::Ready(
-                    me.arrival.on_data(buffer.filled().len() - before).map_err(io::Error::other),
-                )
+                me.arrival.on_data(buffer.filled().len() - before).map_err(io::Error::other)?;
+                let kept = me.kept.raise_to(me.arrival.charge.bytes().saturating_sub(BUFFER_BYTES));
+                Poll::Ready(kept.map_err(|_| io::ErrorKind::OutOfMemory.into()))
             }
         }
     }

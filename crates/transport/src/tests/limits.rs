@@ -164,3 +164,23 @@ async fn client_that_breaks_the_protocol_is_sent_away_and_others_are_not() {
         good.range("key").await.unwrap();
     }
 }
+
+#[tokio::test]
+async fn http1_connections_count_with_the_buffers_that_their_headers_have_left() {
+    let shares = ::memory::ClientShares { connections: 60, ..::memory::Plan::default().clients };
+    for (header_bytes, expected) in [(1, 12), (100_000, 2)] {
+        let options = Options { memory: crate::Memory::new(&shares), ..Options::default() };
+        let harness = Harness::start(Setup { options, ..Setup::default() }).await;
+        let request =
+            format!("GET /x HTTP/1.1\r\nHost: x\r\nX: {}\r\n\r\n", "x".repeat(header_bytes));
+        let mut served = Vec::new();
+        for _ in 0..20 {
+            let mut stream = harness.dial().await;
+            if stream.write_all(request.as_bytes()).await.is_ok() && stream.read_u8().await.is_ok()
+            {
+                served.push(stream);
+            }
+        }
+        assert_eq!(served.len(), expected);
+    }
+}
