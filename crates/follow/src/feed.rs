@@ -1,8 +1,7 @@
 //! The changes of the source, as a watch of all its keys sends them.
 
 use std::fmt::Display;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -16,8 +15,9 @@ use follow_core::{CallError, Changes, Feed};
 use mvcc::{Change, Kind, Revision};
 use prost::Message;
 use store::Record;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
+use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataValue;
 use tonic::{Request, Status, Streaming};
@@ -25,12 +25,15 @@ use tonic::{Request, Status, Streaming};
 /// Memory of a record that waits, besides its message, in bytes.
 const RECORD_BYTES: usize = 128;
 
-/// A watch of all keys. It is read all the time, because one that falls behind delays writes at the
+/// How long the watch is left unread, while the changes that wait have used up their memory.
+const FULL_PATIENCE: Duration = Duration::from_secs(10);
+
+/// A watch of all keys. It is read ahead, because one that falls behind delays writes at the
 /// source.
 #[derive(Debug)]
 pub(crate) struct Watch {
     changes: mpsc::UnboundedReceiver<Result<Changes, CallError>>,
-    waiting_bytes: Arc<AtomicUsize>,
+    waiting_bytes: watch::Sender<usize>,
     reader: AbortHandle,
     /// Keeps the stream open.
     _requests: mpsc::Sender<api::WatchRequest>,
@@ -59,13 +62,12 @@ impl Watch {
         let created = next_answer(&mut answers).await?;
         check(&created)?;
         let (sender, changes) = mpsc::unbounded_channel();
-        let waiting_bytes = Arc::new(AtomicUsize::new(0));
-        let waiting = Arc::clone(&waiting_bytes);
+        let waiting_bytes = watch::Sender::new(0);
+        let queue = Queue { sender, bytes: waiting_bytes.clone(), bytes_max: waiting_bytes_max };
         let reader = tokio::spawn(async move {
-            let read = read(&mut answers, created, &sender, (&waiting, waiting_bytes_max));
-            let Err(stop) = read.await else { return };
+            let Err(stop) = read(&mut answers, created, &queue).await else { return };
             // Nobody may listen any more.
-            drop(sender.send(Err(stop)));
+            drop(queue.sender.send(Err(stop)));
         });
         Ok(Watch { changes, waiting_bytes, reader: reader.abort_handle(), _requests: requests })
     }
@@ -76,14 +78,14 @@ impl Feed for Watch {
     async fn next(&mut self) -> Result<Changes, CallError> {
         let next = self.changes.recv().await;
         let next = next.unwrap_or_else(|| Err(ended()))?;
-        self.waiting_bytes.fetch_sub(next.bytes, Ordering::Relaxed);
+        self.waiting_bytes.send_modify(|bytes| *bytes -= next.bytes);
         Ok(next)
     }
 
     fn ready(&mut self) -> Result<Option<Changes>, CallError> {
         let Ok(next) = self.changes.try_recv() else { return Ok(None) };
         let next = next?;
-        self.waiting_bytes.fetch_sub(next.bytes, Ordering::Relaxed);
+        self.waiting_bytes.send_modify(|bytes| *bytes -= next.bytes);
         Ok(Some(next))
     }
 }
@@ -94,29 +96,44 @@ impl Drop for Watch {
     }
 }
 
+/// The changes that have arrived, and are not taken yet.
+struct Queue {
+    sender: mpsc::UnboundedSender<Result<Changes, CallError>>,
+    bytes: watch::Sender<usize>,
+    bytes_max: usize,
+}
+
+impl Queue {
+    /// Adds a revision of any size, and waits until there is room for the next.
+    async fn push(&self, changes: Changes) -> Result<(), CallError> {
+        self.bytes.send_modify(|bytes| *bytes += changes.bytes);
+        self.sender.send(Ok(changes)).map_err(|_| ended())?;
+        let mut waiting = self.bytes.subscribe();
+        if timeout(FULL_PATIENCE, waiting.wait_for(|it| *it <= self.bytes_max)).await.is_ok() {
+            return Ok(());
+        }
+        Err(CallError::Failed(format!(
+            "the source changes faster than it can be copied: {} bytes wait",
+            *self.bytes.borrow()
+        )))
+    }
+}
+
 /// Reads answers until the watch ends.
 async fn read(
     answers: &mut Streaming<api::WatchResponse>,
     first: api::WatchResponse,
-    changes: &mpsc::UnboundedSender<Result<Changes, CallError>>,
-    (waiting_bytes, waiting_bytes_max): (&AtomicUsize, usize),
+    queue: &Queue,
 ) -> Result<(), CallError> {
-    let pass_on = |next: Changes| {
-        let waiting = waiting_bytes.fetch_add(next.bytes, Ordering::Relaxed);
-        if waiting > waiting_bytes_max {
-            return Err(CallError::Failed(format!(
-                "the source changes faster than it can be copied: {waiting} bytes wait"
-            )));
-        }
-        changes.send(Ok(next)).map_err(|_| ended())
-    };
     let (mut answer, mut open) = (first, None::<Changes>);
     loop {
         check(&answer)?;
         // An event takes several times the memory of its record, so fragments are not collected.
         for event in answer.events {
             let revision = revision_of(&event)?;
-            open.take_if(|open| open.revision != revision).map_or(Ok(()), pass_on)?;
+            if let Some(whole) = open.take_if(|open| open.revision != revision) {
+                queue.push(whole).await?;
+            }
             let empty = || Changes {
                 revision,
                 records: Vec::with_capacity(1),
@@ -125,7 +142,9 @@ async fn read(
             };
             add(open.get_or_insert_with(empty), event)?;
         }
-        open.take_if(|_| !answer.fragment).map_or(Ok(()), pass_on)?;
+        if let Some(whole) = open.take_if(|_| !answer.fragment) {
+            queue.push(whole).await?;
+        }
         answer = next_answer(answers).await?;
     }
 }
@@ -201,4 +220,24 @@ fn revision_of(event: &Event) -> Result<u64, CallError> {
 
 fn invalid(revision: impl Display) -> CallError {
     CallError::Failed(format!("the source sent an invalid revision {revision}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn revision_above_the_limit_delays_the_next_one_and_does_not_end_the_watch() {
+        let (sender, mut changes) = mpsc::unbounded_channel();
+        let queue = Queue { sender, bytes: watch::Sender::new(0), bytes_max: 10 };
+        let large = |revision| Changes { revision, records: vec![], leases: vec![], bytes: 99 };
+        let writing = async { queue.push(large(1)).await.and(queue.push(large(2)).await) };
+        let reading = async {
+            for revision in [1, 2] {
+                assert_eq!(changes.recv().await.unwrap().unwrap().revision, revision);
+                assert_eq!(queue.bytes.send_replace(0), 99);
+            }
+        };
+        tokio::join!(writing, reading).0.unwrap();
+    }
 }
