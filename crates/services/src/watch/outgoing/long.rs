@@ -5,6 +5,7 @@
 //! loads and encodes them while its client reads, as for a long range.
 
 use std::future::pending;
+use std::ops::Range;
 use std::sync::Arc;
 use std::task::{Poll, ready};
 
@@ -43,6 +44,8 @@ enum References {
     Listed(Vec<Referred>),
     /// The changes with these numbers.
     InRevision(LargeRevision, Vec<u32>),
+    /// The same without gaps, as those of a deleted range are.
+    Run(LargeRevision, Range<u32>),
 }
 
 /// A revision with so many changes that references to their versions would take too much memory.
@@ -70,7 +73,11 @@ impl LargeRevision {
         let sized = Vec::from_iter(wanted.iter().map(|it| (*it, self.event(*it).encoded_len())));
         let message = |part: &[(u32, usize)], more_follows| {
             let len = part.iter().map(|(_, len)| wire::field_len(*len)).sum();
-            let events = References::InRevision(self.clone(), part.iter().map(|it| it.0).collect());
+            let run = part.first().zip(part.last()).map(|(first, last)| first.0..last.0 + 1);
+            let events = match run.filter(|run| run.len() == part.len()) {
+                Some(run) => References::Run(self.clone(), run),
+                None => References::InRevision(self.clone(), part.iter().map(|it| it.0).collect()),
+            };
             Events { events, len, has_cold: self.view.may_be_cold() }.message(header, more_follows)
         };
         divide(header, &sized, divide_at, |(_, len)| *len, message)
@@ -82,6 +89,7 @@ impl Events {
         match &self.events {
             References::Listed(events) => events.len(),
             References::InRevision(_, numbers) => numbers.len(),
+            References::Run(_, run) => run.len(),
         }
     }
 
@@ -89,13 +97,18 @@ impl Events {
         match &self.events {
             References::Listed(events) => events.get(at).cloned(),
             References::InRevision(revision, numbers) => Some(revision.event(*numbers.get(at)?)),
+            References::Run(revision, run) => Some(revision.event(run.clone().nth(at)?)),
         }
     }
 
     /// Returns the memory of the references, and of the values that are loaded without a
     /// reservation, in bytes.
     pub(super) fn memory(&self) -> usize {
-        let each = if let References::Listed(_) = self.events { 512 } else { size_of::<u32>() };
+        let each = match self.events {
+            References::Listed(_) => 512,
+            References::InRevision(..) => size_of::<u32>(),
+            References::Run(..) => 0,
+        };
         self.count() * each + if self.len <= WHOLE_BYTES_MAX { self.len } else { 0 }
     }
 
