@@ -42,8 +42,12 @@ pub(crate) enum Phase {
     Closed,
 }
 
-/// Connections for monitoring, while clients have used up the memory.
-static SPARE: Semaphore = Semaphore::const_new(crate::server::MONITORING_CONNECTIONS);
+/// Number of connections beyond the limit that addresses for HTTP pages accept, so that probes and
+/// metrics are answered while clients use all others.
+pub(crate) const MONITORING_CONNECTIONS: usize = 32;
+
+/// Those connections, while clients have used up the memory.
+static SPARE: Semaphore = Semaphore::const_new(MONITORING_CONNECTIONS);
 
 /// Maximum number of headers in a request over HTTP/1.
 const HTTP1_HEADERS_MAX: usize = 1000;

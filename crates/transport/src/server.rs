@@ -27,10 +27,6 @@ use crate::spans::Spans;
 /// Pause after a failed accept: the system lacks a resource that ending connections free.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Number of connections beyond the limit that addresses for HTTP pages accept, so that probes and
-/// metrics are answered while clients use all others.
-pub(crate) const MONITORING_CONNECTIONS: usize = 32;
-
 /// Everything that a server needs to start.
 pub struct Plan<'a> {
     /// The listening addresses, from [`crate::bind`].
@@ -184,7 +180,7 @@ impl Acceptor {
     fn admit(&self, socket: Socket, remote: Remote) -> io::Result<()> {
         let extra = match self.listener.serves {
             Serves::All | Serves::Calls => 0,
-            Serves::Pages | Serves::Metrics => MONITORING_CONNECTIONS,
+            Serves::Pages | Serves::Metrics => connection::MONITORING_CONNECTIONS,
         };
         let files = "the limit of open files (ulimit -n, or LimitNOFILE of systemd)";
         let by_files = (self.options.connections_max.unwrap_or(usize::MAX), files);
