@@ -50,7 +50,20 @@ impl<W: World> Follower<W> {
         let compacted = theirs.compacted.map(Revision);
         let ours = self.world.compute(Box::new(move || {
             let skips = published.follow.skips();
-            let hash = |skips| published.view.hash_kv_of(revision, &Other { compacted, skips });
+            let hash = |skips| {
+                let of = |it| {
+                    published
+                        .view
+                        .hash_kv_of(revision, &Other { compacted, skips, is_remembered: it })
+                };
+                // The source does not say whether it has compacted this revision meanwhile.
+                match of(false) {
+                    Ok(ours) if ours.hash != theirs.hash && published.view.sizes().keys == 0 => {
+                        of(true)
+                    }
+                    ours => ours,
+                }
+            };
             // Holdfast does not count skipped revisions, and etcd does.
             [hash(&[]), hash(skips)].map(|hash| hash.map(|hash| hash.hash))
         }));

@@ -66,6 +66,9 @@ pub struct Other<'a> {
     /// The revisions at which a restore of etcd skipped others, ascending. They count like puts of
     /// one key.
     pub skips: &'a [Revision],
+    /// Whether it has remembered the hash from a compaction at that revision. This matters only if
+    /// the revision has deleted the last keys.
+    pub is_remembered: bool,
 }
 
 /// What a hash is computed for.
@@ -106,9 +109,10 @@ impl View {
     /// This store is compacted later than the other one, or `revision` is in the future.
     pub fn hash_kv_of(&self, revision: Revision, other: &Other<'_>) -> Result<HashKv, ReadError> {
         self.admit(revision)?;
+        let reason = if other.is_remembered { Reason::Compaction } else { Reason::Request };
         match self.compacted {
             Some(ours) if other.compacted < Some(ours) => Err(ReadError::Compacted(ours)),
-            Some(_) | None => Ok(self.hash_at(revision, other, Reason::Request, &|| {})),
+            Some(_) | None => Ok(self.hash_at(revision, other, reason, &|| {})),
         }
     }
 
@@ -131,7 +135,7 @@ impl View {
     }
 
     fn itself(&self) -> Other<'static> {
-        Other { compacted: self.compacted, skips: &[] }
+        Other { compacted: self.compacted, ..Other::default() }
     }
 
     /// Calls `step` for each key and change that it visits.
@@ -345,7 +349,7 @@ mod tests {
         compact(&mut compacted, 3);
         for revision in [4, 5].map(Revision) {
             let asked = compacted.now().hash_kv(Some(revision)).unwrap();
-            let other = Other { compacted: asked.compacted, skips: &[] };
+            let other = Other { compacted: asked.compacted, ..Other::default() };
             assert_eq!(whole.now().hash_kv_of(revision, &other), Ok(asked));
             let refused = compacted.now().hash_kv_of(revision, &Other::default());
             assert_eq!(refused, Err(ReadError::Compacted(Revision(3))));
@@ -389,7 +393,8 @@ mod tests {
     fn last_compacted_skip_counts_and_all_later_ones() {
         let skips = [3, 5, 7, 9].map(Revision);
         let at = |compacted: Option<u64>, revision| {
-            let other = Other { compacted: compacted.map(Revision), skips: &skips };
+            let other =
+                Other { compacted: compacted.map(Revision), skips: &skips, is_remembered: false };
             other.skips_at(Revision(revision)).iter().map(|skip| skip.0).collect::<Vec<u64>>()
         };
         assert_eq!(at(None, 8), [3, 5, 7]);
@@ -444,5 +449,20 @@ mod tests {
             hash.0.is_awaited.store(rests.get() == 2, Ordering::Relaxed);
         };
         assert_eq!((hash.compute_resting(&rest), rests.get()), (expected, 2));
+    }
+
+    #[test]
+    fn copy_computes_the_hash_that_a_compaction_of_an_emptied_store_remembers() {
+        let mut store = Store::new();
+        store.write().put(b"key", b"value", None);
+        store.compact(Revision(2)).unwrap();
+        store.write().delete(KeyRange::all());
+        let copy = store.now().clone();
+        store.compact(Revision(3)).unwrap();
+        let theirs = store.now().hash_kv(Some(Revision(3))).unwrap();
+        for is_remembered in [false, true] {
+            let other = Other { compacted: theirs.compacted, skips: &[], is_remembered };
+            assert_eq!(copy.hash_kv_of(Revision(3), &other) == Ok(theirs), is_remembered);
+        }
     }
 }

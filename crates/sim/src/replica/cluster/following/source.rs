@@ -272,7 +272,8 @@ impl Source for Connection {
     async fn hash(&self, revision: u64) -> Result<Option<Hash>, CallError> {
         let view = self.ask(|source| source.machine.view()).await?;
         let compacted = view.compacted();
-        let hashed = view.hash_kv_of(Revision(revision), &Other { compacted, skips: &[] }).ok();
+        let hashed =
+            view.hash_kv_of(Revision(revision), &Other { compacted, ..Other::default() }).ok();
         Ok(hashed.map(|hashed| Hash { hash: hashed.hash, compacted: compacted.map(|one| one.0) }))
     }
 
