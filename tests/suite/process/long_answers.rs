@@ -81,7 +81,7 @@ impl Member {
     async fn start() -> Result<Member> {
         let mut cluster = Cluster::start(options())?;
         let mut kv = cluster.client(0)?.kv();
-        let small = (0..1_300).map(|at| (format!("j{at}").into(), Bytes::new()));
+        let small = (0..2_600).map(|at| (format!("j{at}").into(), Bytes::new()));
         for (key, value) in small.chain((0..KEYS).map(|at| (key(at), value(at)))) {
             kv.put(pb::PutRequest { key, value, ..Default::default() }).await?;
         }

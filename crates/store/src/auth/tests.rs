@@ -366,6 +366,22 @@ fn commands_need_permission_for_every_key_that_they_touch() {
 }
 
 #[test]
+fn lease_needs_permission_for_all_its_keys_whether_they_are_few_or_many() {
+    for (len, last) in [(2, "w"), (2, "other"), (100, "w"), (100, "other")] {
+        let mut state_machine = with_permissions(&[(PermissionKind::Write, "w", "x")]);
+        let revision = state_machine.auth.revision();
+        let keys = (0..len).map(|at| format!("w{at}")).chain([last.to_owned()]);
+        let puts = keys.map(|key| Command::Put(Put { lease: 1, ..put(&key) }));
+        for command in [Command::LeaseGrant { id: 1, ttl: 60 }].into_iter().chain(puts) {
+            state_machine.apply(&by(ROOT, revision, command)).result.unwrap();
+        }
+        let revoked = state_machine.apply(&by("alice", revision, Command::LeaseRevoke { id: 1 }));
+        let denied = (last == "other").then_some(Rejection::PermissionDenied);
+        assert_eq!(revoked.result.err(), denied, "{len} keys and {last}");
+    }
+}
+
+#[test]
 fn identities_are_needed_and_end_with_the_password_or_the_user() {
     use Rejection::{OldAuthRevision, PermissionDenied, UserNameEmpty, UserNotFound};
     let mut state_machine = with_permissions(&[(PermissionKind::Write, "a", "")]);
