@@ -180,6 +180,7 @@ impl Admission {
     ///
     /// If the token is invalid.
     pub fn caller(&self, auth: &Auth, sender: &Sender) -> Result<Option<Caller>, Refusal> {
+        audit::note_client(sender.remote());
         let caller = self.authenticator.identify(auth, sender)?;
         audit::note_caller(caller.as_ref());
         Ok(caller)
@@ -187,6 +188,7 @@ impl Admission {
 
     /// Names the sender of a stream in the audit log. Its requests are checked one by one.
     pub(crate) fn note_sender(&self, auth: &Auth, sender: &Sender) {
+        audit::note_client(sender.remote());
         audit::note_caller(self.authenticator.identify(auth, sender).ok().flatten().as_ref());
     }
 
@@ -225,7 +227,7 @@ impl Admission {
         key: &[u8],
         range_end: &[u8],
     ) -> Result<(), Status> {
-        audit::note_key(key);
+        audit::note_range(key, range_end);
         let caller = self.caller(&published.auth, sender)?;
         let caller = caller.as_ref().map(Caller::as_ref);
         published.auth.check_range(caller, Access::Read, key, range_end).map_err(refused)
@@ -242,14 +244,15 @@ impl Admission {
         let _admitted = self.handle.bulk().admit(self.written_bytes(&command)?).await;
         let caller = self.caller(&self.handle.published().auth, sender)?;
         let may_repeat = caller.is_none() && !sender.is_anonymous();
-        let done = self.handle.propose(command.by(caller)).await.map_err(refused)?;
+        let mut done = self.handle.propose(command.by(caller)).await.map_err(refused)?;
         if may_repeat && let Some(encoded) = &done.anonymous {
             // Authentication was turned on before the command was executed, and this member did not
             // know it yet. The refused command has changed nothing.
             let (_, command) = Command::decode(encoded).expect("the state machine has decoded it");
             let caller = self.caller(&self.handle.published().auth, sender)?;
-            return Box::pin(self.handle.propose(command.by(caller))).await.map_err(refused);
+            done = Box::pin(self.handle.propose(command.by(caller))).await.map_err(refused)?;
         }
+        audit::note_result(&done.applied);
         Ok(done)
     }
 

@@ -1,21 +1,27 @@
-//! The audit log (`--audit-log`): one line for each call, with its user, method, key and outcome.
+//! The audit log (`--audit-log`): one line for each call, with who has done what to which keys.
 //!
 //! Code that learns something about the call in progress notes it here, and [`log`] writes it when
 //! the call ends or is cancelled. Without `--audit-log`, there is no entry to note it in.
 
+mod writes;
+
 use std::future::Future;
 use std::sync::Arc;
 
+use etcd_api::etcdserverpb::ResponseHeader;
 use parking_lot::Mutex;
 use settings::escaped;
-use store::{AuthChange, Caller, Command, Operation, Txn};
+use store::{Applied, AuthChange, Caller, Command, Operation, Txn};
 use tonic::{Code, Status};
+use transport::Remote;
+
+use writes::Writes;
 
 /// The target of the lines in `tracing`. They are written at every log level.
 pub const AUDIT_TARGET: &str = module_path!();
 
 /// Length after which keys and names are cut, in bytes.
-const TEXT_BYTES_MAX: usize = 128;
+const TEXT_BYTES_MAX: usize = 1024;
 
 /// What is logged as the user for the operator's token.
 const OPERATOR: &str = "(operator)";
@@ -32,6 +38,15 @@ struct Entry {
     /// The user and the role that a change concerns.
     of_user: Option<String>,
     of_role: Option<String>,
+    client: Option<Remote>,
+    range_end: Option<String>,
+    /// The lease that is revoked, in hexadecimal.
+    lease: Option<String>,
+    /// The transaction, until its outcome is known.
+    txn: Option<Txn>,
+    /// The revision after a command.
+    revision: Option<u64>,
+    writes: Writes,
 }
 
 /// A call in progress. Dropping it writes its line.
@@ -59,8 +74,25 @@ pub(crate) async fn log<T>(
 impl Drop for Call {
     fn drop(&mut self) {
         let Call { service, method, entry, outcome } = &*self;
-        let Entry { user, key, of_user, of_role } = &*entry.lock();
-        tracing::info!(user, service, method, key, of_user, of_role, ?outcome, "call");
+        let entry = &*entry.lock();
+        let Entry { user, key, of_user, of_role, range_end, lease, revision, .. } = entry;
+        tracing::info!(
+            user,
+            client = entry.client.map(|client| client.to_string()),
+            service,
+            method,
+            key,
+            range_end,
+            lease,
+            of_user,
+            of_role,
+            revision,
+            deleted = entry.writes.deleted,
+            executed = entry.writes.text(),
+            requested = entry.txn.as_ref().and_then(|txn| Writes::requested(txn).text()),
+            outcome = format!("{outcome:?}"),
+            "call"
+        );
     }
 }
 
@@ -86,6 +118,11 @@ fn note(change: impl FnOnce(&mut Entry)) {
     let _is_logged = ENTRY.try_with(|entry| change(&mut entry.lock()));
 }
 
+/// Notes from where the call comes.
+pub(crate) fn note_client(client: Option<Remote>) {
+    note(|entry| entry.client = client.or(entry.client));
+}
+
 /// Notes who calls.
 pub(crate) fn note_caller(caller: Option<&Caller>) {
     note(|entry| match caller {
@@ -105,20 +142,48 @@ pub(crate) fn note_key(key: &[u8]) {
     note(|entry| entry.key = shown(key));
 }
 
-/// Notes the first key that a command concerns.
+/// Notes the range that the call concerns.
+pub(crate) fn note_range(key: &[u8], end: &[u8]) {
+    note(|entry| {
+        (entry.key, entry.range_end) = (shown(key), (!end.is_empty()).then(|| shown(end)))
+    });
+}
+
+/// Notes what a command has done.
+pub(crate) fn note_result(applied: &Applied) {
+    note(|entry| {
+        if let Ok(response) = &applied.result {
+            entry.revision = Some(applied.revision.0);
+            entry.writes = Writes::executed(entry.txn.take().as_ref(), response);
+        }
+    });
+}
+
+/// Notes what a followed cluster has answered to a write.
+pub(crate) fn note_forwarded(header: Option<ResponseHeader>, deleted: Option<i64>) {
+    let revision = header.map(|header| header.revision.cast_unsigned());
+    note(|entry| (entry.revision, entry.writes.deleted) = (revision, deleted));
+}
+
+/// Notes the keys or the lease that a command concerns.
 pub(crate) fn note_command(command: &Command) {
     if let Command::Put(put) = command {
         note_key(&put.key);
     } else if let Command::DeleteRange(delete) = command {
-        note_key(&delete.key);
+        note_range(&delete.key, &delete.range_end);
     } else if let Command::Txn(txn) = command {
         note_txn(txn);
+    } else if let Command::LeaseRevoke { id } = command {
+        note(|entry| entry.lease = Some(format!("{id:016x}")));
     }
 }
 
-/// Notes the first key that a transaction concerns.
+/// Notes the keys of a transaction.
 pub(crate) fn note_txn(txn: &Txn) {
-    note(|entry| entry.key = first_key(txn).map(shown).unwrap_or_default());
+    note(|entry| {
+        entry.key = first_key(txn).map(shown).unwrap_or_default();
+        entry.txn = Some(txn.clone());
+    });
 }
 
 /// Notes the user and the role that a call changes.

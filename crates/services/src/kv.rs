@@ -64,7 +64,7 @@ impl KvService {
         self.admission.admit(metadata, Learner::Refuses).await?;
         audit::note_key(&request.key);
         if let Some(mirror) = self.admission.forwarder()
-            && let Some(done) = Box::pin(forward::put(mirror, &request)).await?
+            && let Some(done) = Box::pin(forward::put(mirror, sender, &request)).await?
         {
             return Ok(done);
         }
@@ -85,9 +85,9 @@ impl KvService {
         request: api::DeleteRangeRequest,
     ) -> Result<Reply, Status> {
         self.admission.admit(metadata, Learner::Refuses).await?;
-        audit::note_key(&request.key);
+        audit::note_range(&request.key, &request.range_end);
         if let Some(mirror) = self.admission.forwarder()
-            && let Some(done) = Box::pin(forward::delete_range(mirror, &request)).await?
+            && let Some(done) = Box::pin(forward::delete_range(mirror, sender, &request)).await?
         {
             return Ok(done);
         }
@@ -134,7 +134,7 @@ impl KvService {
             // Otherwise it would keep old tree nodes until they have left the processor's cache.
             drop(published);
             let done = match forwarded {
-                Some((mirror, request)) => Box::pin(forward::txn(mirror, &request)).await,
+                Some((mirror, request)) => Box::pin(forward::txn(mirror, sender, &request)).await,
                 None => Ok(None),
             };
             match done {
