@@ -123,6 +123,15 @@ pub fn kubectl() -> Result<PathBuf> {
     tool("kubectl")
 }
 
+/// Returns the path of `kube-controller-manager`.
+///
+/// # Errors
+///
+/// If it does not exist.
+pub fn kube_controller_manager() -> Result<PathBuf> {
+    tool("kube-controller-manager")
+}
+
 /// Returns the path of `helm`: the one in `HELM_BIN`, or the one in the cache.
 ///
 /// # Errors

@@ -6,6 +6,7 @@ mod failover;
 mod habits;
 mod released;
 mod script;
+mod undo;
 
 use std::ffi::OsString;
 use std::path::Path;

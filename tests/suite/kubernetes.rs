@@ -23,6 +23,7 @@ mod definition;
 mod moving;
 mod stage;
 mod survival;
+mod undo;
 
 use control_plane::Programs;
 use stage::Stage;

@@ -38,6 +38,7 @@
 //! - Clones of a cluster have its history ID. Each moves to a new history when it sees files of the
 //!   other; the files of the seconds before that are in one directory.
 
+pub mod changes;
 pub mod choice;
 pub mod chunks;
 pub mod clock;

@@ -1,6 +1,6 @@
 //! Restores the state of a cluster at any moment.
 
-use futures_util::{StreamExt, stream};
+use futures_util::stream::{self, BoxStream, StreamExt};
 use mvcc::{Revision, Spill};
 use store::{ChangeFile, History as Past, HistoryId, StateMachine, Until};
 use thiserror::Error;
@@ -11,7 +11,7 @@ use crate::clock::text;
 use crate::file::File;
 use crate::history::{History, Plan, Point, Shortfall, Wanted};
 use crate::listing::Listing;
-use crate::store::{Cause, ObjectStore, StoreError, get};
+use crate::store::{Cause, Download, ObjectStore, StoreError};
 
 /// Number of files with changes that are read ahead, and their size together in bytes.
 const FILES_AHEAD: u64 = 8;
@@ -215,13 +215,9 @@ async fn replay(
     let loaded = load(store, snapshot, spill.clone()).await;
     let mut state_machine = loaded.map_err(|error| of(snapshot, error))?;
     let changes: Vec<&File> = changes.iter().copied().filter(|file| !file.is_heartbeat()).collect();
-    let reads: Vec<_> = changes.iter().map(|file| read_changes(store, file)).collect();
-    let largest = changes.iter().map(|file| file.bytes).fold(1, u64::max);
-    let ahead =
-        usize::try_from((BYTES_AHEAD / largest).clamp(1, FILES_AHEAD)).expect("it is small");
-    let mut contents = stream::iter(reads).buffered(ahead);
+    let mut contents = read_ahead(store, &changes);
     let mut moment = None;
-    for file in changes {
+    for file in changes.iter().copied() {
         if past == Past::Forgotten {
             state_machine.drop_history();
         }
@@ -247,6 +243,38 @@ async fn replay(
         state_machine.drop_history();
     }
     Ok((state_machine, moment))
+}
+
+/// Reads files with changes. Those that wait for their turn stay compressed.
+pub(crate) fn read_ahead<'a>(
+    store: &'a dyn ObjectStore,
+    files: &'a [&File],
+) -> BoxStream<'a, Result<ChangeFile, StoreError>> {
+    let downloads = Vec::from_iter(files.iter().map(|file| store.download(&file.path)));
+    let largest = files.iter().map(|file| file.bytes).fold(1, u64::max);
+    let ahead =
+        usize::try_from((BYTES_AHEAD / largest).clamp(1, FILES_AHEAD)).expect("it is small");
+    let numbered = stream::iter(downloads).buffered(ahead).enumerate();
+    numbered.map(|(at, download)| decode_changes(files[at], download)).boxed()
+}
+
+/// Reads a snapshot, and loads it unless it expands to more than `bytes_max`. A compressed one has
+/// checksums of its own.
+pub(crate) async fn examine(
+    store: &dyn ObjectStore,
+    file: &File,
+    bytes_max: u64,
+) -> Result<(), StoreError> {
+    let (mut loader, mut bytes) = (Some(ChunkLoader::new(Some(Spill::nowhere()))), 0);
+    let mut push = |piece: &[u8]| {
+        bytes += piece.len() as u64;
+        loader.take_if(|_| bytes_max < bytes);
+        let pushed = loader.as_mut().map_or(Ok(()), |loader| loader.push(piece));
+        pushed.map_err(|error| StoreError::new(Cause::Unusable, error))
+    };
+    store.read(&file.path, &mut push).await.map_err(|error| unreadable(file, error))?;
+    let Some(loader) = loader else { return Ok(()) };
+    check(&loader.finish().map_err(|error| damaged(file, error))?, file)
 }
 
 /// Returns the size of the files that a plan reads.
@@ -282,7 +310,15 @@ pub(crate) async fn read_changes(
     store: &dyn ObjectStore,
     file: &File,
 ) -> Result<ChangeFile, StoreError> {
-    let bytes = get(store, &file.path).await.map_err(|error| unreadable(file, error))?;
+    decode_changes(file, store.download(&file.path).await)
+}
+
+fn decode_changes(
+    file: &File,
+    download: Result<Download, StoreError>,
+) -> Result<ChangeFile, StoreError> {
+    let bytes =
+        download.and_then(|it| (it.expand)(it.bytes)).map_err(|error| unreadable(file, error))?;
     let content = ChangeFile::decode(&bytes.into()).map_err(|error| damaged(file, error))?;
     let named = (file.after().map(|after| after.revision), file.last.revision, file.last.digest);
     match (Some(content.after), content.last, content.digest) == named {

@@ -28,8 +28,13 @@ pub trait ObjectStore: Send + Sync {
     /// Stores a file whole or not at all. Returns its stored size in bytes.
     async fn put(&self, path: &str, key: KeyId, content: Content) -> Result<u64, StoreError>;
 
-    /// Reads a file, and decrypts it if it is encrypted.
+    /// Reads a file, and decrypts and expands it as needed.
     async fn read(&self, path: &str, sink: Sink<'_>) -> Result<(), StoreError>;
+
+    /// Reads a whole file, but leaves it compressed.
+    async fn download(&self, path: &str) -> Result<Download, StoreError> {
+        Ok(Download { bytes: get(self, path).await?, expand: Ok })
+    }
 
     /// Learns that files of so many bytes are read next, for those who show the progress.
     fn on_planned_reads(&self, _bytes: u64) {}
@@ -46,6 +51,15 @@ pub trait ObjectStore: Send + Sync {
     ///
     /// If they cannot be read.
     fn keys(&self) -> Result<Vec<KeyId>, StoreError>;
+}
+
+/// A whole file in memory, which is about as large as the listing says.
+#[derive(Debug)]
+pub struct Download {
+    /// The bytes.
+    pub bytes: Vec<u8>,
+    /// Turns them into the content.
+    pub expand: fn(Vec<u8>) -> Result<Vec<u8>, StoreError>,
 }
 
 /// A file in a listing.
@@ -141,7 +155,10 @@ pub(crate) async fn list(
 }
 
 /// Reads a whole file.
-pub(crate) async fn get(store: &dyn ObjectStore, path: &str) -> Result<Vec<u8>, StoreError> {
+pub(crate) async fn get(
+    store: &(impl ObjectStore + ?Sized),
+    path: &str,
+) -> Result<Vec<u8>, StoreError> {
     let mut content = Vec::new();
     let mut append = |piece: &[u8]| {
         content.extend_from_slice(piece);

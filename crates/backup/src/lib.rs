@@ -6,11 +6,12 @@
 //! ```
 //!
 //! Whoever can accept a write can back it up, so there is no other process that could be missing.
-//! The writer runs on a thread of its own, because checksums and encryption of large files would
+//! The writer runs on a thread of its own, because compressing and encrypting large files would
 //! delay clients.
 
 mod bucket;
 mod clouds;
+mod compressed;
 mod counters;
 mod credentials;
 mod host;
@@ -98,7 +99,8 @@ impl Backup {
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.context("cannot start the asynchronous runtime for backups")?;
-        let (member, repository) = (Arc::clone(&host), Repository::new(&config.repository));
+        let (member, mut repository) = (Arc::clone(&host), Repository::new(&config.repository));
+        repository.compresses = config.is_compressed;
         let run = move || runtime.block_on(writer::run(settings, &*member, &repository));
         let started = thread::Builder::new().name("backup".to_owned()).spawn(run);
         started.context("cannot start the thread for backups")?;

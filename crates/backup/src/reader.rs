@@ -3,6 +3,7 @@
 
 use std::time::{Instant, SystemTime};
 
+use backup_core::changes;
 use backup_core::choice::{ChoiceError, Selector, choose};
 use backup_core::clock::{Clock, Millis, Now, StoreTime, millis, since_1970};
 use backup_core::file::{CHANGES, SNAPSHOTS};
@@ -13,7 +14,7 @@ use backup_core::restore::{Request, RestoreError, Restored, restore};
 use backup_core::store::{ObjectStore, StoreError};
 use backup_core::verify::{Extent, Verified, verify};
 use settings::RepositoryConfig;
-use store::HistoryId;
+use store::{HistoryId, Record};
 use thiserror::Error;
 
 pub use crate::repository::Reading;
@@ -191,6 +192,24 @@ impl Reader {
             }
             Err(error) => Err(self.explain(error).await),
         }
+    }
+
+    /// Reads the changes since a time: see [`changes::read`].
+    ///
+    /// # Errors
+    ///
+    /// If the history is not clear, or a file cannot be read.
+    pub async fn changes(
+        &self,
+        selector: Selector,
+        since: Millis,
+        visit: impl FnMut(&Record, Millis),
+    ) -> Result<changes::Read, ReadError> {
+        let history = match choose(&self.listing, selector, &Wanted::Latest) {
+            Ok(id) => self.listing.get(id).expect("it was chosen from the listing"),
+            Err(error) => return Err(self.explain(error.into()).await),
+        };
+        Ok(changes::read(&self.repository, history, since, visit).await?)
     }
 
     /// Checks that a history can be restored.

@@ -6,15 +6,16 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use backup_core::clock::Millis;
-use backup_core::file::{File, SNAPSHOTS};
+use backup_core::file::{CHANGES, File, SNAPSHOTS};
 use backup_core::pins::Pin;
-use backup_core::store::{Cause, Content, Entry, KeyId, ObjectStore, Sink, StoreError};
+use backup_core::store::{Cause, Content, Download, Entry, KeyId, ObjectStore, Sink, StoreError};
 use parking_lot::Mutex;
 use settings::{Location, RepositoryConfig};
 use store::HistoryId;
 use tracing::info;
 
 use crate::bucket::Bucket;
+use crate::compressed::{Expander, compress, expand};
 use crate::credentials::Credentials;
 use crate::sealed::{Keys, Opener, seal};
 use crate::stall;
@@ -29,6 +30,8 @@ pub struct Repository {
     config: RepositoryConfig,
     /// The object store, and the credentials with which it was opened.
     bucket: Mutex<Option<(Credentials, Arc<Bucket>)>>,
+    /// Whether new snapshots and files with changes are compressed.
+    pub(crate) compresses: bool,
     /// Learns how far reading has come.
     pub(crate) observer: Option<Box<dyn Fn(Reading) + Send + Sync>>,
 }
@@ -52,7 +55,12 @@ impl Repository {
     /// Creates a repository. Nothing is read or sent yet.
     #[must_use]
     pub fn new(config: &RepositoryConfig) -> Repository {
-        Repository { config: config.clone(), bucket: Mutex::default(), observer: None }
+        Repository {
+            config: config.clone(),
+            bucket: Mutex::default(),
+            compresses: false,
+            observer: None,
+        }
     }
 
     /// Returns the URL, with the path below it.
@@ -108,6 +116,20 @@ impl Repository {
         self.config.encryption_keys.as_deref().map(Keys::read).transpose().map_err(other)
     }
 
+    async fn read_decrypted(&self, path: &str, sink: Sink<'_>) -> Result<(), StoreError> {
+        let unusable = |error| StoreError::new(Cause::Unusable, format_args!("{error:#}"));
+        let mut opener = Opener::new(self.read_keys()?, path);
+        let mut decrypt = |piece: &[u8]| {
+            self.observer.iter().for_each(|tell| tell(Reading::Received(piece.len() as u64)));
+            sink(&opener.push(piece).map_err(unusable)?)
+        };
+        match self.backend()? {
+            Backend::Volume(volume) => volume.read(path, &mut decrypt).await?,
+            Backend::Bucket(bucket) => bucket.read(path, &mut decrypt).await?,
+        }
+        sink(&opener.finish().map_err(unusable)?)
+    }
+
     fn unlisted(&self, error: StoreError) -> StoreError {
         // A bucket that does not exist is no missing file.
         let cause = if error.cause == Cause::Denied { Cause::Denied } else { Cause::Other };
@@ -138,6 +160,9 @@ impl ObjectStore for Repository {
     }
 
     async fn put(&self, path: &str, key: KeyId, content: Content) -> Result<u64, StoreError> {
+        // Pins stay plain, so that the retention of 0.2.0 still respects them.
+        let has_data = path.split('/').nth(1).is_some_and(|it| [SNAPSHOTS, CHANGES].contains(&it));
+        let content = if self.compresses && has_data { compress(content)? } else { content };
         let content = match key {
             KeyId::NONE => content,
             key => {
@@ -155,17 +180,19 @@ impl ObjectStore for Repository {
     }
 
     async fn read(&self, path: &str, sink: Sink<'_>) -> Result<(), StoreError> {
-        let unusable = |error| StoreError::new(Cause::Unusable, format_args!("{error:#}"));
-        let mut opener = Opener::new(self.read_keys()?, path);
-        let mut decrypt = |piece: &[u8]| {
-            self.observer.iter().for_each(|tell| tell(Reading::Received(piece.len() as u64)));
-            sink(&opener.push(piece).map_err(unusable)?)
+        let mut expander = Expander::default();
+        self.read_decrypted(path, &mut |piece| expander.push(piece, sink)).await?;
+        expander.finish(sink)
+    }
+
+    async fn download(&self, path: &str) -> Result<Download, StoreError> {
+        let mut bytes = Vec::new();
+        let mut append = |piece: &[u8]| {
+            bytes.extend_from_slice(piece);
+            Ok(())
         };
-        match self.backend()? {
-            Backend::Volume(volume) => volume.read(path, &mut decrypt).await?,
-            Backend::Bucket(bucket) => bucket.read(path, &mut decrypt).await?,
-        }
-        sink(&opener.finish().map_err(unusable)?)
+        self.read_decrypted(path, &mut append).await?;
+        Ok(Download { bytes, expand })
     }
 
     fn on_planned_reads(&self, bytes: u64) {

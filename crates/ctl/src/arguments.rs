@@ -321,7 +321,11 @@ pub fn number(text: &str) -> Result<u64, String> {
 }
 
 /// Parses a duration such as `1m30s`.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
+///
+/// # Errors
+///
+/// If it is none.
+pub fn duration(text: &str) -> Result<Duration, String> {
     let Value::Duration(duration) = read(Kind::Duration, text)? else {
         unreachable!("a value has the kind of its flag")
     };

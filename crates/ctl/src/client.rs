@@ -2,6 +2,7 @@
 
 mod access;
 pub(crate) mod retry;
+pub(crate) mod stream;
 
 use std::error::Error;
 use std::io::{self, ErrorKind};

@@ -2,10 +2,14 @@
 
 mod alarm;
 mod auth;
+mod diff;
+mod dump;
 mod endpoint;
+mod history;
 mod keys;
 mod lease;
 mod member;
+mod revert;
 mod role;
 mod status;
 mod txn;
@@ -24,6 +28,17 @@ use crate::client::{Client, Preset, block_on};
 use crate::failure::{BAD_CONNECTION, BAD_FEATURE, exit, with_code};
 use crate::flags::Calling;
 use crate::output::{Format, Printer};
+use crate::past::{Archive, Invocation};
+
+/// The program that runs a command.
+pub struct Host<'h> {
+    /// What users type before the command.
+    pub program: &'h str,
+    /// The members to call, if the program knows them.
+    pub preset: Option<Preset>,
+    /// The backups or the snapshot file that the command line names.
+    pub archive: Option<&'h dyn Archive>,
+}
 
 #[derive(Subcommand)]
 enum Command {
@@ -43,6 +58,19 @@ enum Command {
     ///
     /// If a member is lost, the watch continues on another one, and misses or repeats no change.
     Watch(watch::Watch),
+    /// Show which revisions changed keys, also keys that no longer exist.
+    History(history::History),
+    /// Compare keys at an earlier moment with the present ones.
+    Diff(diff::Diff),
+    /// Put keys back to an earlier moment, by ordinary writes.
+    ///
+    /// It is not atomic. A key that somebody changes meanwhile is left alone and named, and the
+    /// command then fails. Keys with a lease, users and roles stay as they are.
+    Revert(revert::Revert),
+    /// Write keys and their values as JSON lines.
+    Dump(dump::Dump),
+    /// Put the keys that `dump` has written. No key is deleted.
+    Load(dump::Load),
     /// Grant, renew and revoke leases.
     #[command(subcommand)]
     Lease(lease::Lease),
@@ -113,7 +141,7 @@ pub fn is_ours(name: &str) -> bool {
 pub fn execute(
     matches: &ArgMatches,
     environment: &Environment,
-    preset: Option<Preset>,
+    Host { program, preset, archive }: Host<'_>,
     out: &mut Printer<'_>,
 ) -> Result<u8> {
     let (command, flags) = (Command::from_arg_matches(matches)?, innermost(matches));
@@ -121,18 +149,27 @@ pub fn execute(
     if out.chosen == Some(Format::Table) && !command.takes_table() {
         return Err(exit(BAD_FEATURE, "this command has no table: use -w simple, json or fields"));
     }
+    if out.chosen == Some(Format::Fields) && command.is_about_the_past() {
+        return Err(exit(BAD_FEATURE, "this command has no fields: use -w simple or json"));
+    }
+    let invocation = Invocation::new(program, flags, environment, archive);
     let client = &mut Client::new(Calling::from_arg_matches(flags)?, preset)?;
     let done = block_on(async {
         match command {
-            Command::Get(get) => get.run(client, out).await?,
+            Command::Get(get) => get.run(client, archive, out).await?,
             Command::Put(put) => put.run(client, out).await?,
             Command::Del(del) => del.run(client, out).await?,
             Command::Txn(txn) => txn.run(client, out).await?,
             Command::Watch(watch) => watch.run(client, environment, out).await?,
+            Command::History(history) => history.run(client, &invocation, out).await?,
+            Command::Diff(diff) => diff.run(client, archive, out).await?,
+            Command::Revert(revert) => revert.run(client, &invocation, out).await?,
+            Command::Dump(dump) => dump.run(client, archive, out).await?,
+            Command::Load(load) => load.run(client, out).await?,
             Command::Lease(lease) => lease.run(client, out).await?,
             Command::Compact(compact) => compact.run(client, out).await?,
             Command::Status(status) => return status.run(client, out).await,
-            Command::Usage(usage) => usage.run(client, out).await?,
+            Command::Usage(usage) => usage.run(client, archive, out).await?,
             Command::Member(member) => member.run(client, out).await?,
             Command::MoveLeader(to) => to.run(client, out).await?,
             Command::Endpoint(endpoint) => return endpoint.run(client, out).await,
@@ -155,12 +192,18 @@ pub fn execute(
 }
 
 impl Command {
+    fn is_about_the_past(&self) -> bool {
+        use Command::{Diff, Dump, History, Load, Revert};
+        matches!(self, History(_) | Diff(_) | Revert(_) | Dump(_) | Load(_))
+    }
+
     /// Returns whether the command has a table, or prints its text instead as in etcdctl.
     fn takes_table(&self) -> bool {
         matches!(
             self,
             Command::Status(_)
                 | Command::Usage(_)
+                | Command::History(_)
                 | Command::Endpoint(_)
                 | Command::Member(member::Member::List { .. })
                 | Command::Compact(_)

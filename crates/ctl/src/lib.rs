@@ -30,6 +30,9 @@ mod flags;
 pub mod moment;
 mod output;
 mod password;
+pub mod past;
+mod progress;
+pub mod question;
 mod quoting;
 mod range;
 pub mod table;
@@ -41,9 +44,10 @@ use settings::Environment;
 
 pub use ::client::Channel;
 pub use client::{Client, Forwarded, Preset, block_on};
-pub use commands::{command, execute, is_ours};
+pub use commands::{Host, command, execute, is_ours};
 pub use flags::Calling;
 pub use output::{Format, Printer};
+pub use progress::Progress;
 pub use quoting::shell_word;
 pub use tls::Pem;
 
@@ -63,7 +67,10 @@ pub fn run(program: &str, words: &[OsString], preset: Preset) -> u8 {
     let mut printer = Printer::of_stdout(&mut stdout);
     let parsed = arguments::parse(command(program), words, &environment, is_ours, &mut printer);
     let done = parsed.and_then(|matches| match matches {
-        Some(matches) => execute(&matches, &environment, Some(preset), &mut printer),
+        Some(matches) => {
+            let host = Host { program, preset: Some(preset), archive: None };
+            execute(&matches, &environment, host, &mut printer)
+        }
         None => Ok(0),
     });
     done.map_err(|error| failure::reworded(failure::explained(error), &wording))

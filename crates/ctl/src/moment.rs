@@ -1,9 +1,10 @@
-//! Reads times as people type them, for `holdfast backup` and `kubectl raft`.
+//! Reads times as people type them, for `holdfast` and `kubectl raft`.
 
 use std::time::Duration;
 
 use chrono::{DateTime, Days, FixedOffset, Local, NaiveDateTime, NaiveTime, Offset, TimeZone, Utc};
 pub use jiff::Timestamp;
+pub use settings::parse_long_duration as duration;
 use thiserror::Error;
 
 /// Forms of the time of day.
@@ -87,7 +88,9 @@ fn parse(text: &str, zone: &impl TimeZone) -> Result<Typed, TimeError> {
     if let Ok(time) = text.parse() {
         return Ok(Typed::At(time));
     }
-    if let Ok(span) = humantime::parse_duration(text.strip_suffix("ago").unwrap_or(text).trim()) {
+    // `+5m` is a duration, but would read like a time in the future.
+    let span = Some(text.strip_suffix("ago").unwrap_or(text).trim());
+    if let Some(span) = span.filter(|it| !it.starts_with(['+', '-'])).and_then(duration) {
         let ago = Typed::Ago(span);
         return ago.in_zone(Timestamp::UNIX_EPOCH, zone).map(|_| ago);
     }

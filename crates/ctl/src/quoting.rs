@@ -26,6 +26,30 @@ pub fn shell_word(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
+/// Does the same for any bytes. The word has no control characters, so it can be printed.
+pub(crate) fn shell_bytes(bytes: &[u8]) -> String {
+    match str::from_utf8(bytes) {
+        Ok(text) if text.chars().all(is_printable) => shell_word(text),
+        Ok(_) | Err(_) => {
+            let escape = |byte: &u8| match byte {
+                b' '..=b'~' if !b"'\\!".contains(byte) => char::from(*byte).to_string(),
+                _ => format!("\\{byte:03o}"),
+            };
+            format!("$'{}'", String::from_iter(bytes.iter().map(escape)))
+        }
+    }
+}
+
+/// Returns a key as it is if that is unambiguous in a line, and otherwise as a literal.
+pub(crate) fn key_text(key: &[u8]) -> String {
+    let is_plain = |c: char| match c.is_ascii() {
+        true => c.is_ascii_graphic() && c != '"',
+        false => is_printable(c),
+    };
+    let plain = str::from_utf8(key).ok().filter(|text| text.chars().all(is_plain));
+    plain.map_or_else(|| quoted(key), str::to_owned)
+}
+
 /// Returns bytes as a literal in double quotes.
 pub(crate) fn quoted(bytes: impl AsRef<[u8]>) -> String {
     let mut text = String::from('"');

@@ -44,6 +44,23 @@ pub(crate) fn print_boxed(
     writeln!(out, "└{}┘", rule("┴"))
 }
 
+/// Prints rows under headings, without lines between the cells.
+pub(crate) fn print_plain(
+    out: &mut dyn Write,
+    headings: &[&str],
+    rows: &[Vec<String>],
+) -> io::Result<()> {
+    /// One very long cell does not widen its column beyond this.
+    const WIDTH_MAX: usize = 100;
+    let (rows, widths) = measured(headings, rows);
+    let headings = Vec::from_iter(headings.iter().copied().map(Cow::from));
+    [headings].iter().chain(&rows).try_for_each(|row| {
+        let cells = row.iter().zip(widths.iter().map(|width| WIDTH_MAX.min(*width)));
+        let line = String::from_iter(cells.map(|(cell, width)| format!("{cell:<width$}  ")));
+        writeln!(out, "{}", line.trim_end())
+    })
+}
+
 /// Prints each row as a line, with commas between its cells.
 ///
 /// # Errors

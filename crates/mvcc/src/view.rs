@@ -184,6 +184,27 @@ impl View {
         })
     }
 
+    /// Iterates over the keys at a revision. Unlike [`View::range`], it does not count them first.
+    ///
+    /// # Errors
+    ///
+    /// The revision is below the compacted one, or in the future.
+    pub fn iter_at(
+        &self,
+        keys: KeyRange<'_>,
+        revision: Revision,
+    ) -> Result<impl Iterator<Item = Version>, ReadError> {
+        self.admit(revision)?;
+        Ok(self.all_at(keys, revision).map(|(slot, stored)| self.version(slot, stored)))
+    }
+
+    /// Iterates over the tombstones of the keys that do not exist now, in the order of keys. Some
+    /// may be older than the compacted revision, while that compaction is in progress.
+    pub fn tombstones(&self, keys: KeyRange<'_>) -> impl Iterator<Item = Version> {
+        let slots = self.deleted.range(keys.ranks(&self.deleted));
+        slots.map(|slot| self.version(slot, self.log.find(slot, self.log.end()).0))
+    }
+
     /// Returns how many keys a read of this range has to process. Takes O(log n).
     pub fn versions_read(&self, keys: KeyRange<'_>, revision: Option<Revision>) -> usize {
         let live = keys.ranks(&self.live).len();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use ctl::moment::{TimeError, Typed};
+use ctl::moment::{TimeError, Typed, duration};
 use jiff::fmt::rfc2822::DateTimeParser;
 use jiff::{SignedDuration, Timestamp};
 
@@ -54,14 +54,17 @@ impl Moment {
 
 /// Reads a number of days, such as `365d`.
 pub(crate) fn days(text: &str) -> Result<u32, String> {
-    let days = text.strip_suffix('d').unwrap_or(text).parse().ok();
+    let day = Duration::from_hours(24).as_nanos();
+    let whole = duration(text).map(|it| it.as_nanos()).filter(|it| it.is_multiple_of(day));
+    let days = text.parse().ok().or_else(|| (whole? / day).try_into().ok());
     days.filter(|days| (1..=KEEP_DAYS_MAX).contains(days))
         .ok_or_else(|| format!("write whole days from 1d to {KEEP_DAYS_MAX}d"))
 }
 
 /// Reads a time limit as kubectl does: a number alone means seconds.
-pub(crate) fn limit(text: &str) -> Result<Duration, humantime::DurationError> {
-    text.parse().map(Duration::from_secs).or_else(|_| humantime::parse_duration(text))
+pub(crate) fn limit(text: &str) -> Result<Duration, &'static str> {
+    let limit = text.parse().ok().map(Duration::from_secs).or_else(|| duration(text));
+    limit.ok_or("write a duration such as 90s or 1h30m")
 }
 
 #[cfg(test)]

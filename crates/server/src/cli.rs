@@ -12,6 +12,7 @@ mod man;
 mod member_flags;
 mod restore;
 mod snapshot;
+mod stored;
 #[cfg(test)]
 mod tests;
 mod verify;
@@ -23,7 +24,7 @@ use anyhow::Result;
 use clap::{FromArgMatches, Subcommand};
 use ctl::arguments::{innermost, locate, map_leaves, parse};
 use ctl::failure::note;
-use ctl::{Format, Printer};
+use ctl::{Format, Host, Printer};
 use serde_json::json;
 use settings::Environment;
 
@@ -80,7 +81,7 @@ pub(crate) fn command() -> clap::Command {
         let name = one.get_name();
         let order = names.iter().position(|other| other == name).filter(|_| name != "dev");
         let has_format = ctl::is_ours(name) || ["completions", "man"].contains(&name);
-        let one = one.display_order(order.map_or(0, |order| order + 1));
+        let one = backup::archive::with_flags(one.display_order(order.map_or(0, |at| at + 1)));
         if has_format { one } else { map_leaves(one, &|leaf| leaf.arg(Format::flag())) }
     })
 }
@@ -107,7 +108,12 @@ fn dispatch(words: &[OsString], environment: &Environment, out: &mut Printer<'_>
         return Ok(0);
     };
     if matches.subcommand_name().is_some_and(ctl::is_ours) {
-        return ctl::execute(&matches, environment, None, out);
+        let archive = backup::archive::chosen(&matches)?;
+        if archive.is_some() {
+            transport::descriptors::raise_limit();
+        }
+        let host = Host { program: "holdfast", preset: None, archive: archive.as_deref() };
+        return ctl::execute(&matches, environment, host, out);
     }
     out.chosen = Format::chosen(innermost(&matches));
     // No error, because a variable may have set it for other commands.

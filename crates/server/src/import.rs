@@ -13,10 +13,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 use backup::scratch::OpenFile;
+use ctl::Progress;
 use sha2::{Digest, Sha256};
 use store::{EtcdDatabase, Imported};
 
-use crate::progress::Progress;
 use etcd_file::Database;
 use etcd_log::EtcdLog;
 

@@ -39,7 +39,6 @@ mod lost_log;
 mod metered_disk;
 mod metrics_page;
 mod parts;
-mod progress;
 mod recovery;
 #[cfg(test)]
 mod reference;

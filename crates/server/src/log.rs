@@ -52,6 +52,7 @@ const OUR_CRATES: &[&str] = &[
     "tls",
     "transport",
     "ui",
+    "undo",
     "versions",
     "wal",
 ];

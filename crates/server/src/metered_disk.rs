@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use ctl::Progress;
 use disk::{DirLock, Disk, DiskError, DiskFile, OpenMode, RealDisk};
 
 use crate::cleanup::Gate;
-use crate::progress::Progress;
 
 /// Counts all bytes that are read or written.
 #[derive(Debug)]

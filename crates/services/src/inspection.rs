@@ -4,12 +4,13 @@
 //!   page ─► Inspection ─► Viewer: who asks, and which keys may be shown
 //!               ├─► Inspector ─► this member; each peer's Inspector, over the peer connections
 //!               │                   └─► records ─► outages (pure)
-//!               └─► keys, from the published state
+//!               └─► keys and changes, from the published state
 //! ```
 //!
 //! Nothing runs between two calls, and no call needs a leader: the page must work when the cluster
 //! does not.
 
+mod changes;
 mod inspector;
 mod keys;
 mod outages;
@@ -41,6 +42,7 @@ pub struct InspectionService {
     delays: Method,
     keys: Method,
     history: Method,
+    changes: Method,
 }
 
 impl InspectionService {
@@ -60,6 +62,7 @@ impl InspectionService {
             delays: method("Delays"),
             keys: method("Keys"),
             history: method("History"),
+            changes: method("Changes"),
         })
     }
 
@@ -143,7 +146,26 @@ impl InspectionService {
         let (published, viewer) = self.admit(&request).await?;
         self.admission.check_data(&published)?;
         crate::audit::note_key(&request.get_ref().prefix);
-        Ok(keys::list(&published.view, &viewer.spans(), request.get_ref()))
+        let list = if request.get_ref().deleted { keys::list_deleted } else { keys::list };
+        Ok(list(&published.view, &viewer.spans(), request.get_ref()))
+    }
+
+    async fn list_changes(
+        &self,
+        request: Request<api::ChangesRequest>,
+    ) -> Result<api::ChangesResponse, Status> {
+        self.admit(&request).await?;
+        crate::audit::note_key(&request.get_ref().prefix);
+        // Callers that wait hold no old view of the store.
+        let turn = changes::TURN.lock().await;
+        let (published, viewer) = self.admit(&request).await?;
+        self.admission.check_data(&published)?;
+        let work = move || {
+            let _turn = turn;
+            changes::list(&published.view, &viewer.spans(), request.get_ref())
+        };
+        let listed = self.admission.handle().readers().run(work).await;
+        listed.map_err(member::refused)?.map_err(|lost| Status::data_loss(lost.to_string()))
     }
 
     async fn list_versions(
@@ -198,6 +220,13 @@ impl Inspection for InspectionService {
         request: Request<api::HistoryRequest>,
     ) -> Result<Response<api::HistoryResponse>, Status> {
         self.history.answer(self.list_versions(request)).await
+    }
+
+    async fn changes(
+        &self,
+        request: Request<api::ChangesRequest>,
+    ) -> Result<Response<api::ChangesResponse>, Status> {
+        self.changes.answer(self.list_changes(request)).await
     }
 }
 

@@ -75,8 +75,10 @@ pub use audit::AUDIT_TARGET;
 pub use auth::grant;
 pub use authentication::secret::replace_exposed_secret;
 pub use authentication::{Authenticator, Sender};
+pub use convert::range as range_of;
 pub use counters::{Metrics, Outcome, RequestKind};
 pub use inspection::{InspectionService, Inspector};
+pub use usage::usage_of;
 
 use auth::AuthService;
 use backups::BackupsService;

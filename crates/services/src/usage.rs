@@ -6,7 +6,7 @@ use etcd_api::holdfast as api;
 use etcd_api::holdfast::prefix_row::Kind;
 use etcd_api::holdfast::usage_server::Usage;
 use member::{refused, usage};
-use mvcc::{Amount, Depth, RowKind, UsageRow, prefix_end};
+use mvcc::{Amount, Depth, RowKind, UsageRow, View, prefix_end};
 use tonic::{Request, Response, Status};
 
 use crate::admission::{Admission, Learner};
@@ -58,14 +58,20 @@ impl UsageService {
         let (view, rows) = counted.map_err(refused)?;
         // The keys may be newer than the first check.
         self.admission.check_read(&handle.published(), &sender, first, &end)?;
-        let mut total = Amount::default();
-        rows.iter().for_each(|row| total += row.amount);
-        Ok(api::PrefixesResponse {
-            revision: view.revision().0.cast_signed(),
-            compacted_revision: view.compacted().map_or(0, |revision| revision.0.cast_signed()),
-            total: Some(amount(total)),
-            rows: rows.into_iter().map(row).collect(),
-        })
+        Ok(usage_of(&view, rows))
+    }
+}
+
+/// Returns the answer with the rows that were counted in a view.
+#[must_use]
+pub fn usage_of(view: &View, rows: Vec<UsageRow>) -> api::PrefixesResponse {
+    let mut total = Amount::default();
+    rows.iter().for_each(|row| total += row.amount);
+    api::PrefixesResponse {
+        revision: view.revision().0.cast_signed(),
+        compacted_revision: view.compacted().map_or(0, |revision| revision.0.cast_signed()),
+        total: Some(amount(total)),
+        rows: rows.into_iter().map(row).collect(),
     }
 }
 

@@ -22,6 +22,8 @@ pub struct BackupConfig {
     pub loss_max: Duration,
     /// Interval of snapshots, from which a restore begins.
     pub snapshot_every: Duration,
+    /// Whether new files are compressed.
+    pub is_compressed: bool,
     /// What is kept.
     pub retention: Retention,
 }
@@ -150,6 +152,7 @@ impl BackupConfig {
             repository: RepositoryConfig::of(settings, url)?,
             loss_max,
             snapshot_every: settings.duration("backup-snapshot-interval"),
+            is_compressed: settings.text("backup-compression") == "zstd",
             retention: Retention {
                 every_moment: settings.duration_unless_zero("backup-retention"),
                 daily: settings.number("backup-keep-daily"),

@@ -1,4 +1,4 @@
-//! Durations in Go's notation: `1h15m`, `1.5s`, `300ms`.
+//! Durations, for all programs: in Go's notation, as `1h15m` or `1.5s`, or as `7d` or `10 min`.
 
 use std::time::Duration;
 
@@ -16,7 +16,18 @@ const UNITS: [(&str, u64); 8] = [
 
 /// Parses a duration: decimal numbers with units, or `0`. Returns `None` if the text is invalid,
 /// negative, or longer than 292 years, which is Go's limit.
-pub(crate) fn parse_duration(text: &str) -> Option<Duration> {
+#[must_use]
+pub fn parse_duration(text: &str) -> Option<Duration> {
+    parse_long_duration(text).filter(|span| i64::try_from(span.as_nanos()).is_ok())
+}
+
+/// Does the same without Go's limit, for durations that never become a timer.
+#[must_use]
+pub fn parse_long_duration(text: &str) -> Option<Duration> {
+    parse_as_go(text).or_else(|| humantime::parse_duration(text).ok())
+}
+
+fn parse_as_go(text: &str) -> Option<Duration> {
     let mut rest = text.strip_prefix('+').unwrap_or(text);
     if rest == "0" || rest == "-0" {
         return Some(Duration::ZERO);
@@ -34,7 +45,7 @@ pub(crate) fn parse_duration(text: &str) -> Option<Duration> {
         nanos = nanos.checked_add(scaled(number, *unit_nanos)?)?;
         rest = after;
     }
-    (nanos <= i64::MAX.unsigned_abs()).then(|| Duration::from_nanos(nanos))
+    Some(Duration::from_nanos(nanos))
 }
 
 /// Returns a decimal number times `unit`, rounded down.
@@ -76,8 +87,15 @@ mod tests {
     }
 
     #[test]
+    fn days_and_words_are_durations_too() {
+        for (text, hours) in [("7d", 168), ("1d12h", 36), ("1w", 168), ("1 hour 60 min", 2)] {
+            assert_eq!(parse_duration(text), Some(Duration::from_hours(hours)), "{text}");
+        }
+    }
+
+    #[test]
     fn invalid_durations_are_refused() {
-        for text in ["", "5", "s", ".s", "-1s", "1x", "1.2.3s", "1 s", "99999999h", "1e3s"] {
+        for text in ["", "5", "s", ".s", "-1s", "1x", "1.2.3s", "99999999h", "1e3s"] {
             assert_eq!(parse_duration(text), None, "{text}");
         }
     }

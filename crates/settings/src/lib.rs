@@ -51,6 +51,7 @@ pub use backup::{
     BackupConfig, BucketLookup, CredentialSource, RepositoryConfig, Retention, S3Options,
 };
 pub use comparison::ComparisonConfig;
+pub use duration::{parse_duration, parse_long_duration};
 pub use environment::Environment;
 pub use error::ConfigError;
 pub use features::FeatureGates;

@@ -50,6 +50,10 @@ pub enum Capability {
     Comparison,
     /// Refusing writes beyond what fits into the memory limit, in both storage formats.
     MemoryPlan,
+    /// Writing and reading compressed backups.
+    CompressedBackups,
+    /// Reverts of a namespace of Kubernetes, or of some kinds of changes.
+    SelectiveReverts,
 }
 
 impl Capability {
@@ -73,7 +77,10 @@ impl Capability {
             | Self::AcceptLoss
             | Self::DefaultImage => (4, [0, 2, 0]),
             Self::LevelAnnouncement => (5, [0, 3, 0]),
-            Self::Comparison | Self::MemoryPlan => (6, [0, 3, 0]),
+            Self::Comparison
+            | Self::MemoryPlan
+            | Self::CompressedBackups
+            | Self::SelectiveReverts => (6, [0, 3, 0]),
         }
     }
 

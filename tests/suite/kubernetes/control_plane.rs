@@ -59,16 +59,21 @@ impl Programs {
 impl ControlPlane {
     /// Starts the API server with its own store, and waits until it is ready.
     pub(super) fn start(programs: &Programs) -> Result<ControlPlane> {
-        Self::start_with(programs, None)
+        Self::start_with(programs, None, &[])
     }
 
     /// Starts the API server with an existing store at these endpoints, and waits until it is
     /// ready.
     pub(super) fn start_on(programs: &Programs, endpoints: &[String]) -> Result<ControlPlane> {
-        Self::start_with(programs, Some(endpoints.join(",")))
+        Self::start_with(programs, Some(endpoints.join(",")), &[])
     }
 
-    fn start_with(programs: &Programs, endpoints: Option<String>) -> Result<ControlPlane> {
+    /// Does either, with more flags for the API server.
+    pub(super) fn start_with(
+        programs: &Programs,
+        endpoints: Option<String>,
+        flags: &[(&str, &str)],
+    ) -> Result<ControlPlane> {
         let network = Loopback::claim()?;
         let directory = tempfile::tempdir().context("cannot create a directory")?;
         let address = network.member(0).to_string();
@@ -79,7 +84,7 @@ impl ControlPlane {
                 (Some(store), format!("http://{address}:{}", STORE_PORTS[0]))
             }
         };
-        let server = start_server(&programs.server, &address, &endpoints, directory.path())?;
+        let server = start_server(&programs.server, &address, &endpoints, directory.path(), flags)?;
         let mut plane = ControlPlane { server, _store: store, directory, _network: network };
         plane.write_config(&address)?;
         wait::until("the API server", START_LIMIT, || {
@@ -188,6 +193,7 @@ fn start_server(
     address: &str,
     endpoints: &str,
     directory: &Path,
+    flags: &[(&str, &str)],
 ) -> Result<Process> {
     certificates::write_key_pair(&directory.join("accounts.pub"), &directory.join("accounts.key"))?;
     let groups = format!("{TOKEN},administrator,administrator,system:masters\n");
@@ -201,11 +207,12 @@ fn start_server(
         accounts_key: &path(directory, "accounts.key"),
         services: None,
     };
-    let arguments = server.arguments(&[
+    let mut all = server.arguments(&[
         ("cert-dir", &path(directory, "certificates")),
         ("token-auth-file", &path(directory, "tokens.csv")),
     ]);
-    Process::start(program, &arguments, &[], &directory.join("server.log"))
+    all.extend(arguments(flags));
+    Process::start(program, &all, &[], &directory.join("server.log"))
 }
 
 fn path(directory: &Path, name: &str) -> String {

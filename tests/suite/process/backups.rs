@@ -1,6 +1,7 @@
 //! All members of a cluster are lost, and it is restored from its backups.
 
 mod commands;
+mod compression;
 mod faults;
 mod history;
 mod killed;

@@ -4,7 +4,6 @@ use std::iter;
 use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
-use mvcc::Spill;
 use store::HistoryId;
 use tracing::{info, warn};
 
@@ -17,12 +16,15 @@ use crate::file::{Details, File, Kind, Position};
 use crate::history::{History, Range};
 use crate::listing::{Depth, Listing};
 use crate::pins::{self, Pin};
-use crate::restore::{load, read_changes};
+use crate::restore::{examine, read_changes};
 use crate::retention::{expired, tended};
 use crate::store::{Cause, KeyId, ObjectStore, StoreError, current_key};
 
 /// Longest wait for the store's time after which that still says something.
 const TIME_PATIENCE: Millis = 5 * SECOND;
+
+/// Size of the largest file that checks read. A snapshot is loaded, and so needs memory.
+pub(super) const READ_BYTES_MAX: u64 = 16 << 20;
 
 /// Number of files that are deleted at the same time.
 const DELETIONS_AT_ONCE: usize = 8;
@@ -209,7 +211,7 @@ impl Context<'_> {
         let mut damaged = Vec::new();
         for file in files {
             let read = match file.is_snapshot() {
-                true => load(self.store, file, Some(Spill::nowhere())).await.map(drop),
+                true => examine(self.store, file, READ_BYTES_MAX).await,
                 false => read_changes(self.store, file).await.map(drop),
             };
             match read {

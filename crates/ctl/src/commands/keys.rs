@@ -20,6 +20,7 @@ use crate::failure::{BAD_ARGUMENTS, BAD_FEATURE, exit, note};
 use crate::output::fields::Fields;
 use crate::output::json::Object;
 use crate::output::{Format, Printer};
+use crate::past::Archive;
 use crate::quoting::quoted;
 use crate::range::{Range, bytes};
 
@@ -60,7 +61,7 @@ pub(super) struct Get {
     #[arg(long, value_name = "N")]
     limit: Option<i64>,
     /// Read the keys as of this revision.
-    #[arg(long, value_name = "REVISION")]
+    #[arg(long, value_name = "REVISION", visible_alias = "revision")]
     rev: Option<i64>,
     /// Leave out the values.
     #[arg(long, conflicts_with = "count_only")]
@@ -140,7 +141,12 @@ impl Get {
         })
     }
 
-    pub(super) async fn run(self, client: &mut Client, out: &mut Printer<'_>) -> Result<()> {
+    pub(super) async fn run(
+        self,
+        client: &mut Client,
+        archive: Option<&dyn Archive>,
+        out: &mut Printer<'_>,
+    ) -> Result<()> {
         if self.count_only && out.format() == Format::Simple {
             return Err(exit(BAD_ARGUMENTS, "--count-only needs -w fields or -w json"));
         }
@@ -166,7 +172,14 @@ impl Get {
             }
             Ok(all)
         };
-        let found = client.call(effect, send).await?;
+        let found = match archive {
+            Some(archive) => {
+                let stored = archive.open(self.rev.filter(|rev| *rev > 0), None).await?;
+                note(&format!("As of {}.", stored.moment()));
+                stored.range(RangeRequest { revision: stored.revision(), ..request.clone() })?
+            }
+            None => client.call(effect, send).await?,
+        };
         match self.print_value_only {
             true => Ok(found.kvs.iter().try_for_each(|pair| out.data(&pair.value))?),
             false => print(&found, out),

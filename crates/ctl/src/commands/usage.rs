@@ -12,9 +12,11 @@ use settings::escaped;
 use tonic::{Code, Status};
 
 use crate::client::{Client, rpc};
+use crate::failure::note;
 use crate::output::fields::Fields;
 use crate::output::json::{self, Object, base64};
 use crate::output::{Format, Printer};
+use crate::past::{Archive, revision};
 use crate::quoting::{hex, quoted};
 use crate::range::bytes;
 use crate::table;
@@ -33,14 +35,31 @@ pub(super) struct Usage {
     #[arg(long, value_name = "N", default_value_t = 20)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=1000))]
     rows: u32,
+    /// Revision of the backups to count.
+    #[arg(long, value_parser = revision, hide_short_help = true)]
+    revision: Option<i64>,
 }
 
 impl Usage {
-    pub(super) async fn run(self, client: &mut Client, out: &mut Printer<'_>) -> Result<()> {
+    pub(super) async fn run(
+        self,
+        client: &mut Client,
+        archive: Option<&dyn Archive>,
+        out: &mut Printer<'_>,
+    ) -> Result<()> {
         let prefix = self.prefix.as_ref().map(bytes).unwrap_or_default();
         let request = PrefixesRequest { prefix, rows: self.rows, one_level: false };
         let code = |error: &anyhow::Error| error.downcast_ref().map(Status::code);
-        let usage = match rpc!(client, Local, UsageClient.prefixes(request)) {
+        let counted = match (archive, self.revision) {
+            (Some(archive), revision) => {
+                let stored = archive.open(revision, None).await?;
+                note(&format!("As of {}.", stored.moment()));
+                stored.usage(&request)
+            }
+            (None, Some(_)) => bail!("members count only the present: --revision needs backups"),
+            (None, None) => rpc!(client, Local, UsageClient.prefixes(request)),
+        };
+        let usage = match counted {
             Err(error) if code(&error) == Some(Code::Unimplemented) => {
                 bail!(
                     "only etcd or an older Holdfast answers: name an upgraded member in --endpoints"

@@ -7,24 +7,18 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, Parser};
-use client::Channel;
 use etcd_api::Refusal;
-use etcd_api::etcdserverpb::watch_client::WatchClient;
-use etcd_api::etcdserverpb::watch_request::RequestUnion;
-use etcd_api::etcdserverpb::{
-    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
-};
+use etcd_api::etcdserverpb::{WatchCreateRequest, WatchResponse};
 use etcd_api::mvccpb::Event;
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use http::Uri;
 use settings::Environment;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::sleep;
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Status, Streaming};
+use tonic::Status;
 
 use crate::arguments::parse_line;
-use crate::client::retry::{Effect, is_about_token};
+use crate::client::retry::is_about_token;
+use crate::client::stream::{Stream, open};
 use crate::client::{Client, PAUSE, is_transient, probe, within};
 use crate::failure::{BAD_ARGUMENTS, INTERRUPTED, INVALID_INPUT, describe_all, exit, note};
 use crate::output::json::{self, Object};
@@ -75,13 +69,6 @@ struct Shared<'s, 'o> {
     out: RefCell<&'s mut Printer<'o>>,
     /// Wakes the watches when the user asks for their progress.
     progress: Notify,
-}
-
-/// A watch on one member.
-struct Stream {
-    connection: (Channel, Uri),
-    requests: mpsc::Sender<WatchRequest>,
-    responses: Streaming<WatchResponse>,
 }
 
 impl Watch {
@@ -251,27 +238,6 @@ impl Watch {
         ensure!(status.success(), "{} has failed ({status})", program.display());
         Ok(())
     }
-}
-
-impl Stream {
-    fn ask_for_progress(&self) {
-        let request_union = Some(RequestUnion::ProgressRequest(WatchProgressRequest {}));
-        // A full queue holds such a request already, and the responses report a closed stream.
-        drop(self.requests.try_send(WatchRequest { request_union }));
-    }
-}
-
-async fn open(client: &mut Client, request: &WatchCreateRequest) -> Result<Stream> {
-    let send = async |channel: Channel, origin: Uri| {
-        let (requests, queue) = mpsc::channel(2);
-        let request_union = Some(RequestUnion::CreateRequest(request.clone()));
-        requests.try_send(WatchRequest { request_union }).expect("the queue is new");
-        let mut service = WatchClient::with_origin(channel.clone(), origin.clone())
-            .max_decoding_message_size(usize::MAX);
-        let responses = service.watch(Effect::Read.request(ReceiverStream::new(queue))).await?;
-        Ok(Stream { connection: (channel, origin), requests, responses: responses.into_inner() })
-    };
-    client.call(Effect::Read, send).await
 }
 
 /// Returns the first revision that a watch from `start` has not delivered after this response. A

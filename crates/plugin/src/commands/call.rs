@@ -35,7 +35,7 @@ pub(super) async fn ctl(connection: &Connection, flags: Ctl) -> Result<ExitCode>
         );
     }
     let kubernetes = Kubernetes::connect(connection).await?;
-    call(&kubernetes, program, &flags.caller, flags.member.as_deref(), flags.arguments).await
+    call(&kubernetes, None, &flags.caller, flags.member.as_deref(), flags.arguments).await
 }
 
 pub(super) async fn top(kubernetes: &Kubernetes, flags: Top) -> Result<ExitCode> {
@@ -43,12 +43,12 @@ pub(super) async fn top(kubernetes: &Kubernetes, flags: Top) -> Result<ExitCode>
     arguments
         .extend(flags.prefix.map(|prefix| [OsString::from("--prefix="), prefix].join("".as_ref())));
     arguments.extend(flags.output.map(|format| format!("--write-out={format}").into()));
-    call(kubernetes, "kubectl raft top".to_owned(), &flags.caller, None, arguments).await
+    call(kubernetes, Some("kubectl raft top".to_owned()), &flags.caller, None, arguments).await
 }
 
 async fn call(
     kubernetes: &Kubernetes,
-    program: String,
+    program: Option<String>,
     caller: &Caller,
     member: Option<&str>,
     mut arguments: Vec<OsString>,
@@ -61,6 +61,8 @@ async fn call(
     let members = Members::open(kubernetes, &cluster, caller.secret.as_deref(), member).await?;
     let promote = cluster.patch_command(&json!({"follow": {"promote": true}}));
     let ctl = cluster.command("ctl");
+    // Suggested commands begin with this, so it must name namespace and context.
+    let program = program.unwrap_or_else(|| format!("{ctl} --"));
     let wording = vec![
         ("`holdfast follow promote`".to_owned(), format!("spec.follow.promote: {promote}")),
         ("`holdfast ".to_owned(), format!("`{ctl} -- ")),

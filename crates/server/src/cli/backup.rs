@@ -3,13 +3,14 @@
 //!
 //! This file has what these commands share: how a history and a moment are chosen.
 
+pub(super) mod archive;
+mod earlier;
 mod pins;
 mod restore;
 mod revert;
 mod status;
 mod verify;
 
-use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -20,15 +21,16 @@ use backup_core::history::Wanted;
 use backup_core::restore::{Request, Restored};
 use clap::{Args, Subcommand};
 use ctl::Printer;
+use ctl::Progress;
 use ctl::arguments::number;
 use ctl::failure::note;
 use ctl::moment::{Timestamp, Typed};
+use ctl::question::ask;
 use mvcc::{Revision, Spill};
 use settings::RepositoryConfig;
 use store::{History, HistoryId};
 
 use super::member_flags::Repository;
-use crate::progress::Progress;
 
 #[derive(Subcommand)]
 pub(super) enum Backup {
@@ -73,7 +75,7 @@ struct HistoryFlags {
 }
 
 // Flags that select a moment.
-#[derive(Args)]
+#[derive(Args, Default)]
 #[command(next_help_heading = "Moment")]
 struct MomentFlags {
     /// Moment to restore, as 2026-12-18T03:00:00Z, a local time like 03:00, or `10m ago`.
@@ -218,17 +220,6 @@ fn settle(reader: &Reader, selector: Selector, wanted: &Wanted) -> Result<Select
     let chosen =
         chosen.context("no history was chosen: answer with its number, or give --history")?;
     Ok(Selector { history: Some(chosen.id), cluster_id: None })
-}
-
-/// Asks a question on the terminal. Returns `None` if there is none, as in scripts.
-fn ask(question: &str) -> Result<Option<String>> {
-    if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
-        return Ok(None);
-    }
-    eprint!("{question} ");
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer).context("the answer cannot be read")?;
-    Ok(Some(answer.trim().to_owned()))
 }
 
 fn warn(warning: &str) {

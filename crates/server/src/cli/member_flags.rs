@@ -52,6 +52,11 @@ pub(super) struct Repository {
 }
 
 impl Repository {
+    /// Returns the flags besides the URL.
+    pub(super) fn flags() -> impl Iterator<Item = Arg> {
+        REPOSITORY_FLAGS.iter().map(|flag| describe(&REPOSITORY[0], flag).hide_short_help(true))
+    }
+
     pub(super) fn config(&self) -> Result<RepositoryConfig, ConfigError> {
         let mut settings = Settings::new(REPOSITORY);
         for (flag, value) in &self.values {
@@ -64,8 +69,7 @@ impl Repository {
 impl Args for Repository {
     fn augment_args(command: Command) -> Command {
         let url = Arg::new("url").value_name("URL").required(true).help("URL of the backups");
-        let flags = REPOSITORY_FLAGS.iter().map(|flag| describe(&REPOSITORY[0], flag));
-        command.arg(url).args(flags.map(|flag| flag.hide_short_help(true)))
+        command.arg(url).args(Repository::flags())
     }
 
     fn augment_args_for_update(command: Command) -> Command {

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use clap::Subcommand;
+use ctl::Progress;
 use ctl::failure::note;
 use ctl::{Calling, Client, Format, Printer, block_on, table};
 use etcd_api::etcdserverpb::SnapshotRequest;
@@ -20,7 +21,6 @@ use tokio::time::timeout;
 use super::restore::Restore;
 use crate::cleanup::Cleanup;
 use crate::import::{self, HashCheck, read_snapshot};
-use crate::progress::Progress;
 
 /// Exit code of a program that SIGPIPE has ended, as a shell reports it.
 const PIPE_CLOSED: u8 = 141;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use clap::Args;
 use ctl::Printer;
+use ctl::Progress;
 use disk::RealDisk;
 use member::peer;
 use replica::Replica;
@@ -15,7 +16,6 @@ use settings::escaped_path;
 
 use crate::layout::foreign;
 use crate::metered_disk::MeteredDisk;
-use crate::progress::Progress;
 
 #[derive(Args)]
 pub(super) struct Verify {

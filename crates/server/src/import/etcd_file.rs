@@ -7,11 +7,11 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use backup::scratch::OpenFile;
+use ctl::Progress;
 use sha2::{Digest, Sha256};
 use store::{CHUNK_HEADER_BYTES, DatabaseError, EtcdDatabase, Imported, ReadAt, chunk_bytes};
 
 use super::snapshot_file::{BLOCK_BYTES, HASH_BYTES, HashCheck, Snapshot, hex};
-use crate::progress::Progress;
 
 /// The magic number after the header of the first page.
 const MAGIC: [u8; 4] = 0xed0c_daed_u32.to_le_bytes();

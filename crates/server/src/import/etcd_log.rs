@@ -19,12 +19,11 @@ use std::{fs, io};
 
 use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
+use ctl::Progress;
 use etcd_api::etcdserverpb as api;
 use prost::Message;
 use services::{convert, grant};
 use store::{Auth, AuthChange, Caller, Command, StateMachine};
-
-use crate::progress::Progress;
 
 const METADATA: i32 = 1;
 const ENTRY: i32 = 2;

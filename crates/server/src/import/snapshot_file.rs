@@ -11,12 +11,12 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
 use backup_core::chunks::{ChunkLoader, scratch_failure};
+use ctl::Progress;
 use mvcc::Spill;
 use sha2::{Digest, Sha256};
 use store::{CHUNK_HEADER_BYTES, StateMachine};
 
 use super::etcd_file;
-use crate::progress::Progress;
 
 /// Block size in bytes. The length of a snapshot without its hash is a multiple of it.
 pub(crate) const BLOCK_BYTES: u64 = 512;

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use ctl::Progress;
 use disk::RealDisk;
 use member::random;
 use raft::{MemberId, Membership};
@@ -24,7 +25,6 @@ use crate::cleanup::Cleanup;
 use crate::import::Snapshot;
 use crate::layout::{self, foreign::first_entry, restoring};
 use crate::metered_disk::MeteredDisk;
-use crate::progress::Progress;
 
 /// Time limit for finding out whether another member listens.
 const CONNECT_MAX: Duration = Duration::from_secs(2);

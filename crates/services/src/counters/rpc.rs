@@ -11,7 +11,7 @@ use tonic::Code;
 const HANDLING_BOUNDS: [f64; 11] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
 /// All methods that are served, sorted by service and name.
-const METHODS: [(&str, &str, &str); 64] = [
+const METHODS: [(&str, &str, &str); 65] = [
     ("etcdserverpb.Auth", "AuthDisable", "unary"),
     ("etcdserverpb.Auth", "AuthEnable", "unary"),
     ("etcdserverpb.Auth", "AuthStatus", "unary"),
@@ -63,6 +63,7 @@ const METHODS: [(&str, &str, &str); 64] = [
     ("holdfast.v1.Following", "Promote", "unary"),
     ("holdfast.v1.Following", "Restart", "unary"),
     ("holdfast.v1.Following", "Status", "unary"),
+    ("holdfast.v1.Inspection", "Changes", "unary"),
     ("holdfast.v1.Inspection", "Delays", "unary"),
     ("holdfast.v1.Inspection", "History", "unary"),
     ("holdfast.v1.Inspection", "Keys", "unary"),

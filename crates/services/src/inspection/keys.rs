@@ -6,8 +6,9 @@ use std::num::NonZeroUsize;
 use bytes::Bytes;
 use etcd_api::holdfast as api;
 use member::{Readers, Reuse};
-use mvcc::{KeyRange, RangeRequest, Revision, Version, View};
+use mvcc::{RangeRequest, Revision, Version, View};
 use tonic::Status;
+use undo::Object;
 
 use super::viewer::Span;
 
@@ -15,21 +16,20 @@ use super::viewer::Span;
 const ROWS_MAX: usize = 100;
 
 /// Total length of keys after which a page ends, in bytes.
-const PAGE_BYTES_MAX: usize = 256 << 10;
+pub(super) const PAGE_BYTES_MAX: usize = 256 << 10;
 
 /// Maximum number of versions in an answer.
 const VERSIONS_MAX: usize = 20;
+
+/// Maximum number of owners that are named for an object.
+const OWNERS_MAX: usize = 5;
 
 /// Length after which a value is cut, in bytes, unless the whole one is asked for.
 const VALUE_BYTES_MAX: usize = 2 << 10;
 
 /// Returns the first key of a span, and the number of its keys.
 fn first(view: &View, span: &Span) -> Option<(Version, usize)> {
-    let keys = match &span.end {
-        Some(end) => KeyRange::Between(&span.start, end),
-        None => KeyRange::From(&span.start),
-    };
-    let request = RangeRequest { limit: Some(NonZeroUsize::MIN), ..RangeRequest::of(keys) };
+    let request = RangeRequest { limit: Some(NonZeroUsize::MIN), ..RangeRequest::of(span.keys()) };
     let found = view.range(&request).expect("the current revision can be read");
     Some((found.versions.into_iter().next()?, found.count))
 }
@@ -84,6 +84,41 @@ pub(super) fn list(
     page
 }
 
+/// Like [`list`], for deleted keys. The revision of a row is that of the deletion.
+pub(super) fn list_deleted(
+    view: &View,
+    readable: &[Span],
+    request: &api::KeysRequest,
+) -> api::KeysResponse {
+    let mut page = api::KeysResponse { revision: view.revision().0, ..Default::default() };
+    let from = Span { start: request.from.to_vec(), end: None };
+    let (mut rest, mut bytes) = (Span::of_prefix(&request.prefix).within(&from), 0);
+    for span in readable {
+        for tombstone in view.tombstones(rest.within(span).keys()) {
+            let key = Bytes::copy_from_slice(tombstone.key());
+            if page.rows.len() == ROWS_MAX || PAGE_BYTES_MAX < bytes {
+                return api::KeysResponse { next: key, ..page };
+            }
+            (rest.start, bytes) = ([&key, &[0][..]].concat(), bytes + key.len());
+            let mod_revision = tombstone.mod_revision().0;
+            page.rows.push(api::KeyRow { key, mod_revision, ..Default::default() });
+        }
+    }
+    page
+}
+
+/// Describes a value, if it is an object of Kubernetes.
+pub(super) fn object(value: &[u8]) -> Option<api::KubernetesObject> {
+    let object = Object::decode(value)?;
+    let owners = object.owners.iter().take(OWNERS_MAX);
+    Some(api::KubernetesObject {
+        title: object.to_string(),
+        uid: format!("{:.64}", object.uid),
+        owners: owners.map(|owner| format!("{:.64} {:.256}", owner.kind, owner.name)).collect(),
+        is_terminating: object.is_terminating,
+    })
+}
+
 /// Returns the latest versions of a key up to a revision.
 pub(super) async fn history(
     view: View,
@@ -110,6 +145,7 @@ pub(super) async fn history(
             lease: version.lease().unwrap_or(0),
             value: Bytes::copy_from_slice(&value[..value.len().min(bytes_max)]),
             value_bytes: value.len() as u64,
+            object: object(value),
         });
     }
     Ok(api::HistoryResponse { versions, more, compacted_revision })

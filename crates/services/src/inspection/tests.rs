@@ -7,8 +7,8 @@ use store::{
     StateMachine,
 };
 
-use super::keys;
 use super::viewer::Viewer;
+use super::{changes, keys};
 use crate::counters::key_span;
 
 fn bytes(text: &str) -> Bytes {
@@ -58,7 +58,7 @@ fn viewer(state: &StateMachine, name: Option<&str>) -> Result<Viewer, Rejection>
 /// Returns the rows of all pages, with the number of keys behind each prefix.
 fn pages(state: &StateMachine, name: Option<&str>, prefix: &[u8]) -> Vec<Vec<String>> {
     let spans = viewer(state, name).unwrap().spans();
-    let mut request = api::KeysRequest { prefix: prefix.to_vec().into(), from: Bytes::new() };
+    let mut request = api::KeysRequest { prefix: prefix.to_vec().into(), ..Default::default() };
     let mut pages = Vec::new();
     loop {
         let page = keys::list(state.view_now(), &spans, &request);
@@ -152,4 +152,37 @@ async fn history_has_deletions_and_cuts_values_unless_one_is_asked_for() {
     assert_eq!((&latest[..3], more), (&[(23, 1, 2_048), (22, 0, 0), (21, 20, 3)][..], true));
     assert_eq!(history(latest[19].0 - 1, false).await, (vec![(3, 2, 3), (2, 1, 3)], false));
     assert_eq!(history(u64::MAX, true).await, (vec![(23, 1, 5_000)], true));
+}
+
+#[test]
+fn changes_and_deleted_keys_are_only_those_that_the_viewer_may_read() {
+    let mut state = with_users();
+    let root = Caller::User { name: "root".into(), revision: state.auth().revision() };
+    let all = DeleteRange { key: bytes("a/2"), range_end: bytes("z"), previous: false };
+    state.apply(&Command::DeleteRange(all).by(Some(root))).result.unwrap();
+    let (view, spans) = (state.view(), viewer(&state, Some("alice")).unwrap().spans());
+    let deleted = keys::list_deleted(&view, &spans, &api::KeysRequest::default()).rows;
+    assert_eq!(
+        Vec::from_iter(deleted.iter().map(|row| &row.key)),
+        ["a/2", "a/3", "b/1", "b/3", "c"]
+    );
+    let request = api::ChangesRequest { prefix: bytes("b"), revision: 0 };
+    let found = changes::list(&view, &spans, &request).unwrap().revisions.into_iter();
+    let found = found.map(|it| (it.revision, it.deleted, it.created, it.common_prefix));
+    let expected = [(12, 2, 0, bytes("b/")), (7, 0, 1, bytes("b/3")), (5, 0, 1, bytes("b/1"))];
+    assert_eq!(Vec::from_iter(found), expected);
+}
+
+#[test]
+fn pages_of_changes_have_each_revision_once() {
+    let mut state = StateMachine::new();
+    (0..50).for_each(|_| put(&mut state, b"k", "v"));
+    let (spans, mut found) = (viewer(&state, None).unwrap().spans(), Vec::new());
+    let mut request = api::ChangesRequest::default();
+    while found.is_empty() || request.revision != 0 {
+        let page = changes::list(state.view_now(), &spans, &request).unwrap();
+        found.extend(page.revisions.iter().map(|it| it.revision));
+        request.revision = page.next;
+    }
+    assert_eq!(found, Vec::from_iter((2..=51).rev()));
 }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use etcd_api::holdfast as api;
-use mvcc::prefix_end;
+use mvcc::{KeyRange, prefix_end};
 use store::{Access, Auth, Caller, PermissionKind, Rejection};
 
 /// Maximum number of prefixes that a user is offered.
@@ -30,6 +30,13 @@ impl Span {
     /// Returns the keys with a prefix.
     pub(super) fn of_prefix(prefix: &[u8]) -> Span {
         Span::of_request(prefix, &prefix_end(prefix))
+    }
+
+    pub(super) fn keys(&self) -> KeyRange<'_> {
+        match &self.end {
+            Some(end) => KeyRange::Between(&self.start, end),
+            None => KeyRange::From(&self.start),
+        }
     }
 
     /// Returns the keys that are in both spans.

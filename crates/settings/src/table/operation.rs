@@ -120,6 +120,12 @@ pub(super) const BACKUPS: &[Flag] = &[
         "Interval of full backups, from which a restore begins.",
     ),
     flag(
+        "backup-compression",
+        Kind::Choice(&["none", "zstd"]),
+        "none",
+        "Compression of new backups. Versions before 0.3.0 cannot read compressed ones.",
+    ),
+    flag(
         "backup-retention",
         Kind::Duration,
         "168h",

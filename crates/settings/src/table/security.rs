@@ -134,7 +134,7 @@ pub(super) const AUTH: &[Flag] = &[
     ),
     switch(
         "audit-log",
-        "Log each call with its user, method, first key and outcome. Holdfast only.",
+        "Log each call with its user, address, keys, revision and outcome. Holdfast only.",
     ),
     path(
         "operator-token-file",

@@ -143,6 +143,7 @@ const OTHERS: &[&str] = &[
     "backup-bucket-lookup",
     "backup-cacert",
     "backup-checksums",
+    "backup-compression",
     "backup-credentials",
     "backup-encryption-key-file",
     "backup-endpoint",

@@ -72,6 +72,7 @@ const PAGE_PATHS: &[(&str, &str)] = &[
     ("delays", "/holdfast.v1.Inspection/Delays"),
     ("keys", "/holdfast.v1.Inspection/Keys"),
     ("history", "/holdfast.v1.Inspection/History"),
+    ("changes", "/holdfast.v1.Inspection/Changes"),
     ("usage", "/holdfast.v1.Usage/Prefixes"),
     ("login", "/etcdserverpb.Auth/Authenticate"),
 ];

@@ -76,6 +76,7 @@ const TEST_TOOLS: &[Need] = &[
     Need::Checker("etcdctl-3.4"),
     ETCDCTL,
     ETCDUTL,
+    Need::Tool("kube-controller-manager"),
     Need::Tool("kube-apiserver"),
     Need::Tool("kubectl"),
     Need::Tool("helm"),

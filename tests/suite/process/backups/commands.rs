@@ -118,7 +118,8 @@ fn revert_writes_only_what_was_shown_and_only_to_its_own_cluster() {
         let endpoints = single.endpoints();
         let plan = || -> Result<String> {
             let counted = single.run("revert", &[&endpoints, &revision, "--dry-run", "-o=json"])?;
-            let counted: serde_json::Value = serde_json::from_str(&counted.text)?;
+            let json = counted.text.lines().next_back().unwrap_or_default();
+            let counted: serde_json::Value = serde_json::from_str(json)?;
             Ok(format!("--expect={}", counted["plan"].as_str().context("there is no plan")?))
         };
         let stale = plan()?;

@@ -8,13 +8,10 @@ use crate::clock::Millis;
 use crate::file::{File, Position};
 use crate::history::{History, Range};
 use crate::store::{Cause, KeyId, StoreError, current_key};
-use crate::writer::jobs::{Found, Job};
+use crate::writer::jobs::{Found, Job, READ_BYTES_MAX};
 
 /// Number of bytes that a check may read on average. Downloads cost money.
 const READ_BYTES: u64 = 256 << 10;
-
-/// Size of the largest file that checks read. A snapshot is loaded, and so needs memory.
-const READ_BYTES_MAX: u64 = 16 << 20;
 
 /// Number of files that a check reads at most.
 const READ_FILES_MAX: usize = 16;

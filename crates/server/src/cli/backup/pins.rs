@@ -46,7 +46,7 @@ const CLOCKS_DIFFER: Millis = 10 * SECOND;
 /// Stores a snapshot and keeps it.
 pub(super) fn create(flags: Create, out: &mut Printer<'_>) -> Result<()> {
     let Create { name, keep: text, existing: must_exist, calling } = flags;
-    let keep = humantime::parse_duration(&text)
+    let keep = ctl::moment::duration(&text)
         .with_context(|| format!("--keep {text} is no duration: write it like 12h or 365d"))?;
     let (keep_seconds, must_be_new) = (keep.as_secs(), !must_exist);
     let request = CreateBackupRequest { name, keep_seconds, must_be_new, must_exist };

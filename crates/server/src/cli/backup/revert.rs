@@ -1,47 +1,42 @@
 //! `holdfast backup revert`: puts the keys of a living cluster back to a moment.
 //!
-//! The difference is written as ordinary puts and deletions, so watchers see events, no member
-//! restarts, and reverting can itself be reverted. All changes are found first, and only those are
-//! written. A key that changes meanwhile is left alone.
-
-mod changes;
+//! It has the steps of `holdfast revert`, but keeps the defaults and the output that scripts and
+//! the operator rely on: all keys, no question without a terminal, and warnings for refusals.
 
 use std::fs::File;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
-use backup::reader::{Audience, Reader};
-use backup::scratch::TemporaryFiles;
-use backup_core::choice::{self, Selector};
-use backup_core::clock::{FUTURE_MIN, Millis, text};
+use anyhow::{Context, Result, ensure};
+use backup_core::clock::text;
 use backup_core::history::Point;
-use backup_core::listing::Depth;
 use clap::Args;
-use ctl::{Calling, Channel, Client, Printer, block_on};
-use etcd_api::etcdserverpb::kv_client::KvClient;
-use etcd_api::holdfast::StateRequest;
-use etcd_api::holdfast::admission_client::AdmissionClient;
-use http::Uri;
-use mvcc::Revision;
-use serde_json::json;
-use settings::{RepositoryConfig, escaped_path};
-use store::{History, HistoryId};
-use tokio::time::sleep;
-use tonic::Code;
+use ctl::failure::note;
+use ctl::past::{Kubernetes, Only, Reverting};
+use ctl::question::confirm;
+use ctl::{Calling, Client, Printer, block_on};
+use serde_json::Value;
+use settings::escaped_path;
+use undo::{NAMED_MAX, Selection};
 
-use self::changes::{Changes, Summary};
-use super::{Moment, Source, TEMP_REMEDY, ask, restored, selector, warn};
+use super::{Moment, Source, earlier, warn};
+
+/// Longest JSON in `--output-file`, in bytes. The operator reads it from a pod's status, where
+/// Kubernetes cuts it at 4,096 bytes, or less if the pod has more than three containers.
+const FILE_BYTES_MAX: usize = 2_000;
 
 #[derive(Args)]
 pub(crate) struct Revert {
-    /// Only keys that begin with this. Default: all.
+    /// Only keys that begin with this. If it is empty or missing: all keys.
     #[arg(long)]
     prefix: Option<String>,
-    /// Only count what would change.
+    #[command(flatten)]
+    kubernetes: Kubernetes,
+    #[command(flatten)]
+    only: Only,
+    /// Only show what would change.
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask. Without a terminal, the command never asks.
+    /// Do not ask. If the standard input is not a terminal, the command never asks.
     #[arg(long)]
     yes: bool,
     /// Plan that --dry-run has printed. If the changes differ now, none is written.
@@ -56,9 +51,6 @@ pub(crate) struct Revert {
     calling: Calling,
 }
 
-/// How long a revert waits for the leader to upload the changes around its moment.
-const UPLOAD_MAX: Duration = Duration::from_secs(20);
-
 /// Reverts a cluster.
 pub(super) fn run(flags: &Revert, out: &mut Printer<'_>) -> Result<()> {
     let (source, moment) = (&flags.source, Moment::of(&flags.source.moment)?);
@@ -66,62 +58,58 @@ pub(super) fn run(flags: &Revert, out: &mut Printer<'_>) -> Result<()> {
         moment != Moment::Latest,
         "give --time, --revision or --snapshot: the moment to return to"
     );
-    let prefix = flags.prefix.clone().unwrap_or_default().into_bytes();
+    let (prefix, namespace) =
+        (flags.prefix.clone().unwrap_or_default(), flags.kubernetes.selection()?);
+    let is_all = prefix.is_empty() && namespace.is_none();
+    let selection = namespace.unwrap_or_else(|| Selection::of_prefixes(vec![prefix.into()]));
+    let selection = flags.only.for_revert(selection);
     let expected = flags.expect.as_deref().unwrap_or_default();
-    let members = Client::new(flags.calling.clone(), None)?;
+    let members = &mut Client::new(flags.calling.clone(), None)?;
     // Before anything is written: the result must not get lost.
     let unwritable = |path: &PathBuf| format!("{} cannot be written", escaped_path(path));
     let create = |path| File::create(&path).with_context(|| unwritable(&path));
     let mut file = flags.output_file.clone().filter(|path| path != "-").map(create).transpose()?;
-    let spill =
-        source.spill(TemporaryFiles::new(&std::env::temp_dir(), TEMP_REMEDY).or_memory(warn))?;
     let report = block_on(async {
-        let selector = own_history(source, &members, &moment).await?;
-        let restored = restored(source, (selector, moment), (History::Forgotten, &spill)).await?;
-        let (mut client, earlier) = (keys(&members).await?, restored.state_machine.view());
-        let found = Changes::find(&mut client, &earlier, &prefix).await?;
-        let plan = format!("{:016x}", found.fingerprint()?);
-        let is_stale = !expected.is_empty() && expected != plan;
-        let (point, summary) = (restored.point, found.summary());
-        let report = Report { point, summary, plan, is_stale, is_written: false };
+        let earlier = Box::new(earlier::read(source, moment, Some(members)).await?);
+        let (point, dir) = (earlier.point.expect("it is of backups"), source.temp_dir.as_deref());
+        let mut reverting = Reverting::of_stored(members, earlier, &selection, dir).await?;
+        if is_all {
+            let text = "the prefix is empty, so this reverts all keys of the whole store";
+            reverting.warnings.insert(0, text.to_owned());
+        }
+        reverting.lines(out).iter().for_each(|line| note(line));
+        reverting.warnings.iter().for_each(|warning| warn(warning));
+        let is_stale = !expected.is_empty() && expected != reverting.fingerprint();
+        let mut report = Report { point, reverting, is_stale, is_written: false };
         if is_stale || flags.dry_run {
             return Ok(report);
         }
-        if !flags.yes && expected.is_empty() && summary.put + summary.deleted > 0 {
-            let answer = ask(&format!("{}\nRevert? [y/N]", report.sentence()))?;
-            let is_refused =
-                answer.is_some_and(|word| !["y", "yes"].contains(&&*word.to_lowercase()));
-            ensure!(!is_refused, "nothing was changed");
+        if !flags.yes && expected.is_empty() && !report.reverting.kinds().is_empty() {
+            confirm(&format!("{}\nRevert?", report.sentence()))?;
         }
-        Ok(Report { summary: found.write(&mut client).await?, is_written: true, ..report })
+        report.reverting.write(members).await?;
+        Ok(Report { is_written: true, ..report })
     })?;
     match &mut file {
         Some(file) => {
             let mut to_file = Printer::new(file);
             to_file.chosen = out.chosen;
-            report.print(&mut to_file)?;
+            to_file.either(report.text(), report.short_json())?;
         }
-        None => report.print(out)?,
+        None => out.either(report.text(), report.json(usize::MAX))?,
     }
     ensure!(
         !report.is_stale,
         "nothing was changed: keys were written since the plan {expected}; the plan is {} now",
-        report.plan
+        report.reverting.fingerprint()
     );
-    ensure!(
-        report.summary.changed == 0,
-        "{} keys were written meanwhile and are not reverted: run the command again",
-        report.summary.changed
-    );
-    Ok(())
+    report.reverting.ensure_complete()
 }
 
 /// What was or would be changed.
 struct Report {
     point: Point,
-    summary: Summary,
-    /// Fingerprint of the changes.
-    plan: String,
+    reverting: Reverting,
     /// Whether other changes were expected.
     is_stale: bool,
     is_written: bool,
@@ -129,7 +117,7 @@ struct Report {
 
 impl Report {
     fn sentence(&self) -> String {
-        let Summary { put, deleted, leased, .. } = self.summary;
+        let [put, deleted, leased] = self.reverting.counts();
         let verb = if self.is_written { "were" } else { "would be" };
         format!(
             "As of {}: {put} keys {verb} put back and {deleted} deleted. {leased} keys with a \
@@ -138,98 +126,40 @@ impl Report {
         )
     }
 
-    fn print(&self, out: &mut Printer<'_>) -> Result<()> {
-        let Summary { put, deleted, leased, changed } = self.summary;
-        let json = json!({
-            "time": text(self.point.time).to_string(), "revision": self.point.revision.0,
-            "dryRun": !self.is_written, "put": put, "deleted": deleted, "leased": leased,
-            "changedMeanwhile": changed, "plan": self.plan, "stale": self.is_stale,
-        });
-        let mut lines = self.sentence();
+    fn text(&self) -> String {
+        let (mut lines, plan) = (self.sentence(), self.reverting.fingerprint());
         if !self.is_written {
-            lines += &format!("\nTo write exactly these changes, give --expect {}", self.plan);
+            lines += &format!("\nTo write exactly these changes, give --expect {plan}");
         }
-        Ok(out.either(lines, json)?)
+        lines
     }
-}
 
-/// Selects the history of the cluster that is reverted, unless the flags name another one.
-async fn own_history(source: &Source, members: &Client, moment: &Moment) -> Result<Selector> {
-    let (given, config) = (selector(&source.history)?, source.repository.config()?);
-    let (channel, origin) = connect(members).await?;
-    let state = AdmissionClient::with_origin(channel, origin).state(StateRequest {}).await;
-    let state = match state {
-        Ok(state) => state.into_inner(),
-        Err(_) if given != Selector::default() => return Ok(given),
-        Err(status) if status.code() == Code::Unimplemented => {
-            bail!("the cluster does not tell its history: give --history")
-        }
-        Err(status) => return Err(status).context("the cluster does not tell its history"),
-    };
-    // Without an ID of its own, a cluster continues backups of the first format.
-    let id = HistoryId(if state.history == 0 { state.cluster_id } else { state.history });
-    if given.history.is_some_and(|other| other != id)
-        || given.cluster_id.is_some_and(|other| other != state.cluster_id)
-    {
-        return Ok(given);
+    /// Returns the JSON with lists of up to `len` keys.
+    fn json(&self, len: usize) -> Value {
+        let mut json = self.reverting.json(len);
+        json["time"] = text(self.point.time).to_string().into();
+        (json["revision"], json["stale"]) = (self.point.revision.0.into(), self.is_stale.into());
+        json
     }
-    let reader = Reader::open(&config, Depth::Recent, Audience::Command).await?;
-    if reader.listing.histories.is_empty() {
-        return Err(reader.empty().await.into());
-    }
-    let others = reader.listing.histories.iter().map(|one| choice::Summary::of(one).to_string());
-    ensure!(
-        reader.listing.get(id).is_some(),
-        "these are not the backups of cluster {:x} at --endpoints, but of another history: {}; \
-         check the URL, or give --history to replace the keys by those of that one",
-        state.cluster_id,
-        others.collect::<Vec<_>>().join(", ")
-    );
-    if let Moment::Time(time) = moment
-        && !source.moment.accept_loss
-    {
-        let revision = Revision(u64::try_from(state.revision)?);
-        until_stored(&config, id, super::millis_of(*time, reader.now)?, revision).await?;
-    }
-    Ok(Selector { history: Some(id), cluster_id: None })
-}
 
-/// Waits until the backups reach a time, or the cluster's present revision. Otherwise the revert
-/// would also undo writes from before that time.
-async fn until_stored(
-    config: &RepositoryConfig,
-    id: HistoryId,
-    time: Millis,
-    revision: Revision,
-) -> Result<()> {
-    let began = Instant::now();
-    loop {
-        let reader = Reader::open(config, Depth::Recent, Audience::Command).await?;
-        let history = reader.listing.get(id).context("the backups have just been deleted")?;
-        let end = history.lifetime().1;
-        // The restore refuses a time in the future.
-        if time <= end
-            || reader.now + FUTURE_MIN < time
-            || revision <= history.newest().last.revision
-        {
-            return Ok(());
-        }
-        ensure!(
-            began.elapsed() < UPLOAD_MAX,
-            "the backups end at {}, and later writes are not stored yet: try again when they are, \
-             or set --accept-loss to undo all of them",
-            text(end)
-        );
-        sleep(Duration::from_secs(1)).await;
+    /// Returns the JSON with as many keys, and as much of each warning, as fit into the file.
+    fn short_json(&self) -> Value {
+        let warnings = &self.reverting.warnings;
+        let share = FILE_BYTES_MAX / 2 / warnings.len().max(1);
+        let short = Vec::from_iter(warnings.iter().map(|warning| {
+            let mut kept = warning[..warning.floor_char_boundary(share)].to_owned();
+            kept.extend((share < warning.len()).then_some('…'));
+            // JSON would double these.
+            kept.replace(['"', '\\'], "?")
+        }));
+        let with = |len| {
+            let mut json = self.json(len);
+            json["warnings"] = short.clone().into();
+            let keys = json["keys"].as_array_mut().into_iter().flatten();
+            keys.filter_map(Value::as_object_mut).for_each(|key| drop(key.remove("object")));
+            json
+        };
+        let fits = |json: &Value| json.to_string().len() <= FILE_BYTES_MAX;
+        (1..=NAMED_MAX).rev().map(with).find(fits).unwrap_or_else(|| with(0))
     }
-}
-
-async fn connect(members: &Client) -> Result<(Channel, Uri)> {
-    let (channel, origin) = members.connect().await?;
-    Ok((channel.limited(members.command_timeout()), origin))
-}
-
-async fn keys(members: &Client) -> Result<KvClient<Channel>> {
-    let (channel, origin) = connect(members).await?;
-    Ok(KvClient::with_origin(channel, origin).max_decoding_message_size(usize::MAX))
 }

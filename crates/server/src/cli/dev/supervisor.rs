@@ -116,6 +116,7 @@ impl Cluster {
         let cluster =
             Cluster { dir, members, token: format!("{:032x}", u128::from_le_bytes(secret)) };
         fs::write(cluster.dir.join("token"), &cluster.token)?;
+        fs::create_dir(cluster.dir.join("backups"))?;
         Ok(cluster)
     }
 
@@ -166,6 +167,10 @@ impl Cluster {
         Ok(())
     }
 
+    fn backup_url(&self) -> String {
+        format!("file://{}/backups", self.dir.display())
+    }
+
     fn log(&self, at: usize) -> PathBuf {
         self.dir.join(&self.members[at].name).with_extension("log")
     }
@@ -186,6 +191,8 @@ impl Cluster {
                 .args(["--listen-client-urls", &client, "--advertise-client-urls", &client])
                 .args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer])
                 .args(["--operator-token-file", "token"])
+                .args(["--backup-url", &self.backup_url()])
+                .args(["--backup-max-loss=2s", "--backup-compression=zstd"])
                 // Variables may describe a real member, with its data and its backups.
                 .env_clear()
                 .current_dir(&self.dir)
@@ -240,13 +247,16 @@ impl Cluster {
             Vec::from_iter(self.members.iter().map(|one| one.client.to_string())).join(",");
         text += &format!(
             "\nIn another terminal:\n\n  export ETCDCTL_ENDPOINTS={endpoints}\n  \
-             holdfast put greeting hello\n  holdfast status\n\n\
+             holdfast put greeting hello\n  holdfast status\n  \
+             holdfast history greeting --backup-url {}\n\n\
              Ctrl-C stops the members, and deletes their data and logs in {}.\n",
+            settings::escaped(&ctl::shell_word(&self.backup_url())),
             escaped_path(&self.dir)
         );
         let json = json!({
             "event": "ready", "members": members, "endpoints": endpoints,
             "directory": self.dir.to_string_lossy(), "supervisor": std::process::id(),
+            "backupUrl": self.backup_url(),
         });
         out.either(text, json)
     }

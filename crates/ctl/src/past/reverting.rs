@@ -1,0 +1,296 @@
+//! The steps of a revert, for `revert`, `load` and `backup revert`.
+
+use std::io::{self, Read, Seek, Write};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use bytes::Bytes;
+use etcd_api::Refusal;
+use serde_json::{Value, json};
+use settings::escaped_path;
+use tokio::time::sleep;
+use undo::{
+    Advice, Concern, Kind, Merge, NAMED_MAX, Pair, Plan, Planner, Sample, Selection, Span, State,
+    Written,
+};
+
+use super::archive::Stored;
+use super::state::{Earlier, Members, is_refusal};
+use super::wording::{self, counted, key_json, line_json, line_text};
+use super::writes::Target;
+use crate::client::{Client, PAUSE};
+use crate::failure::note;
+use crate::output::Printer;
+use crate::progress::Counter;
+use crate::quoting::key_text;
+
+/// How long the controller manager's Lease is observed. By default, it is renewed every 2 s.
+const LEASE_OBSERVATION: Duration = Duration::from_secs(5);
+
+const CONTROLLERS_RUN: &str = "kube-controller-manager is running, and may delete or duplicate \
+    objects that return: stop it on all nodes until the revert has ended (with kubeadm, move \
+    kube-controller-manager.yaml out of /etc/kubernetes/manifests)";
+
+const CONTROLLERS_UNKNOWN: &str = "no Lease shows whether kube-controller-manager is running: stop \
+    it until the revert has ended, or it may delete or duplicate objects that return";
+
+trait Spool: Read + Write + Seek {}
+
+impl<F: Read + Write + Seek> Spool for F {}
+
+/// A plan that is being made.
+pub(crate) struct Draft {
+    planner: Planner<Box<dyn Spool>>,
+    dir: PathBuf,
+}
+
+/// A plan, and what has become of it.
+pub struct Reverting {
+    plan: Plan<Box<dyn Spool>>,
+    /// What the user should know first. The worst comes first.
+    pub warnings: Vec<String>,
+    /// Names what is still being deleted, and would take returning objects with it.
+    terminating: Option<String>,
+    do_controllers_run: bool,
+    /// `None` until the writing begins.
+    pub(crate) written: Option<Written>,
+}
+
+fn unwritable(dir: &Path) -> String {
+    let dir = escaped_path(dir);
+    format!("a temporary file in {dir} cannot be written, so give --temp-dir another directory")
+}
+
+impl Draft {
+    /// Begins a plan. Its file has no name, so it vanishes however the command ends.
+    pub(crate) fn new(selection: Selection, given: Option<&Path>) -> Result<Draft> {
+        let dir = given.map_or_else(std::env::temp_dir, Path::to_owned);
+        let file: Box<dyn Spool> = match tempfile::tempfile_in(&dir).context(unwritable(&dir)) {
+            Err(error) if given.is_none() => {
+                note(&format!("warning: the plan stays in memory, because {error:#}"));
+                Box::new(io::Cursor::new(Vec::new()))
+            }
+            file => Box::new(file?),
+        };
+        Ok(Draft { planner: Planner::new(selection, file), dir })
+    }
+
+    pub(crate) fn add(&mut self, both: &[Option<Pair>; 2]) -> Result<()> {
+        self.planner.add(both).with_context(|| unwritable(&self.dir))
+    }
+
+    /// Ends the plan, and looks for what Kubernetes would do to it.
+    pub(crate) async fn finish(self, client: &Client) -> Result<Reverting> {
+        let mut plan = self.planner.finish().with_context(|| unwritable(&self.dir))?;
+        let (mut advice, mut warnings) = (Advice::default(), Vec::new());
+        let advised = if_permitted(plan.advise(Members::latest(client), &mut advice).await)?;
+        let renewal = if_permitted(is_any_renewed(client, &advice).await)?.flatten();
+        match renewal {
+            Some(true) => warnings.push(CONTROLLERS_RUN.to_owned()),
+            Some(false) => {}
+            None => warnings.push(CONTROLLERS_UNKNOWN.to_owned()),
+        }
+        if advised.is_none() {
+            let text = "this user may not check whether namespaces, definitions and owners exist";
+            warnings.push(text.to_owned());
+        }
+        let concerns = advice.concerns.iter();
+        warnings.extend(concerns.map(|(concern, objects)| wording::warning(*concern, objects)));
+        let terminating = advice.concerns.get(&Concern::Terminating).map(|it| it.first.join(", "));
+        let do_controllers_run = renewal == Some(true);
+        Ok(Reverting { plan, warnings, terminating, do_controllers_run, written: None })
+    }
+}
+
+fn if_permitted<T>(result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(error) if is_refusal(&error, Refusal::PermissionDenied) => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// Returns whether a controller manager renews its Lease. `None` if one of them has none.
+async fn is_any_renewed(client: &Client, advice: &Advice) -> Result<Option<bool>> {
+    let (mut members, began) = (Members::latest(client), Instant::now());
+    let mut revisions = async || {
+        let mut found = Vec::new();
+        for key in &advice.controllers {
+            found.push(members.page(&Span::of_key(key)).await?.pairs.pop().map(|it| it.revision));
+        }
+        anyhow::Ok(found)
+    };
+    let first = revisions().await?;
+    if first.iter().any(Option::is_some) {
+        note("Checking for 5 s whether kube-controller-manager is running.");
+        while began.elapsed() < LEASE_OBSERVATION {
+            sleep(PAUSE).await;
+            if revisions().await? != first {
+                return Ok(Some(true));
+            }
+        }
+    }
+    Ok((!first.contains(&None)).then_some(false))
+}
+
+impl Reverting {
+    /// Plans the way back to a state of an archive.
+    ///
+    /// # Errors
+    ///
+    /// If a state cannot be read, or the temporary file cannot be written.
+    pub async fn of_stored(
+        client: &mut Client,
+        stored: Box<dyn Stored>,
+        selection: &Selection,
+        temp_dir: Option<&Path>,
+    ) -> Result<Reverting> {
+        Reverting::of(client, Earlier::Stored(stored), selection, temp_dir).await
+    }
+
+    pub(crate) async fn of(
+        client: &mut Client,
+        earlier: Earlier,
+        selection: &Selection,
+        temp_dir: Option<&Path>,
+    ) -> Result<Reverting> {
+        let mut draft = Draft::new(selection.clone(), temp_dir)?;
+        let now = Members::now(client, selection).await?;
+        let mut merge = Merge::new(earlier, now, selection.spans());
+        let counter = Counter::new("Comparing keys", None);
+        while let Some(both) = merge.next().await? {
+            draft.add(&both)?;
+            counter.advance(1);
+        }
+        drop((merge, counter));
+        let mut reverting = draft.finish(client).await?;
+        match selection.namespace() {
+            Some(namespace) if reverting.plan.selected == 0 => bail!(
+                "there is no namespace {} below {}, neither at that moment nor now: check the \
+                 name, the moment and --kubernetes-prefix",
+                namespace.name,
+                key_text(&namespace.root)
+            ),
+            Some(_) => reverting.ensure_nothing_terminates()?,
+            None if reverting.plan.selected == 0 => {
+                let text = "no such key exists, neither at that moment nor now: check the spelling";
+                reverting.warnings.push(text.to_owned());
+            }
+            None => {}
+        }
+        Ok(reverting)
+    }
+
+    pub(crate) fn ensure_nothing_terminates(&self) -> Result<()> {
+        let Some(names) = &self.terminating else { return Ok(()) };
+        bail!(
+            "nothing was changed: {names} is still terminating, so what returns would be deleted \
+             again; wait until it is gone, which needs kube-controller-manager"
+        )
+    }
+
+    pub(crate) fn ensure_controllers_are_stopped(&self) -> Result<()> {
+        ensure!(
+            !self.do_controllers_run,
+            "nothing was changed: {CONTROLLERS_RUN}, or give --controllers-running"
+        );
+        Ok(())
+    }
+
+    /// Returns the name of the plan, for `--expect`.
+    #[must_use]
+    pub fn fingerprint(&self) -> String {
+        format!("{:016x}", self.plan.fingerprint)
+    }
+
+    /// Returns the kinds of changes that it undoes.
+    #[must_use]
+    pub fn kinds(&self) -> Vec<Kind> {
+        Kind::ALL.into_iter().filter(|kind| self.plan.count(*kind) > 0).collect()
+    }
+
+    /// Returns how many keys were or would be put and deleted, and how many have a lease.
+    #[must_use]
+    pub fn counts(&self) -> [u64; 3] {
+        let Reverting { plan, written, .. } = self;
+        let created = plan.count(Kind::Created);
+        let (put, deleted) =
+            written.as_ref().map_or((plan.total() - created, created), |it| (it.put, it.deleted));
+        [put, deleted, plan.leased]
+    }
+
+    /// Names the first keys, each with what has happened to it.
+    #[must_use]
+    pub fn lines(&self, out: &Printer<'_>) -> Vec<String> {
+        let (first, form) = (self.plan.first(NAMED_MAX), wording::key_form(out.is_hex));
+        let others = self.plan.total() - first.len() as u64;
+        let mut lines = Vec::from_iter(first.into_iter().map(|line| line_text(line, form)));
+        lines.extend((others > 0).then(|| format!("… and {}", counted(others, "more key"))));
+        let leases = self.plan.lease_objects;
+        lines.extend((leases > 0).then(|| format!("Skipped: {}", counted(leases, "Lease object"))));
+        lines
+    }
+
+    /// Describes it for programs. Each list of keys has at most `len` entries.
+    #[must_use]
+    pub fn json(&self, len: usize) -> Value {
+        let ([put, deleted, leased], nothing) = (self.counts(), Written::default());
+        let Written { conflicts, lost, .. } = self.written.as_ref().unwrap_or(&nothing);
+        let keys = |keys: &Sample<Bytes>| {
+            Vec::from_iter(keys.first.iter().take(len).map(|key| key_json(key, None)))
+        };
+        json!({
+            "plan": self.fingerprint(), "dryRun": self.written.is_none(),
+            "put": put, "deleted": deleted, "leased": leased,
+            "leaseObjects": self.plan.lease_objects, "warnings": self.warnings,
+            "keys": Vec::from_iter(self.plan.first(len.min(NAMED_MAX)).into_iter().map(line_json)),
+            "changedMeanwhile": conflicts.count, "changedMeanwhileKeys": keys(conflicts),
+            "deletedAgain": lost.count, "deletedAgainKeys": keys(lost),
+        })
+    }
+
+    /// Writes the plan, and checks that Kubernetes keeps its objects.
+    ///
+    /// # Errors
+    ///
+    /// If the members refuse a write, or stop answering.
+    pub async fn write(&mut self, client: &Client) -> Result<()> {
+        let (total, written) = (self.plan.total(), self.written.insert(Written::default()));
+        let target = Target::new(client, Counter::new("Writing keys", Some(total)));
+        self.plan.write(&target, written).await.with_context(|| {
+            let done = written.put + written.deleted;
+            format!("stopped after {done} of {total} keys, so run the command again")
+        })?;
+        if self.plan.needs_check() {
+            target.counter.suspend(|| note("Checking in 10 s that Kubernetes keeps the objects."));
+            let checked = self.plan.check(&target, written).await;
+            checked
+                .context("the keys are written, but it is unknown whether Kubernetes kept them")?;
+        }
+        Ok(())
+    }
+
+    /// Names the keys that do not have their earlier value.
+    ///
+    /// # Errors
+    ///
+    /// If there are any.
+    pub fn ensure_complete(&self) -> Result<()> {
+        let Some(Written { conflicts, lost, .. }) = &self.written else { return Ok(()) };
+        for (what, keys) in [("written meanwhile", conflicts), ("deleted again", lost)] {
+            keys.first.iter().for_each(|key| note(&format!("{what}: {}", key_text(key))));
+        }
+        ensure!(
+            lost.count == 0,
+            "Kubernetes has deleted {} again: stop kube-controller-manager, and run the command \
+             again, for their owners too",
+            counted(lost.count, "object")
+        );
+        ensure!(
+            conflicts.count == 0,
+            "{} keys were written meanwhile and are not reverted: run the command again",
+            conflicts.count
+        );
+        Ok(())
+    }
+}

@@ -1,0 +1,73 @@
+//! Decides which keys a revert writes, and in which order.
+//!
+//! ```text
+//!   earlier state ─┐                        ┌─► changes, in a temporary file ─┐
+//!                  ├─► Merge ─► Planner ────┤                                 ├─► write ─► check
+//!   present state ─┘            Selection   └─► levels and warnings ──────────┘
+//! ```
+//!
+//! This crate has no I/O or clock of its own. It gets them through [`State`], [`Cluster`] and the
+//! file that it is given. The crate `ctl` implements them for members, and the tests for a model.
+//!
+//! # Invariants
+//!
+//! - Each selected key ends with its earlier value, or is counted. No other key is written.
+//! - Each write compares the key's `mod_revision` with the one that the plan saw.
+//! - A plan holds all values that it needs, so a compaction cannot interrupt the writing.
+//! - Memory grows only with Kubernetes' objects, by about 80 bytes for each.
+
+mod advice;
+mod history;
+mod merge;
+mod object;
+mod order;
+mod plan;
+mod selection;
+mod spool;
+#[cfg(test)]
+mod tests;
+mod write;
+
+pub use advice::{Advice, Concern};
+pub use history::{Event, History, Row};
+pub use merge::{Cursor, Merge, Page, Pair, State};
+pub use object::{Object, Owner};
+pub use plan::{Difference, Line, Plan, Planner, Skip};
+pub use selection::{Kind, Namespace, Selection, Span};
+pub use spool::Change;
+pub use write::{Cluster, Outcome, Written};
+
+/// Number of keys that a plan names.
+pub const NAMED_MAX: usize = 50;
+
+/// A number of things, and the first of them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Sample<T> {
+    /// The first ones.
+    pub first: Vec<T>,
+    /// The number of all.
+    pub count: u64,
+}
+
+impl<T> Default for Sample<T> {
+    fn default() -> Sample<T> {
+        Sample { first: Vec::new(), count: 0 }
+    }
+}
+
+impl<T> Sample<T> {
+    /// Number of things that are kept.
+    const LEN_MAX: usize = 1_000;
+
+    fn push(&mut self, make: impl FnOnce() -> T) {
+        self.count += 1;
+        if self.first.len() < Self::LEN_MAX {
+            self.first.push(make());
+        }
+    }
+
+    /// Returns the number of those that are not kept.
+    pub fn others(&self) -> u64 {
+        self.count - self.first.len() as u64
+    }
+}
