@@ -126,7 +126,21 @@ fn keys_and_values_stay_text_on_a_phone() {
         browser.enter(".search button", "List")?;
         browser.enter(".key-list a", "value")?;
         browser.enter("button", "Show all")?;
-        browser.until_text("pre", "xthe end")
+        browser.until_text("pre", "xthe end")?;
+
+        client.put("/gone/it's", r#"{"a":1,"b":2,"c":3}"#).await?;
+        let changed = client.put("/gone/it's", r#"{"a":4,"b":2,"c":5}"#).await?;
+        browser.value("location.hash = 'keys?prefix=/gone/'")?;
+        browser.enter(".revision summary", "Difference")?;
+        browser
+            .until_text(".difference", "-  \"a\": 1,\n+  \"a\": 4,\n   \"b\": 2,\n-  \"c\": 3")?;
+        let deletion = pb::DeleteRangeRequest { key: "/gone/it's".into(), ..Default::default() };
+        client.kv().delete_range(deletion).await?;
+        browser.value("document.querySelector('.only-deleted input').click()")?;
+        browser.enter(".key-list a", "deleted at")?;
+        browser.enter(".versions summary", "Difference")?;
+        browser.until_text(".command", &format!(r"revert '/gone/it'\''s' --revision {changed}"))?;
+        browser.until(is_intact)
     });
 }
 
@@ -198,10 +212,11 @@ fn user_logs_in_and_sees_only_readable_keys_even_without_the_gateway() {
         let hides = "!document.querySelector('main').textContent.includes('hidden')";
 
         browser.fill("#user", "alice")?;
-        let statuses = "Promise.all(['overview', 'timeline', 'delays', 'keys', 'history', 'usage']\
+        let statuses = "Promise.all(['overview', 'timeline', 'delays', 'keys', 'history', 'usage', \
+            'changes']\
             .map((name) => import('./js/api.js').then((api) => api.call(name)))\
             .map((answer) => answer.catch((refusal) => refusal.needsLogin)))";
-        ensure!(browser.value(statuses)? == json!([true; 6].to_vec()), "a call needs no login");
+        ensure!(browser.value(statuses)? == json!([true; 7].to_vec()), "a call needs no login");
         browser.fill("#password", "wrong")?;
         browser.enter("#login button", "Log in")?;
         browser.until_text("#login-error", "invalid user ID or password")?;

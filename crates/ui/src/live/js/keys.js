@@ -1,6 +1,7 @@
 /** The browser for keys and their history. */
 
 import { call } from "./api.js";
+import { changes, details, objectLine } from "./changes.js";
 import {
   bytes,
   count,
@@ -23,6 +24,7 @@ import {
   failure,
   link,
   muted,
+  paged,
   withAttributes,
 } from "./widgets.js";
 
@@ -39,11 +41,14 @@ export function open(root, first) {
   const detail = element("div", "key-detail");
   let list = element("div", "key-list");
   const revision = muted();
+  const deleted = withAttributes(element("input", ""), { type: "checkbox" });
+  deleted.addEventListener("change", reload);
   const listCard = card(
     "Keys",
     revision,
     search(first.prefix, reload),
     crumbs("keys", first.prefix),
+    element("label", "only-deleted", deleted, "Deleted keys"),
     list,
   );
   root.append(element("div", "browser", listCard, detail));
@@ -64,16 +69,19 @@ export function open(root, first) {
     selected = key;
     mark();
     shown = key ? history(key, reload) : undefined;
-    detail.replaceChildren(shown?.box ?? empty("Choose a key to see its value and history."));
+    detail.replaceChildren(shown?.box ?? changes(first.prefix));
     if (key) detail.scrollIntoView({ block: "nearest" });
   }
 
   async function loadPage(from) {
-    const page = await call("keys", { prefix: btoa(first.prefix), from });
+    const request = { prefix: btoa(first.prefix), from, deleted: deleted.checked };
+    const page = await call("keys", request);
     revision.textContent = `As of revision ${count(page.revision)}`;
-    const rows = (page.rows ?? []).map((row) => keyRow(row, first.prefix));
+    const rows = (page.rows ?? []).map((row) => keyRow(row, first.prefix, request.deleted));
     setTimeout(mark);
-    const none = "No key that you may read has this prefix.";
+    const none = request.deleted
+      ? "The history has no deleted key with this prefix that you may read."
+      : "No key that you may read has this prefix.";
     return { rows: rows.length > 0 || from ? rows : [empty(none)], next: page.next };
   }
 
@@ -100,30 +108,6 @@ export function open(root, first) {
   };
 }
 
-/** Fills a box page by page. `load` returns the rows of a page, and where the next one begins. */
-async function paged(box, label, load, from) {
-  const waiting = box.appendChild(empty("Loading…"));
-  try {
-    const { rows, next } = await load(from);
-    waiting.replaceWith(...rows);
-    // The button that had the focus is gone.
-    if (from && rows.length > 0) withAttributes(rows[0], { tabindex: 0 }).focus();
-    if (!next) return;
-    const more = box.appendChild(
-      button(
-        "more",
-        () => {
-          more.remove();
-          paged(box, label, load, next);
-        },
-        label,
-      ),
-    );
-  } catch (error) {
-    waiting.replaceWith(failure(error));
-  }
-}
-
 /** Creates the field for a prefix. Asking for the same prefix calls `reload`. */
 function search(prefix, reload) {
   const input = withAttributes(element("input", "key"), {
@@ -143,9 +127,10 @@ function search(prefix, reload) {
   return form;
 }
 
-function keyRow(row, prefix) {
+function keyRow(row, prefix, isDeleted) {
   const key = bytes(row.key);
   const label = element("span", "key", shortKey(key.slice(prefix.lastIndexOf("/") + 1) || key));
+  const fact = isDeleted ? `deleted at ${count(row.mod_revision)}` : size(row.value_bytes);
   return row.keys
     ? link(
         address("keys", { prefix: key }),
@@ -153,7 +138,7 @@ function keyRow(row, prefix) {
         label,
         muted(Words.counted(number(row.keys), "key")),
       )
-    : link(address("keys", { prefix, key }), "", label, muted(size(row.value_bytes)));
+    : link(address("keys", { prefix, key }), "", label, muted(fact));
 }
 
 /** Shows the versions of a key. They stay as they are while the reader looks at them. */
@@ -167,6 +152,11 @@ function history(key, reload) {
     const found = page.versions ?? [];
     if (!revision) latest = found[0]?.revision ?? "";
     const rows = found.map((one, place) => version(key, one, !revision && place === 0));
+    found.forEach((one, place) => {
+      if (BigInt(one.revision) <= BigInt(page.compacted_revision ?? 0)) return;
+      const hasLease = Boolean(one.lease || found[place + 1]?.lease);
+      rows[place].append(details(key, one.revision, hasLease));
+    });
     if (page.more) return { rows, next: String(BigInt(found.at(-1).revision) - 1n) };
     if (found.length === 0 && !revision) rows.push(empty("This key does not exist."));
     if (page.compacted_revision) {
@@ -233,6 +223,7 @@ function version(key, found, isLatest) {
     "article",
     "",
     element("h3", "", title, tag, muted(facts.join(" · ")), actions),
+    objectLine(found.object),
     body,
   );
 }

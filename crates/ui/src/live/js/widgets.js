@@ -114,3 +114,27 @@ function patchElement(old, fresh) {
   }
   patch(old, ...fresh.childNodes);
 }
+
+/** Fills a box page by page. `load` returns the rows of a page, and where the next one begins. */
+export async function paged(box, label, load, from) {
+  const waiting = box.appendChild(empty("Loading…"));
+  try {
+    const { rows, next } = await load(from);
+    waiting.replaceWith(...rows);
+    // The button that had the focus is gone.
+    if (from && rows.length > 0) withAttributes(rows[0], { tabindex: 0 }).focus();
+    if (!next) return;
+    const more = box.appendChild(
+      button(
+        "more",
+        () => {
+          more.remove();
+          paged(box, label, load, next);
+        },
+        label,
+      ),
+    );
+  } catch (error) {
+    waiting.replaceWith(failure(error));
+  }
+}
