@@ -192,6 +192,12 @@ spec:
                     checksums:
                       description: "Whether uploads carry checksums, as they do by default. Set it to `false` for a storage service that refuses them. Only for `s3://`."
                       type: "boolean"
+                    compression:
+                      description: "Compression of backups."
+                      enum:
+                        - "None"
+                        - "Zstd"
+                      type: "string"
                     encryptionKeyRef:
                       description: "Key with which members encrypt the backups before they store them. If it is lost, so are the backups. To replace it, put the new key before the old ones, on a line of its own."
                       properties:
@@ -1288,8 +1294,27 @@ spec:
                     acceptLoss:
                       description: "Whether to return to the last good moment before the wanted one if files are missing or damaged. The proposal names the moment."
                       type: "boolean"
+                    kubernetesNamespace:
+                      description: "Only this namespace, with everything in it, of the Kubernetes that keeps its objects in this cluster. Stop its controller manager first."
+                      maxLength: 63
+                      type: "string"
+                      x-kubernetes-validations:
+                        - message: "revert.kubernetesNamespace is not a name: write lower-case letters, digits and dashes"
+                          rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')"
+                    only:
+                      description: "Only keys that were `deleted`, `changed` or `created` since that moment. Default: all three, but `deleted` with `kubernetesNamespace`."
+                      items:
+                        description: "What has happened to a key."
+                        enum:
+                          - "deleted"
+                          - "changed"
+                          - "created"
+                        type: "string"
+                      maxItems: 3
+                      minItems: 1
+                      type: "array"
                     prefix:
-                      description: "Only keys that begin with this. Default: all keys."
+                      description: "Only keys that begin with this. Default: all keys. With `kubernetesNamespace`, it is the API server's `--etcd-prefix`, by default `/registry/`."
                       maxLength: 1024
                       type: "string"
                       x-kubernetes-validations:
@@ -2238,7 +2263,7 @@ spec:
                       description: "Fingerprint of the proposed changes. Absent if the members' version does not report it."
                       type: "string"
                     problem:
-                      description: "Why the Job cannot start, or why the last one failed."
+                      description: "Why the Job cannot start, why the last one failed, or what a finished revert has missed."
                       type: "string"
                     request:
                       description: "Hash of `spec.revert`."
@@ -2246,6 +2271,9 @@ spec:
                     run:
                       description: "Label of the Job whose result counts next."
                       type: "string"
+                    selective:
+                      description: "Whether the proposal is limited by `only` or `kubernetesNamespace`. Operators before 0.3.0 ignore these fields."
+                      type: "boolean"
                     text:
                       description: "What would change, or has changed."
                       type: "string"

@@ -37,7 +37,7 @@ use rule::rules;
 pub use auth::{AuthSpec, PasswordRef};
 pub use backup::{
     AwsRole, AzureApplication, BackupAuth, BackupSpec, BackupStatus, BucketLookup, CaRef,
-    EncryptionKeyRef, KeepSpec, KeysRef, OtherHistory, PlatformIdentity, Rehearsal,
+    Compression, EncryptionKeyRef, KeepSpec, KeysRef, OtherHistory, PlatformIdentity, Rehearsal,
     RestorableRange, ServerSideEncryption,
 };
 pub use clients::{ClientSecret, ClientSpec, client_secrets};
@@ -55,7 +55,7 @@ pub use raft_backup::{
 };
 pub use recover::{EmptyVolume, ObstacleReason, ObstacleStatus, ProposalStatus, RecoveryStatus};
 pub use restore::{OriginStatus, RestorePhase, RestoreSpec, RestoreStatus};
-pub use revert::{RevertPhase, RevertSpec, RevertStatus, RevertTask};
+pub use revert::{RevertPhase, RevertSpec, RevertStatus, RevertTask, RevertedChange};
 pub use serving::{AutoCompaction, CompactionMode, ServerSpec};
 pub use status::{
     CertificateTimes, Claim, Condition, DivergenceStatus, LeaderStatus, MemberPhase, MemberRole,

@@ -105,10 +105,14 @@ fn shown(Proposal { id, text }: &Proposal) -> Proposal {
 
 /// Describes a request.
 pub(crate) fn describe(request: &RevertRequest) -> String {
-    let keys = match request.prefix.as_str() {
-        "" => "all keys".to_owned(),
-        prefix => format!("the keys that begin with {}", quoted(prefix)),
+    let mut keys = match (&request.kubernetes_namespace, request.prefix.as_str()) {
+        (Some(name), _) => format!("the objects of namespace {}", quoted(name)),
+        (None, "") => "all keys".to_owned(),
+        (None, prefix) => format!("the keys that begin with {}", quoted(prefix)),
     };
+    if !request.only.is_empty() {
+        keys += &format!(" (only {} ones)", request.only.join(" and "));
+    }
     match (&request.time, &request.revision) {
         (Some(time), _) => format!("{keys} back to {time}"),
         (None, Some(revision)) => format!("{keys} back to revision {revision}"),
@@ -116,17 +120,26 @@ pub(crate) fn describe(request: &RevertRequest) -> String {
     }
 }
 
+fn is_selective(request: &RevertRequest) -> bool {
+    !request.only.is_empty() || request.kubernetes_namespace.is_some()
+}
+
 /// Returns the change that requests a revert. `None` if it is requested already.
 pub(crate) fn request_revert(cluster: &Cluster, request: &RevertRequest) -> Result<Option<Value>> {
     cluster.ensure_backups()?;
     cluster.ensure_awake()?;
     cluster.ensure_not_paused()?;
-    ensure!(
-        !request.accept_loss || cluster.supports(Capability::AcceptLoss),
-        "the members of version {} do not support --accept-loss: set spec.version to {} first",
-        cluster.spec.version,
-        Capability::AcceptLoss.since()
-    );
+    for (is_given, flags, needed) in [
+        (request.accept_loss, "--accept-loss", Capability::AcceptLoss),
+        (is_selective(request), "--only and --kubernetes-namespace", Capability::SelectiveReverts),
+    ] {
+        ensure!(
+            !is_given || cluster.supports(needed),
+            "the members of version {} do not support {flags}: set spec.version to {} first",
+            cluster.spec.version,
+            needed.since()
+        );
+    }
     if let Some(present) = &cluster.spec.revert {
         let command = cluster.command("revert");
         ensure!(
@@ -154,6 +167,8 @@ pub(crate) fn request_revert(cluster: &Cluster, request: &RevertRequest) -> Resu
         "revision": request.revision,
         "prefix": Some(&request.prefix).filter(|prefix| !prefix.is_empty()),
         "acceptLoss": request.accept_loss.then_some(true),
+        "only": Some(&request.only).filter(|only| !only.is_empty()),
+        "kubernetesNamespace": request.kubernetes_namespace,
     });
     // Operator 0.1.0 gives equal proposals equal IDs, so an old approval could match the new one.
     Ok(Some(without_approval(cluster, "revert-", json!({"revert": revert}))))
@@ -168,7 +183,14 @@ fn revert_stage(cluster: &Cluster, request: &RevertRequest) -> Result<Stage> {
     let Some(revert) = cluster.status.revert.as_ref().filter(|_| cluster.is_observed()) else {
         return Ok(Stage::Waiting("waiting for the operator".to_owned()));
     };
+    ensure!(
+        revert.selective || !is_selective(request),
+        "this operator would ignore --only and --kubernetes-namespace: run {} --cancel, and \
+         upgrade it",
+        cluster.command("revert")
+    );
     if revert.finished {
+        ensure!(revert.problem.is_none(), "{}", revert.text);
         return Ok(Stage::Finished(revert.text.clone()));
     }
     if revert.failures >= FAILURES_MAX {

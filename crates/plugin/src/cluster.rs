@@ -61,6 +61,8 @@ pub(crate) struct RevertRequest {
     pub(crate) revision: Option<String>,
     pub(crate) prefix: String,
     pub(crate) accept_loss: bool,
+    pub(crate) only: Vec<String>,
+    pub(crate) kubernetes_namespace: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -178,6 +180,8 @@ pub(crate) struct Revert {
     pub(crate) text: String,
     pub(crate) finished: bool,
     pub(crate) failures: u32,
+    pub(crate) problem: Option<String>,
+    pub(crate) selective: bool,
 }
 
 /// A recovery or a revert that waits for an approval.

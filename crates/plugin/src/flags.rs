@@ -340,6 +340,7 @@ pub(crate) struct Restore {
     /// Moment to restore: 2026-12-18T03:00:00Z, a local time like 03:00, or 15m for that long ago
     /// (default: the latest)
     #[arg(long, group = "state", value_name = "TIME", value_parser = Moment::parse)]
+    #[arg(visible_alias = "time")]
     pub(crate) at: Option<Moment>,
     /// Revision to restore
     #[arg(long, group = "state", value_parser = clap::value_parser!(i64).range(1..))]
@@ -388,6 +389,7 @@ pub(crate) struct Revert {
     /// Moment to return to: 2026-12-18T03:00:00Z, a local time like 03:00, or 15m for that long
     /// ago (default: continue the revert that was requested before)
     #[arg(long, group = "state", value_name = "TIME", value_parser = Moment::parse)]
+    #[arg(visible_alias = "time")]
     pub(crate) to: Option<Moment>,
     /// Revision to return to
     #[arg(long, group = "state", value_parser = clap::value_parser!(i64).range(1..))]
@@ -395,6 +397,14 @@ pub(crate) struct Revert {
     /// Put back only keys that begin with this (default: all keys)
     #[arg(long, requires = "state", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub(crate) prefix: Option<String>,
+    /// Put back only this namespace of the Kubernetes that keeps its objects in the cluster;
+    /// --prefix is then its --etcd-prefix (default: /registry/)
+    #[arg(long, requires = "state", value_name = "NAME")]
+    pub(crate) kubernetes_namespace: Option<String>,
+    /// Put back only keys to which this has happened (default: all, or deleted for a namespace)
+    #[arg(long, requires = "state", value_name = "CHANGES", value_delimiter = ',')]
+    #[arg(value_parser = ["deleted", "changed", "created"])]
+    pub(crate) only: Vec<String>,
     /// Propose the last good moment before it if files are missing or damaged
     #[arg(long, requires = "state")]
     pub(crate) accept_loss: bool,

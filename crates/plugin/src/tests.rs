@@ -163,7 +163,12 @@ impl Runner {
             "revert" => {
                 let time = first.parse().ok();
                 let revision = time.is_none().then(|| first.to_owned());
-                let request = RevertRequest { time, revision, ..Default::default() };
+                let request = RevertRequest {
+                    time,
+                    revision,
+                    kubernetes_namespace: arguments.get(1).cloned(),
+                    ..Default::default()
+                };
                 let change = approval::request_revert(cluster, &request)?;
                 self.subject = Some(Subject::Revert(request));
                 change

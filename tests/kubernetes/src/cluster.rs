@@ -413,6 +413,19 @@ impl Cluster {
         connect_pods(&self.state, &self.kubectl, &self.nodes()?)
     }
 
+    /// Returns the client URLs of the store that holds Kubernetes' own state.
+    pub(crate) fn store_endpoints(&self) -> String {
+        self.description.store.endpoints()
+    }
+
+    /// Stops the controller manager while `work` runs.
+    pub(crate) fn without_controllers<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
+        let program = plane::controller_manager(&self.state, &self.programs);
+        process::stop(&self.state, std::slice::from_ref(&program.name), Stop::Gently)?;
+        let done = work();
+        process::start(&self.state, &program).and(done)
+    }
+
     /// Disconnects a node from the network.
     pub(crate) fn cut(&self, name: &str) -> Result<()> {
         network::disconnect(self.node(name)?);

@@ -21,6 +21,7 @@ mod probe_client;
 mod restores;
 mod target;
 mod troubles;
+mod undone;
 mod upgraded;
 mod volumes;
 

@@ -37,6 +37,7 @@ pub(super) fn arguments(backup: &BackupSpec, site: &Site) -> Vec<String> {
         format!("--backup-snapshot-interval={}h", backup.every_hours),
         format!("--backup-retention={}h", 24 * keep.days),
     ];
+    arguments.extend(backup.is_compressed().then(|| "--backup-compression=zstd".to_owned()));
     let numbers = [("daily", keep.daily), ("weekly", keep.weekly), ("monthly", keep.monthly)];
     for (name, number) in numbers.into_iter().filter(|(_, number)| *number != 0) {
         arguments.push(format!("--backup-keep-{name}={number}"));
@@ -197,7 +198,8 @@ mod tests {
     fn keys_are_files_and_stay_out_of_the_template() {
         let backup = spec(
             "{url: 's3://b/eu/', region: eu-1, endpoint: 'https://s3:9000/', caRef: {name: ca}, \
-             auth: {secretRef: {name: keys}}, keep: {daily: 30}, encryptionKeyRef: {name: secret}}",
+             auth: {secretRef: {name: keys}}, keep: {daily: 30}, compression: Zstd, \
+             encryptionKeyRef: {name: secret}}",
         );
         assert_eq!(
             arguments(&backup, &Site::demo()),
@@ -207,6 +209,7 @@ mod tests {
                 "--backup-max-loss=10s",
                 "--backup-snapshot-interval=6h",
                 "--backup-retention=168h",
+                "--backup-compression=zstd",
                 "--backup-keep-daily=30",
                 "--backup-region=eu-1",
                 "--backup-endpoint=https://s3:9000",

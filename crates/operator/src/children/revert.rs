@@ -1,7 +1,7 @@
 //! The Job that puts keys back to an earlier moment. It first counts the differences, and writes
 //! them in a second run when the user has approved that.
 
-use planner::crd::{RaftCluster, RevertSpec, RevertTask};
+use planner::crd::{RaftCluster, RevertSpec, RevertTask, RevertedChange};
 use planner::observed::{Audience, Child};
 use serde_json::{Value, json};
 
@@ -25,8 +25,7 @@ pub(super) fn job(cluster: &RaftCluster, site: &Site) -> Option<Value> {
     arguments.extend(revert.time.as_ref().map(|time| format!("--time={}", time.0)));
     arguments.extend(revert.revision.as_ref().map(|revision| format!("--revision={revision}")));
     arguments.extend(revert.accept_loss.then(|| "--accept-loss=true".to_owned()));
-    // Kubernetes expands `$(NAME)` in arguments, and reads `$$` as `$`.
-    arguments.push(format!("--prefix={}", revert.prefix.replace('$', "$$")));
+    arguments.extend(selection(revert));
     match task {
         RevertTask::Count => arguments.push("--dry-run=true".to_owned()),
         RevertTask::Write(plan) => {
@@ -45,6 +44,23 @@ pub(super) fn job(cluster: &RaftCluster, site: &Site) -> Option<Value> {
     let mut job = object(site, "batch/v1", "Job", &child_name(site, Child::Revert), ("spec", spec));
     job["metadata"]["labels"] = json!(job::labels(cluster, site, &own));
     Some(job)
+}
+
+/// Returns the flags that select the keys.
+fn selection(revert: &RevertSpec) -> Vec<String> {
+    // Kubernetes expands `$(NAME)` in arguments, and reads `$$` as `$`.
+    let prefix = revert.prefix.replace('$', "$$");
+    let mut flags = match &revert.kubernetes_namespace {
+        None => vec![format!("--prefix={prefix}")],
+        Some(name) if prefix.is_empty() => vec![format!("--namespace={name}")],
+        Some(name) => vec![format!("--namespace={name}"), format!("--kubernetes-prefix={prefix}")],
+    };
+    flags.extend(revert.only.iter().map(|change| match change {
+        RevertedChange::Deleted => "--only=deleted".to_owned(),
+        RevertedChange::Changed => "--only=changed".to_owned(),
+        RevertedChange::Created => "--only=created".to_owned(),
+    }));
+    flags
 }
 
 /// Gives a pod a directory on the node's disk, in which the command keeps the earlier values.
@@ -82,4 +98,24 @@ fn members(cluster: &RaftCluster, site: &Site) -> Vec<String> {
         arguments.push(format!("--operator-token-file={}/token", super::pod::TOKEN_PATH));
     }
     arguments
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fields_that_select_keys_become_flags() {
+        for (spec, flags) in [
+            ("{}", "--prefix="),
+            (
+                "{prefix: a$, only: [deleted, changed]}",
+                "--prefix=a$$ --only=deleted --only=changed",
+            ),
+            ("{kubernetesNamespace: shop}", "--namespace=shop"),
+            ("{kubernetesNamespace: shop, prefix: /a}", "--namespace=shop --kubernetes-prefix=/a"),
+        ] {
+            assert_eq!(selection(&serde_yaml::from_str(spec).unwrap()).join(" "), flags);
+        }
+    }
 }

@@ -29,7 +29,27 @@ struct Report {
     changed_meanwhile: u64,
     plan: Option<String>,
     time: Option<String>,
+    #[serde(default)]
+    deleted_again: u64,
+    #[serde(default)]
+    keys: Vec<Key>,
+    #[serde(default)]
+    warnings: Vec<String>,
 }
+
+/// A key that differs.
+#[derive(Deserialize)]
+struct Key {
+    #[serde(alias = "keyBase64")]
+    key: String,
+    change: String,
+}
+
+/// Number of keys that a proposal names for each kind of change.
+const NAMED_MAX: usize = 3;
+
+/// What begins the command's error.
+const ERROR_START: &str = "\nholdfast: ";
 
 /// Returns the Job, if there is one, and what it has done.
 pub(super) async fn observe(
@@ -68,13 +88,22 @@ fn result(end: &ContainerStateTerminated) -> RevertOutcome {
         return RevertOutcome::Failed(format!("it exited with code {} ({why})", end.exit_code));
     };
     let Ok(report) = serde_json::from_str::<Report>(message) else {
-        return RevertOutcome::Failed(error_line(message));
+        // The log names keys before the error.
+        let error = &message[message.rfind(ERROR_START).unwrap_or(0)..];
+        return RevertOutcome::Failed(error_line(error));
     };
-    let Report { dry_run, put, deleted, leased, changed_meanwhile: changed, plan, time } = report;
-    let counts = Counts { put, deleted, leased, changed };
+    let Report { dry_run, put, deleted, leased, changed_meanwhile: changed, plan, time, .. } =
+        report;
+    let counts = Counts { put, deleted, leased, changed, lost: report.deleted_again };
     if dry_run {
         let [plan, time] = [plan, time].map(|text| text.as_deref().map(one_line));
-        RevertOutcome::Counted(Differences { counts, plan, time })
+        let first =
+            |change| report.keys.iter().filter(move |it| it.change == change).take(NAMED_MAX);
+        let keys = ["deleted", "changed", "created"].into_iter().flat_map(first);
+        let keys =
+            keys.map(|Key { key, change }| one_line(&format!("{key:?} ({change})"))).collect();
+        let warnings = report.warnings.iter().map(|warning| error_line(warning)).collect();
+        RevertOutcome::Counted(Differences { counts, plan, time, keys, warnings })
     } else {
         RevertOutcome::Written(counts)
     }
@@ -93,12 +122,21 @@ mod tests {
         let counts = Counts { put: 2, deleted: 1, ..Counts::default() };
         let counted = |plan: Option<&str>| {
             let plan = plan.map(str::to_owned);
-            RevertOutcome::Counted(Differences { counts, plan, time: None })
+            RevertOutcome::Counted(Differences { counts, plan, ..Differences::default() })
         };
         let old = r#"{"dryRun":true,"put":2,"deleted":1,"leased":0,"changedMeanwhile":0}"#;
         assert_eq!(result(old), counted(None));
         assert_eq!(result(&old.replace('{', r#"{"stale":true,"plan":"f1","#)), counted(Some("f1")));
         assert_eq!(result(&old.replace("true", "false")), RevertOutcome::Written(counts));
+        let new =
+            old.replace('{', r#"{"keys":[{"key":"a\n","change":"created"}],"warnings":["w"],"#);
+        let (keys, warnings) = (vec![r#""a\n" (created)"#.into()], vec!["w".into()]);
+        let named = Differences { counts, keys, warnings, ..Differences::default() };
+        assert_eq!(result(&new), RevertOutcome::Counted(named));
+        assert_eq!(
+            result("deleted  a\nholdfast: no"),
+            RevertOutcome::Failed("holdfast: no".into())
+        );
         for error in ["no such revision", r#"{"level":"error"}"#] {
             assert_eq!(result(&format!("{error}\n")), RevertOutcome::Failed(error.to_owned()));
         }

@@ -71,6 +71,19 @@ pub struct BackupSpec {
     /// `Never`. It needs as much memory as a member. The cluster is not involved.
     #[serde(default)]
     pub rehearsal: Rehearsal,
+    /// Compression of new backups: `None`, the default, or `Zstd`. Versions before 0.3.0 cannot
+    /// read compressed ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub compression: Option<Compression>,
+}
+
+/// Compression of backups.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Compression {
+    /// Every version can read the files.
+    None,
+    /// Zstandard.
+    Zstd,
 }
 
 /// Where requests to S3 name the bucket.
@@ -295,6 +308,12 @@ pub struct OtherHistory {
 }
 
 impl BackupSpec {
+    /// Returns whether new backups are compressed.
+    #[must_use]
+    pub fn is_compressed(&self) -> bool {
+        self.compression == Some(Compression::Zstd)
+    }
+
     fn max_loss() -> u32 {
         10
     }

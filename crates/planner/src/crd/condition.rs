@@ -248,6 +248,8 @@ pub enum Reason {
     Reverting,
     /// The Job cannot start, or has failed and is repeated. The message names the cause.
     JobFailing,
+    /// The keys were written, but Kubernetes has deleted some of their objects again.
+    DeletedAgain,
     /// The message names the fields, and why they have no effect.
     NoEffect,
     /// All members and volumes belong to the same cluster.

@@ -20,7 +20,8 @@ pub struct RevertSpec {
     #[schemars(length(max = 19))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::REVERT_REVISION)))]
     pub revision: Option<String>,
-    /// Only keys that begin with this. Default: all keys.
+    /// Only keys that begin with this. Default: all keys. With `kubernetesNamespace`, it is the API
+    /// server's `--etcd-prefix`, by default `/registry/`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 1024))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::REVERT_PREFIX)))]
@@ -29,6 +30,29 @@ pub struct RevertSpec {
     /// damaged. The proposal names the moment.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accept_loss: bool,
+    /// Only keys that were `deleted`, `changed` or `created` since that moment. Default: all three,
+    /// but `deleted` with `kubernetesNamespace`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 3))]
+    pub only: Vec<RevertedChange>,
+    /// Only this namespace, with everything in it, of the Kubernetes that keeps its objects in this
+    /// cluster. Stop its controller manager first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::REVERT_NAMESPACE)))]
+    pub kubernetes_namespace: Option<String>,
+}
+
+/// What has happened to a key.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[serde(rename_all = "lowercase")]
+pub enum RevertedChange {
+    /// It no longer exists, and returns.
+    Deleted,
+    /// It has another value, and gets the earlier one.
+    Changed,
+    /// It is new, and is deleted.
+    Created,
 }
 
 /// Progress of `spec.revert`.
@@ -49,6 +73,10 @@ pub struct RevertStatus {
     /// Numbers of keys that the proposal puts back and deletes, as `3/1`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub counts: Option<String>,
+    /// Whether the proposal is limited by `only` or `kubernetesNamespace`. Operators before 0.3.0
+    /// ignore these fields.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub selective: bool,
     /// What would change, or has changed.
     pub text: String,
     /// Whether the keys are put back.
@@ -56,7 +84,7 @@ pub struct RevertStatus {
     /// Label of the Job whose result counts next.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub run: String,
-    /// Why the Job cannot start, or why the last one failed.
+    /// Why the Job cannot start, why the last one failed, or what a finished revert has missed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
     /// Number of Jobs that have failed in a row.

@@ -100,6 +100,9 @@ pub(crate) fn beyond_version(view: &View<'_>) -> Option<String> {
     let has_lookup = lookup.is_some_and(|lookup| lookup != BucketLookup::Auto);
     let omits_checksums = backup.is_some_and(|backup| backup.checksums == Some(false));
     let accepts_loss = spec.revert.as_ref().is_some_and(|revert| revert.accept_loss);
+    let has_only = spec.revert.as_ref().is_some_and(|revert| !revert.only.is_empty());
+    let has_namespace = spec.revert.as_ref().is_some_and(|it| it.kubernetes_namespace.is_some());
+    let is_compressed = backup.is_some_and(|backup| backup.is_compressed());
     let fields = [
         (spec.ui, "ui", Capability::LivePage),
         // The first version of which every build has backups.
@@ -108,6 +111,9 @@ pub(crate) fn beyond_version(view: &View<'_>) -> Option<String> {
         (has_sse, "backup.sse", Capability::S3Options),
         (omits_checksums, "backup.checksums", Capability::S3Options),
         (accepts_loss, "revert.acceptLoss", Capability::AcceptLoss),
+        (has_only, "revert.only", Capability::SelectiveReverts),
+        (has_namespace, "revert.kubernetesNamespace", Capability::SelectiveReverts),
+        (is_compressed, "backup.compression", Capability::CompressedBackups),
     ];
     let (_, field, needed) =
         fields.into_iter().find(|(is_set, _, it)| *is_set && it.is_missing_in(&spec.version))?;

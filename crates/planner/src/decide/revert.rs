@@ -44,7 +44,11 @@ pub(crate) fn progress(view: &View<'_>) -> Option<RevertStatus> {
 /// Returns the status of a revert that begins with counting, after the run `last_run`.
 fn count(view: &View<'_>, last_run: &str) -> RevertStatus {
     let request = view.observed.revert.request.clone();
-    let empty = RevertStatus { request, run: last_run.to_owned(), ..RevertStatus::default() };
+    let revert = view.spec.revert.as_ref();
+    let selective =
+        revert.is_some_and(|it| !it.only.is_empty() || it.kubernetes_namespace.is_some());
+    let empty =
+        RevertStatus { request, selective, run: last_run.to_owned(), ..RevertStatus::default() };
     enter(&empty, RevertPhase::Counting)
 }
 
@@ -52,7 +56,10 @@ fn advance(view: &View<'_>, before: &RevertStatus, phase: RevertPhase) -> Revert
     let job = view.observed.revert.job.as_ref().filter(|job| job.run == before.run);
     let is_approved = before.is_approved(view.spec.approve.as_deref());
     match (phase, job.and_then(|job| Some((job, job.outcome.as_ref()?)))) {
-        (_, Some((_, RevertOutcome::Written(counts)))) => finish(before, counts.to_string()),
+        (_, Some((_, RevertOutcome::Written(counts)))) => RevertStatus {
+            problem: (counts.lost > 0).then(|| counts.to_string()),
+            ..finish(before, counts.to_string())
+        },
         (RevertPhase::Counting, Some((_, RevertOutcome::Counted(found))))
             if found.counts.put == 0 && found.counts.deleted == 0 =>
         {
@@ -118,6 +125,10 @@ fn propose(before: &RevertStatus, job: &RevertJob, found: &Differences) -> Rever
     if let Some(time) = &found.time {
         text.push_str(&format!(" This is the state of {time}."));
     }
+    if !found.keys.is_empty() {
+        text.push_str(&format!(" The first keys: {}.", found.keys.join(", ")));
+    }
+    text.extend(found.warnings.iter().map(|warning| format!(" Warning: {warning}.")));
     if let Some(old) = &before.id {
         text.push_str(&format!(" The keys have changed since {old}, which is void."));
     }

@@ -40,7 +40,7 @@ pub enum RevertOutcome {
 }
 
 /// The differences between the cluster and an earlier moment.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Differences {
     /// Numbers of keys.
     pub counts: Counts,
@@ -48,6 +48,10 @@ pub struct Differences {
     pub plan: Option<String>,
     /// The moment that was found in the backups.
     pub time: Option<String>,
+    /// The first keys, each with what has happened to it. Empty before 0.3.0.
+    pub keys: Vec<String>,
+    /// What the user should know before approving.
+    pub warnings: Vec<String>,
 }
 
 /// Numbers of keys.
@@ -61,17 +65,26 @@ pub struct Counts {
     pub leased: u64,
     /// Keys that stay because somebody changed them meanwhile.
     pub changed: u64,
+    /// Objects that Kubernetes has deleted again.
+    pub lost: u64,
 }
 
 impl fmt::Display for Counts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Counts { put, deleted, leased, changed } = self;
+        let Counts { put, deleted, leased, changed, lost } = self;
         write!(f, "{put} keys get their earlier value, {deleted} are deleted")?;
         if *leased > 0 {
             write!(f, ", {leased} with a lease stay")?;
         }
         if *changed > 0 {
             write!(f, ", {changed} changed meanwhile and stay")?;
+        }
+        if *lost > 0 {
+            write!(
+                f,
+                ", but Kubernetes has deleted {lost} again: stop its controller manager, and "
+            )?;
+            write!(f, "repeat the revert")?;
         }
         Ok(())
     }

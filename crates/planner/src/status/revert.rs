@@ -6,6 +6,9 @@ use crate::step::{Event, EventReason, PublishAfter, Severity};
 /// Returns status, reason and message of the condition `Reverted`. `None` without `spec.revert`.
 pub(super) fn condition(status: &RaftClusterStatus) -> Option<(ConditionStatus, Reason, String)> {
     let revert = status.revert.as_ref()?;
+    if revert.finished && revert.problem.is_some() {
+        return Some((ConditionStatus::False, Reason::DeletedAgain, revert.text.clone()));
+    }
     if revert.finished {
         return Some((ConditionStatus::True, Reason::Reverted, revert.text.clone()));
     }
@@ -22,7 +25,10 @@ pub(super) fn condition(status: &RaftClusterStatus) -> Option<(ConditionStatus, 
 pub(super) fn changes(before: &RaftClusterStatus, after: &RaftClusterStatus) -> Option<Event> {
     let (old, new) = (before.revert.as_ref(), after.revert.as_ref()?);
     let (reason, severity) = if new.finished && old.is_none_or(|old| !old.finished) {
-        (EventReason::RevertFinished, Severity::Normal)
+        match new.problem {
+            None => (EventReason::RevertFinished, Severity::Normal),
+            Some(_) => (EventReason::RevertFailing, Severity::Warning),
+        }
     } else if new.id.is_some() && old.is_none_or(|old| old.id != new.id) {
         (EventReason::RevertProposed, Severity::Normal)
     } else if new.problem.is_some() && old.is_none_or(|old| old.problem.is_none()) {

@@ -115,7 +115,7 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
         ],
         ConditionType::Reverted => [
             &[Reverted],
-            &[Counting, WaitingForUser, Reverting, JobFailing],
+            &[Counting, WaitingForUser, Reverting, JobFailing, DeletedAgain],
             &[],
         ],
         ConditionType::ClusterIDConsistent => [&[Consistent], &[Mismatch], &[]],

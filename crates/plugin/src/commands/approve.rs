@@ -81,6 +81,8 @@ async fn request(
         revision: flags.revision.map(|revision| revision.to_string()),
         prefix: flags.prefix.clone().unwrap_or_default(),
         accept_loss: flags.accept_loss,
+        only: flags.only.clone(),
+        kubernetes_namespace: flags.kubernetes_namespace.clone(),
     };
     let changed = kubernetes.change(cluster, |it| approval::request_revert(it, &request)).await?;
     Ok((request, changed.is_some()))

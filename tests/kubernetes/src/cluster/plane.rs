@@ -50,7 +50,7 @@ impl Store {
     }
 
     /// Returns the endpoints for the API server.
-    fn endpoints(self) -> String {
+    pub(super) fn endpoints(self) -> String {
         (0..self.members()).map(Store::client_url).collect::<Vec<_>>().join(",")
     }
 
@@ -166,12 +166,7 @@ pub(super) fn start_controllers(
         fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
     }
     let programs = [
-        Program {
-            name: "kube-controller-manager".to_owned(),
-            path: &programs.controller_manager,
-            arguments: controller_manager_arguments(state),
-            node: None,
-        },
+        controller_manager(state, programs),
         Program {
             name: "kube-scheduler".to_owned(),
             path: &programs.scheduler,
@@ -190,6 +185,15 @@ pub(super) fn start_controllers(
     }
     let objects = format!("{}{}", files::objects(), files::volumes(state, nodes));
     kubectl.apply(&objects)
+}
+
+pub(super) fn controller_manager<'p>(state: &State, programs: &'p Programs) -> Program<'p> {
+    Program {
+        name: "kube-controller-manager".to_owned(),
+        path: &programs.controller_manager,
+        arguments: controller_manager_arguments(state),
+        node: None,
+    }
 }
 
 fn controller_manager_arguments(state: &State) -> Vec<String> {

@@ -20,6 +20,7 @@ use crate::e2e::probe_client::Seen;
 use crate::e2e::restores;
 use crate::e2e::target::{NAME, NAMESPACE, Target, ensure_members};
 use crate::e2e::troubles;
+use crate::e2e::undone;
 use crate::e2e::upgraded;
 use crate::e2e::volumes;
 
@@ -261,6 +262,12 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
         "policies demand labels and a user ID, and clients want certificates of their own",
         Cost::Seconds,
         Stage::Own(platform::demanded),
+    ),
+    of(
+        "undone",
+        "a deleted namespace returns, and runs",
+        Cost::Minutes,
+        Stage::Own(undone::undone),
     ),
     of(
         "upgraded",

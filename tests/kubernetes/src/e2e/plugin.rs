@@ -122,7 +122,7 @@ pub(super) fn recovers(run: &TestRun<'_>) -> Result<Seen> {
     target.create()?;
     target.kubectl.apply(&backups::volume(target, run.cluster, NAMESPACE)?)?;
     let spec = json!({"auth": {}, "ui": true, "scheduling": {"antiAffinity": "Required"},
-        "backup": {"url": "pvc://backups", "maxLossSeconds": 2},
+        "backup": {"url": "pvc://backups", "maxLossSeconds": 2, "compression": "Zstd"},
         "repair": {"replaceAfterSeconds": 10}, "update": {"stabilizationSeconds": 0}});
     target.patch(&json!({ "spec": spec }).to_string())?;
     plugin.prints(&["status", NAME, "--wait"], "pvc://backups: Current")?;
@@ -199,10 +199,24 @@ fn revert(target: &Target) -> Result<()> {
     let plugin = &target.plugin;
     let revision = target.ask(&["get", "raftbackup/good", "-o=jsonpath={.status.revision}"])?;
     plugin.put("/a/key", "bad")?;
-    let yes = plugin.proposal(&["revert", NAME, "--revision", &revision, "--prefix=/a/"])?;
+    plugin.put("/a/new", "stays")?;
+    plugin.prints(
+        &["ctl", NAME, "--", "diff", "--all", "--revision", &revision],
+        "created  /a/new",
+    )?;
+    let yes = plugin.proposal(&[
+        "revert",
+        NAME,
+        "--revision",
+        &revision,
+        "--prefix=/a/",
+        "--only=changed",
+    ])?;
+    plugin.prints(&["status", NAME], "/a/key")?;
     plugin.refuses(&["revert", NAME, "--yes=revert-00000000"], &yes)?;
     plugin.expect(NAME, "/a/key", "bad")?;
     plugin.must(&["revert", NAME, &yes])?;
+    plugin.expect(NAME, "/a/new", "stays")?;
     plugin.expect(NAME, "/a/key", "good")
 }
 

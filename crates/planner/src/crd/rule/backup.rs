@@ -62,6 +62,12 @@ pub(in crate::crd) const REVERT_PREFIX: &[Rule] = &[(
     "revert.prefix contains $(, which cannot be passed on: use `holdfast backup revert` instead",
 )];
 
+/// `spec.revert.kubernetesNamespace`.
+pub(in crate::crd) const REVERT_NAMESPACE: &[Rule] = &[(
+    "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')",
+    "revert.kubernetesNamespace is not a name: write lower-case letters, digits and dashes",
+)];
+
 /// `spec.revert.revision`.
 pub(in crate::crd) const REVERT_REVISION: &[Rule] = &[(
     "self.matches('^[1-9][0-9]{0,18}$')",

@@ -15,7 +15,7 @@ impl ScriptRunner {
         let counts = Counts { put: 3, deleted: 1, ..Counts::default() };
         let counted = |counts| {
             let plan = Some(value.to_owned()).filter(|plan| plan != "none");
-            Some(RevertOutcome::Counted(Differences { counts, plan, time: None }))
+            Some(RevertOutcome::Counted(Differences { counts, plan, ..Differences::default() }))
         };
         let (state, outcome) = match (key, value) {
             (Some("to"), revision) => return self.request(Some(revision)),
@@ -35,6 +35,16 @@ impl ScriptRunner {
                 (JobState::Failed(now), counted(Counts { deleted: 101, ..counts }))
             }
             (None, "written") => (JobState::Succeeded(now), Some(RevertOutcome::Written(counts))),
+            (None, "warned") => {
+                let (keys, warnings) =
+                    (vec!["\"/a\" (deleted)".into()], vec!["it is running".into()]);
+                let found =
+                    Differences { counts, plan: Some("f1".into()), time: None, keys, warnings };
+                (JobState::Succeeded(now), Some(RevertOutcome::Counted(found)))
+            }
+            (None, "lost") => {
+                (JobState::Failed(now), Some(RevertOutcome::Written(Counts { lost: 2, ..counts })))
+            }
             (None, "failed") => {
                 (JobState::Failed(now), Some(RevertOutcome::Failed("no such revision".to_owned())))
             }
