@@ -2,7 +2,7 @@
 
 use futures_util::StreamExt;
 use mvcc::Revision;
-use store::Record;
+use store::{HistoryId, Record};
 
 use crate::clock::Millis;
 use crate::file::File;
@@ -19,16 +19,21 @@ pub struct Read {
     pub last: (Revision, Millis),
     /// The first and last revisions of runs of changes that no file has.
     pub gaps: Vec<(Revision, Revision)>,
+    /// Why files were skipped.
+    pub damage: Vec<String>,
+    /// The history before this one, if that began within the time.
+    pub predecessor: Option<HistoryId>,
 }
 
 /// Calls `visit` once with each change since a time, in order, and the time at which it was noted.
 ///
 /// # Errors
 ///
-/// If one of the files cannot be read.
+/// If the store cannot be read.
 pub async fn read(
     store: &dyn ObjectStore,
     history: &History,
+    predecessor: Option<HistoryId>,
     since: Millis,
     mut visit: impl FnMut(&Record, Millis),
 ) -> Result<Read, StoreError> {
@@ -42,7 +47,15 @@ pub async fn read(
     files.sort_by_key(|file| start(file));
     store.on_planned_reads(files.iter().map(|file| file.bytes).sum());
     let (mut contents, mut reached, mut gaps) = (read_ahead(store, &files), first.0, Vec::new());
-    while let Some(content) = contents.next().await.transpose()? {
+    let (mut damage, predecessor) = (Vec::new(), predecessor.filter(|_| old.is_empty()));
+    while let Some(content) = contents.next().await {
+        let content = match content {
+            Err(error) if error.is_of_file() => {
+                damage.push(error.to_string());
+                continue;
+            }
+            content => content?,
+        };
         gaps.extend((reached < content.after).then(|| (reached.next(), content.after)));
         for moment in &content.moments {
             if moment.millis < since && reached == first.0 {
@@ -55,5 +68,5 @@ pub async fn read(
         }
     }
     gaps.extend((reached < newest.last.revision).then(|| (reached.next(), newest.last.revision)));
-    Ok(Read { first, last: (newest.last.revision, newest.time), gaps })
+    Ok(Read { first, last: (newest.last.revision, newest.time), gaps, damage, predecessor })
 }

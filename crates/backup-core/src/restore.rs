@@ -305,12 +305,21 @@ pub(crate) async fn load(
     Ok(state_machine)
 }
 
-/// Reads a file with changes.
-pub(crate) async fn read_changes(
+/// Does for a file of changes what [`examine`] does for a snapshot.
+pub(crate) async fn examine_changes(
     store: &dyn ObjectStore,
     file: &File,
-) -> Result<ChangeFile, StoreError> {
-    decode_changes(file, store.download(&file.path).await)
+    bytes_max: u64,
+) -> Result<(), StoreError> {
+    let mut content = Some(Vec::new());
+    let mut push = |piece: &[u8]| {
+        content.take_if(|bytes| bytes_max < (bytes.len() + piece.len()) as u64);
+        content.iter_mut().for_each(|bytes| bytes.extend_from_slice(piece));
+        Ok(())
+    };
+    store.read(&file.path, &mut push).await.map_err(|error| unreadable(file, error))?;
+    content
+        .map_or(Ok(()), |bytes| decode_changes(file, Ok(Download { bytes, expand: Ok })).map(drop))
 }
 
 fn decode_changes(

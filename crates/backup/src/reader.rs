@@ -209,7 +209,8 @@ impl Reader {
             Ok(id) => self.listing.get(id).expect("it was chosen from the listing"),
             Err(error) => return Err(self.explain(error.into()).await),
         };
-        Ok(changes::read(&self.repository, history, since, visit).await?)
+        let predecessor = self.listing.lineage(history.id).get(1).map(|it| it.id);
+        Ok(changes::read(&self.repository, history, predecessor, since, visit).await?)
     }
 
     /// Checks that a history can be restored.

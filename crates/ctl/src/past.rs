@@ -19,4 +19,4 @@ pub use invocation::flag_text;
 pub(crate) use reverting::Draft;
 pub use reverting::Reverting;
 pub use scope::{Kubernetes, Only};
-pub(crate) use scope::{Scope, revision};
+pub(crate) use scope::{Scope, ensure_namespace_exists, revision};

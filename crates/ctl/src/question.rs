@@ -10,6 +10,14 @@ pub(crate) fn can_ask() -> bool {
     io::stdin().is_terminal()
 }
 
+/// Shows a line to the person who will be asked, wherever the output goes.
+pub(crate) fn show(line: &str) {
+    let on_terminal = || writeln!(File::options().write(true).open("/dev/tty")?, "{line}");
+    if can_ask() && on_terminal().is_err() {
+        crate::failure::note(line);
+    }
+}
+
 /// Asks a question. Returns `None` if the standard input is not a terminal, as in scripts.
 ///
 /// # Errors

@@ -49,6 +49,15 @@ struct Entry {
     writes: Writes,
 }
 
+impl Entry {
+    /// Logs operations of a transaction that has too many for one line.
+    fn log_part(&self, operations: &str) {
+        let Entry { user, key, revision, .. } = self;
+        let client = self.client.map(|client| client.to_string());
+        tracing::info!(user, client, key, revision, operations, "part of a call");
+    }
+}
+
 /// A call in progress. Dropping it writes its line.
 struct Call {
     service: &'static str,
@@ -76,6 +85,7 @@ impl Drop for Call {
         let Call { service, method, entry, outcome } = &*self;
         let entry = &*entry.lock();
         let Entry { user, key, of_user, of_role, range_end, lease, revision, .. } = entry;
+        let requested = entry.txn.as_ref().map(|txn| Writes::requested(txn, entry));
         tracing::info!(
             user,
             client = entry.client.map(|client| client.to_string()),
@@ -89,7 +99,7 @@ impl Drop for Call {
             revision,
             deleted = entry.writes.deleted,
             executed = entry.writes.text(),
-            requested = entry.txn.as_ref().and_then(|txn| Writes::requested(txn).text()),
+            requested = requested.as_ref().and_then(Writes::text),
             outcome = format!("{outcome:?}"),
             "call"
         );
@@ -154,7 +164,7 @@ pub(crate) fn note_result(applied: &Applied) {
     note(|entry| {
         if let Ok(response) = &applied.result {
             entry.revision = Some(applied.revision.0);
-            entry.writes = Writes::executed(entry.txn.take().as_ref(), response);
+            entry.writes = Writes::executed(entry.txn.take().as_ref(), response, entry);
         }
     });
 }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::merge::{Cursor, State};
 use crate::object::{NAMESPACES, Object, is_encrypted, split_last};
 use crate::order::hash;
-use crate::plan::Plan;
+use crate::plan::{Plan, is_key_of};
 use crate::selection::{Kind, Selection, Span};
 use crate::{Sample, spool};
 
@@ -22,6 +22,8 @@ pub enum Concern {
     Terminating,
     /// The object had a `deletionTimestamp`.
     WasTerminating,
+    /// It is encrypted, which hides its owners, and is not a Secret.
+    Encrypted,
     /// Its owner will not exist.
     NoOwner,
     /// Its definition will not exist.
@@ -166,6 +168,18 @@ impl<F: Read + Seek> Plan<F> {
                 needs.owners.insert((hash(&owner.name), hash(&owner.uid)));
             }
         })?;
+        let root = self.selection.namespace().map_or(&b"/registry/"[..], |it| &it.root);
+        for change in spool::read(&mut self.file)?.take_while(|_| self.objects.are_put) {
+            let spool::Change { key, seen, value, .. } = change?;
+            if seen == 0
+                && value.as_deref().is_some_and(is_encrypted)
+                && is_key_of("secrets", &key) != Some(true)
+            {
+                advice
+                    .add(Concern::Encrypted, || format!("{:.256}", String::from_utf8_lossy(&key)));
+                advice.controllers.insert([root, CONTROLLERS_LEASE].concat().into());
+            }
+        }
         Ok(needs)
     }
 

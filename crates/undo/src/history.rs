@@ -4,23 +4,10 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use crate::accident::Deletions;
+use crate::event::Event;
 use crate::object::Object;
 use crate::selection::{Kind, Selection};
-
-/// A change of a key.
-#[derive(Clone, Copy, Debug)]
-pub struct Event<'e> {
-    /// Its revision.
-    pub revision: i64,
-    /// The key.
-    pub key: &'e [u8],
-    /// The new value; empty for a deletion.
-    pub value: &'e [u8],
-    /// Number of puts since the key was created; 0 for a deletion.
-    pub version: i64,
-    /// A time shortly after it, in milliseconds since 1970. Only backups have one.
-    pub time: Option<u64>,
-}
 
 /// The puts or the deletions of a revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +20,9 @@ pub struct Row {
     pub key: Bytes,
     /// Its version; 0 for deletions.
     pub version: i64,
-    /// Its value, if only this key is selected.
+    /// Size of its value in bytes.
+    pub size: usize,
+    /// Its value, if values are kept.
     pub value: Bytes,
     /// The object in its value.
     pub object: Option<Object>,
@@ -50,10 +39,9 @@ pub struct History {
     /// The deletions and the puts of each revision.
     revisions: BTreeMap<i64, [Option<Row>; 2]>,
     is_cut: bool,
-    last_deletion: Option<i64>,
-    /// The revision at which the last deletion of the selected namespace began.
-    termination: Option<i64>,
-    is_terminating: bool,
+    /// Whether rows keep their values.
+    pub keeps_values: bool,
+    deletions: Deletions,
 }
 
 impl History {
@@ -65,9 +53,8 @@ impl History {
             end,
             revisions: BTreeMap::new(),
             is_cut: false,
-            last_deletion: None,
-            termination: None,
-            is_terminating: false,
+            keeps_values: false,
+            deletions: Deletions::default(),
         }
     }
 
@@ -82,16 +69,14 @@ impl History {
     }
 
     /// Adds a change. Those of each key must come in order.
-    pub fn add(&mut self, Event { revision, key, value, version, time }: Event<'_>) {
+    pub fn add(&mut self, event: Event<'_>) {
+        let Event { revision, key, value, version, time, .. } = event;
         if self.end < revision || !self.selection.holds(key, value) {
             return;
         }
-        if self.selection.namespace().is_some_and(|namespace| namespace.key() == key) {
-            let is_terminating = Object::decode(value).is_some_and(|it| it.is_terminating);
-            if is_terminating && !self.is_terminating {
-                self.termination = Some(revision);
-            }
-            self.is_terminating = is_terminating;
+        if self.selection.kinds().contains(&Kind::Deleted) {
+            let is_namespace = self.selection.namespace().is_some_and(|it| it.key() == key);
+            self.deletions.add(&event, is_namespace);
         }
         let kind = match version {
             0 => Kind::Deleted,
@@ -101,14 +86,14 @@ impl History {
         if !self.selection.kinds().contains(&kind) {
             return;
         }
-        self.last_deletion = self.last_deletion.max((version == 0).then_some(revision));
         match &mut self.revisions.entry(revision).or_default()[usize::from(version > 0)] {
             Some(row) if *row.key <= *key => row.keys += 1,
             row => {
                 let keys = row.as_ref().map_or(0, |row| row.keys) + 1;
                 let (key, object) = (Bytes::copy_from_slice(key), Object::decode(value));
-                let value = Bytes::copy_from_slice(self.selection.key().map_or(&[], |_| value));
-                *row = Some(Row { revision, keys, key, version, value, object, time });
+                let size = value.len();
+                let value = Bytes::copy_from_slice(if self.keeps_values { value } else { &[] });
+                *row = Some(Row { revision, keys, key, version, size, value, object, time });
             }
         }
         if self.limit < self.revisions.len() {
@@ -127,13 +112,8 @@ impl History {
         self.is_cut
     }
 
-    /// Returns the last revision that deleted a key, even if the limit has left it out.
-    pub fn last_deletion(&self) -> Option<i64> {
-        self.last_deletion
-    }
-
-    /// Returns the revision at which Kubernetes last began to delete the selected namespace.
-    pub fn termination(&self) -> Option<i64> {
-        self.termination
+    /// Returns the last deletions, even those that the limit has left out.
+    pub fn deletions(&self) -> &Deletions {
+        &self.deletions
     }
 }

@@ -16,7 +16,9 @@
 //! - A plan holds all values that it needs, so a compaction cannot interrupt the writing.
 //! - Memory grows only with Kubernetes' objects, by about 80 bytes for each.
 
+mod accident;
 mod advice;
+mod event;
 mod history;
 mod merge;
 mod object;
@@ -28,8 +30,10 @@ mod spool;
 mod tests;
 mod write;
 
+pub use accident::{Accident, Deletions, Start};
 pub use advice::{Advice, Concern};
-pub use history::{Event, History, Row};
+pub use event::Event;
+pub use history::{History, Row};
 pub use merge::{Cursor, Merge, Page, Pair, State};
 pub use object::{Object, Owner};
 pub use plan::{Difference, Line, Plan, Planner, Skip};

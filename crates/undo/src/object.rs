@@ -7,7 +7,7 @@
 use std::fmt;
 
 use prost::Message;
-use serde::de::IgnoredAny;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Deserializer};
 
 /// Directory of the Namespace objects, below the API server's prefix.
@@ -21,6 +21,9 @@ const GROUPS_IN_KEYS: [&str; 2] = ["apiextensions.k8s.io", "apiregistration.k8s.
 
 /// Longest kind or name of an object, in bytes. Kubernetes allows less.
 const NAME_BYTES_MAX: usize = 1024;
+
+/// A value with more owner references is not taken for an object.
+const OWNERS_MAX: usize = 1024;
 
 /// The metadata of an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,11 +60,11 @@ pub struct Owner {
 }
 
 #[derive(Message)]
-struct Envelope {
+struct Envelope<O: Message + Default + fmt::Debug> {
     #[prost(message, tag = "1")]
     types: Option<Types>,
     #[prost(message, tag = "2")]
-    body: Option<Body>,
+    body: Option<Body<O>>,
 }
 
 #[derive(Message)]
@@ -73,14 +76,14 @@ struct Types {
 }
 
 #[derive(Message)]
-struct Body {
+struct Body<O: Message + Default + fmt::Debug> {
     #[prost(message, tag = "1")]
-    metadata: Option<Metadata>,
+    metadata: Option<Metadata<O>>,
 }
 
 #[derive(Message, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Metadata {
+struct Metadata<O: Message + Default + fmt::Debug> {
     #[prost(string, tag = "1")]
     name: String,
     #[prost(string, tag = "3")]
@@ -91,15 +94,34 @@ struct Metadata {
     #[serde(deserialize_with = "presence")]
     deletion_timestamp: Option<()>,
     #[prost(message, repeated, tag = "13")]
-    owner_references: Vec<Owner>,
+    owner_references: Vec<O>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Document {
+struct Document<O: Message + Default + fmt::Debug> {
     api_version: String,
     kind: String,
-    metadata: Metadata,
+    metadata: Metadata<O>,
+}
+
+/// An owner reference that is only counted.
+#[derive(Message, Deserialize)]
+struct Skipped {}
+
+/// Returns API version, kind and metadata.
+fn parts<O>(value: &[u8]) -> Option<(String, String, Metadata<O>)>
+where
+    O: Message + Default + fmt::Debug + DeserializeOwned,
+{
+    if let Some(message) = value.strip_prefix(b"k8s\0") {
+        let Envelope { types, body } = Envelope::decode(message).ok()?;
+        let types = types?;
+        return Some((types.api_version, types.kind, body?.metadata?));
+    }
+    let json = value.starts_with(b"{").then_some(value)?;
+    let Document { api_version, kind, metadata } = serde_json::from_slice(json).ok()?;
+    Some((api_version, kind, metadata))
 }
 
 fn presence<'d, D: Deserializer<'d>>(field: D) -> Result<Option<()>, D::Error> {
@@ -119,16 +141,13 @@ pub(crate) fn split_last(key: &[u8]) -> Option<(&[u8], &[u8])> {
 impl Object {
     /// Reads a value. Returns `None` if it is encrypted, or not an object.
     pub fn decode(value: &[u8]) -> Option<Object> {
-        let (api_version, kind, metadata) = if let Some(message) = value.strip_prefix(b"k8s\0") {
-            let Envelope { types, body } = Envelope::decode(message).ok()?;
-            let types = types?;
-            (types.api_version, types.kind, body?.metadata?)
-        } else if value.starts_with(b"{") {
-            let Document { api_version, kind, metadata } = serde_json::from_slice(value).ok()?;
-            (api_version, kind, metadata)
-        } else {
+        // An empty reference takes two bytes in a value, and far more in memory.
+        if 2 * OWNERS_MAX < value.len()
+            && OWNERS_MAX < parts::<Skipped>(value)?.2.owner_references.len()
+        {
             return None;
-        };
+        }
+        let (api_version, kind, metadata) = parts(value)?;
         let Metadata { name, namespace, uid, deletion_timestamp, owner_references } = metadata;
         let is_short = [&kind, &namespace, &name].iter().all(|it| it.len() <= NAME_BYTES_MAX);
         // A manifest that an application keeps as a value has no UID.

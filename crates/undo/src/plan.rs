@@ -67,7 +67,7 @@ impl<'p> Difference<'p> {
         let object = Object::decode(value);
         let is_lease = match &object {
             Some(object) => object.is("Lease"),
-            None => is_encrypted(value) && is_key_of_lease(key).unwrap_or(false),
+            None => is_encrypted(value) && is_key_of("leases", key).unwrap_or(false),
         };
         let skip = self.is_leased().then_some(Skip::Leased);
         Some(Line {
@@ -79,10 +79,10 @@ impl<'p> Difference<'p> {
     }
 }
 
-/// Returns whether a key has the form `ROOT/leases/NAMESPACE/NAME`, without a group.
-fn is_key_of_lease(key: &[u8]) -> Option<bool> {
+/// Returns whether a key has the form `ROOT/RESOURCE/NAMESPACE/NAME`, without a group.
+pub(crate) fn is_key_of(wanted: &str, key: &[u8]) -> Option<bool> {
     let (above, resource) = split_last(split_last(split_last(key)?.0)?.0)?;
-    Some(resource == b"leases" && !split_last(above)?.1.contains(&b'.'))
+    Some(resource == wanted.as_bytes() && !split_last(above)?.1.contains(&b'.'))
 }
 
 /// What a revert will write.
@@ -92,6 +92,8 @@ pub struct Plan<F> {
     counts: [u64; 3],
     /// Number of selected keys that have or had a lease.
     pub leased: u64,
+    /// Number of keys that are left alone for [`Selection::until`].
+    pub later: u64,
     /// Number of Lease objects that differ.
     pub lease_objects: u64,
     /// Number of selected keys in either state.
@@ -133,6 +135,7 @@ impl<F: Write> Planner<F> {
         let plan = Plan {
             counts: [0; 3],
             leased: 0,
+            later: 0,
             lease_objects: 0,
             selected: 0,
             lines: Vec::new(),
@@ -165,6 +168,11 @@ impl<F: Write> Planner<F> {
         if !is_wanted {
             return Ok(());
         }
+        if plan.selection.until.zip(difference.now).is_some_and(|(until, now)| until < now.revision)
+        {
+            plan.later += 1;
+            return Ok(());
+        }
         let change = Change {
             key: line.key.clone(),
             seen: difference.now.map_or(0, |now| now.revision),
@@ -185,7 +193,8 @@ impl<F: Write> Planner<F> {
 
     /// Ends the plan.
     pub fn finish(self) -> io::Result<Plan<F>> {
-        let Plan { counts, leased, lease_objects, selected, lines, selection, .. } = self.plan;
+        let Plan { counts, leased, later, lease_objects, selected, lines, selection, .. } =
+            self.plan;
         let (levels, other_owners) = self.graph.finish();
         let add = |sum, level: &u32| xxh64(&level.to_le_bytes(), sum);
         Ok(Plan {
@@ -198,6 +207,7 @@ impl<F: Write> Planner<F> {
             },
             counts,
             leased,
+            later,
             lease_objects,
             selected,
             lines,

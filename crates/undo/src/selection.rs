@@ -39,6 +39,8 @@ pub struct Selection {
     spans: Vec<Span>,
     namespace: Option<Namespace>,
     only: Vec<Kind>,
+    /// A revert leaves keys alone that were put after this revision.
+    pub until: Option<i64>,
 }
 
 impl Span {
@@ -122,7 +124,12 @@ impl Namespace {
 impl Selection {
     /// Selects one key.
     pub fn of_key(key: &[u8]) -> Selection {
-        Selection { spans: vec![Span::of_key(key)], namespace: None, only: Kind::ALL.to_vec() }
+        Selection {
+            spans: vec![Span::of_key(key)],
+            namespace: None,
+            only: Kind::ALL.to_vec(),
+            until: None,
+        }
     }
 
     /// Selects the keys with any of these prefixes.
@@ -130,7 +137,7 @@ impl Selection {
         prefixes.sort_unstable();
         prefixes.dedup_by(|longer, kept| longer.starts_with(kept));
         let spans = prefixes.iter().map(|prefix| Span::of_prefix(prefix)).collect();
-        Selection { spans, namespace: None, only: Kind::ALL.to_vec() }
+        Selection { spans, namespace: None, only: Kind::ALL.to_vec(), until: None }
     }
 
     /// Selects a Namespace object, and all objects in the namespace.
@@ -170,7 +177,11 @@ impl Selection {
     pub fn holds(&self, key: &[u8], value: &[u8]) -> bool {
         self.spans.iter().any(|span| span.contains(key))
             && self.namespace.as_ref().is_none_or(|namespace| match Object::decode(value) {
-                Some(object) => namespace.holds_object(&object),
+                // Another API server may have its prefix below this one.
+                Some(object) => {
+                    namespace.holds_object(&object)
+                        && object.locate(key).is_none_or(|(root, _)| root == namespace.root)
+                }
                 None => namespace.holds_key(key),
             })
     }

@@ -236,7 +236,14 @@ fn history_has_the_last_revisions_up_to_its_end() {
             for &(revision, ref keys) in &changes {
                 for (key, kind) in keys.iter().rev().filter(|(key, _)| span.contains(key)) {
                     let version = [0, 2, 1][*kind as usize];
-                    history.add(Event { revision, key, value: b"", version, time: None });
+                    history.add(Event {
+                        revision,
+                        key,
+                        value: b"",
+                        version,
+                        is_leased: false,
+                        time: None,
+                    });
                 }
                 if history.ends_with(revision) {
                     break;

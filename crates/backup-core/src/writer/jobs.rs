@@ -16,7 +16,7 @@ use crate::file::{Details, File, Kind, Position};
 use crate::history::{History, Range};
 use crate::listing::{Depth, Listing};
 use crate::pins::{self, Pin};
-use crate::restore::{examine, read_changes};
+use crate::restore::{examine, examine_changes};
 use crate::retention::{expired, tended};
 use crate::store::{Cause, KeyId, ObjectStore, StoreError, current_key};
 
@@ -212,7 +212,7 @@ impl Context<'_> {
         for file in files {
             let read = match file.is_snapshot() {
                 true => examine(self.store, file, READ_BYTES_MAX).await,
-                false => read_changes(self.store, file).await.map(drop),
+                false => examine_changes(self.store, file, READ_BYTES_MAX).await,
             };
             match read {
                 Ok(()) => {}

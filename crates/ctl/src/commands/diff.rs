@@ -13,6 +13,7 @@ use undo::{Difference, Kind, Line, Merge, Pair};
 use crate::client::Client;
 use crate::failure::note;
 use crate::output::{Format, Printer};
+use crate::past::ensure_namespace_exists;
 use crate::past::state::{Earlier, Members};
 use crate::past::wording::{counted, key_form, line_json, line_text, set_bytes};
 use crate::past::{Archive, Only, Scope, revision};
@@ -64,6 +65,7 @@ impl Diff {
             }
         }
         drop(counter);
+        ensure_namespace_exists(&selection, selected)?;
         let counts = Kind::ALL.map(|kind| {
             let count = counts[kind as usize];
             let is_hidden = count > 0 && !selection.kinds().contains(&kind);
@@ -99,6 +101,8 @@ fn changed_lines(values: [&[u8]; 2]) -> Vec<String> {
         return vec![format!("binary: {} bytes then, {} now", values[0].len(), values[1].len())];
     };
     let [earlier, now] = match [earlier, now].map(formatted) {
+        // Formatting may round a long number.
+        _ if [earlier, now].into_iter().any(has_long_number) => [earlier, now].map(str::to_owned),
         // They differ only in what formatting hides.
         [one, other] if one == other => [earlier, now].map(str::to_owned),
         both => both,
@@ -111,6 +115,11 @@ fn changed_lines(values: [&[u8]; 2]) -> Vec<String> {
         Vec::from_iter(changes.map(|change| format!("{}{}", change.tag(), change.value())))
     });
     Vec::from_iter(groups).join(&"…".to_owned())
+}
+
+fn has_long_number(text: &str) -> bool {
+    let mut numbers = text.split(|c: char| !c.is_ascii_digit() && c != '.');
+    numbers.any(|number| number.len() > 15 && number.parse::<i64>().is_err())
 }
 
 /// Puts each field of a JSON document on a line of its own. Other text stays as it is.
@@ -132,6 +141,7 @@ mod tests {
         assert_eq!(lines(b"a", b"a\n"), " a|+");
         assert_eq!(lines(b"a", b""), "-a");
         assert_eq!(lines(b"[1,2]", b"[1,3]"), " [|   1,|-  2|+  3| ]");
+        assert!(lines(b"[1]", b"[100000000000000000002]").contains("02]"));
         assert_eq!(lines(b"[1]", b"[ 1]"), "-[1]|+[ 1]");
         assert_eq!(lines(b"k8s\0", b"\xff"), "binary: 4 bytes then, 1 now");
     }

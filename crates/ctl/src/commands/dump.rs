@@ -18,7 +18,7 @@ use crate::output::Printer;
 use crate::past::state::{Earlier, Members};
 use crate::past::wording::counted;
 use crate::past::writes::Target;
-use crate::past::{Archive, Draft, Reverting, Scope, lines, revision};
+use crate::past::{Archive, Draft, Reverting, Scope, ensure_namespace_exists, lines, revision};
 use crate::progress::Counter;
 
 /// Number of keys that are looked up together, and their size with the values in bytes.
@@ -71,6 +71,7 @@ impl Dump {
             }
         }
         drop(counter);
+        ensure_namespace_exists(&selection, keys)?;
         let text = format!("Wrote {} as of {moment}.", counted(keys, "key"));
         match file.map(Unfinished::finish).transpose()? {
             Some(()) => out.either(text, json!({ "keys": keys, "revision": revision }))?,

@@ -15,7 +15,7 @@ use crate::output::{Format, Printer};
 use crate::past::state::{Earlier, Members};
 use crate::past::wording::counted;
 use crate::past::{Invocation, Only, Reverting, Scope, revision};
-use crate::question::{can_ask, confirm};
+use crate::question::{can_ask, confirm, show};
 
 #[derive(Args, Debug)]
 pub(super) struct Revert {
@@ -24,6 +24,9 @@ pub(super) struct Revert {
     /// Revision to return to.
     #[arg(long, value_parser = revision, alias = "rev")]
     revision: Option<i64>,
+    /// Leave keys alone that were put after this revision.
+    #[arg(long, value_name = "REVISION", value_parser = revision)]
+    until: Option<i64>,
     #[command(flatten)]
     only: Only,
     #[command(flatten)]
@@ -57,10 +60,12 @@ impl Revert {
         invocation: &Invocation<'_>,
         out: &mut Printer<'_>,
     ) -> Result<()> {
-        let Revert { scope, revision, only, approval } = self;
-        let selection = only.for_revert(scope.selection()?);
+        let Revert { scope, revision, until, only, approval } = self;
+        let mut selection = only.for_revert(scope.selection()?);
+        selection.until = until;
         let earlier = Earlier::open(client, &selection, (revision, invocation.archive)).await?;
         let (moment, revision) = (earlier.moment(), earlier.revision());
+        ensure!(until.is_none_or(|until| revision < until), "--until must be after {moment}");
         let caveat = if let Earlier::Stored(stored) = &earlier { stored.caveat() } else { None };
         let temp_dir = approval.temp_dir.as_deref();
         let mut reverting = Reverting::of(client, earlier, &selection, temp_dir).await?;
@@ -73,7 +78,8 @@ impl Revert {
             done = reverting.write(client).await;
             let only = Vec::from_iter(reverting.kinds().into_iter().rev().map(Kind::opposite));
             let has_written = reverting.written.as_ref().is_some_and(|it| it.put + it.deleted > 0);
-            undo = has_written.then(|| invocation.revert(&scope, (before, None), &only));
+            let after = Members::now(client, &selection).await.ok().map(|now| now.revision);
+            undo = has_written.then(|| invocation.revert(&scope, (before, None), after, &only));
         }
         let (mut text, mut json) = (sentence(&reverting), reverting.json(usize::MAX));
         text.extend(undo.iter().map(|command| format!("\nTo undo this: {command}")));
@@ -123,16 +129,21 @@ impl Approval {
         let is_settled = self.yes || self.expect.is_some() || reverting.kinds().is_empty();
         let asked = question.filter(|_| may_write && !is_settled);
         let is_text = out.format() == Format::Simple;
-        let is_seen = is_text && (out.is_terminal() || !io::stderr().is_terminal());
+        let is_seen = is_text && out.is_terminal();
         for line in reverting.lines(out).iter().filter(|_| question.is_some() || !may_write) {
             if is_text {
                 writeln!(out, "{line}")?;
             }
             if asked.is_some() && !is_seen {
-                note(line);
+                show(line);
             }
         }
-        reverting.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
+        for warning in reverting.warnings.iter().map(|warning| format!("warning: {warning}")) {
+            note(&warning);
+            if asked.is_some() && !io::stderr().is_terminal() {
+                show(&warning);
+            }
+        }
         if let Some(question) = asked {
             ensure!(
                 can_ask(),

@@ -66,12 +66,14 @@ impl<'i> Invocation<'i> {
         &self,
         scope: &Scope,
         (revision, source): (i64, Option<&dyn Archive>),
+        until: Option<i64>,
         only: &[Kind],
     ) -> String {
         let (first, last) = scope.words();
         let mut words = vec![self.program.trim_end().to_owned(), "revert".to_owned()];
         words.extend(first);
         words.push(format!("--revision {revision}"));
+        words.extend(until.map(|until| format!("--until {until}")));
         let only = Vec::from_iter(only.iter().map(|kind| kind.word()));
         words.push(format!("--only {}", only.join(",")));
         words.extend(source.into_iter().flat_map(Archive::flags));

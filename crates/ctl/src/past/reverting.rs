@@ -16,7 +16,8 @@ use undo::{
 };
 
 use super::archive::Stored;
-use super::state::{Earlier, Members, is_refusal};
+use super::scope::ensure_namespace_exists;
+use super::state::{Earlier, Members, is_refusal, is_too_large};
 use super::wording::{self, counted, key_json, line_json, line_text};
 use super::writes::Target;
 use crate::client::{Client, PAUSE};
@@ -53,6 +54,8 @@ pub struct Reverting {
     /// Names what is still being deleted, and would take returning objects with it.
     terminating: Option<String>,
     do_controllers_run: bool,
+    /// The revision that it returns to; `None` for a file.
+    revision: Option<i64>,
     /// `None` until the writing begins.
     pub(crate) written: Option<Written>,
 }
@@ -99,7 +102,14 @@ impl Draft {
         warnings.extend(concerns.map(|(concern, objects)| wording::warning(*concern, objects)));
         let terminating = advice.concerns.get(&Concern::Terminating).map(|it| it.first.join(", "));
         let do_controllers_run = renewal == Some(true);
-        Ok(Reverting { plan, warnings, terminating, do_controllers_run, written: None })
+        Ok(Reverting {
+            plan,
+            warnings,
+            terminating,
+            do_controllers_run,
+            revision: None,
+            written: None,
+        })
     }
 }
 
@@ -156,6 +166,7 @@ impl Reverting {
     ) -> Result<Reverting> {
         let mut draft = Draft::new(selection.clone(), temp_dir)?;
         let now = Members::now(client, selection).await?;
+        let revision = earlier.revision();
         let mut merge = Merge::new(earlier, now, selection.spans());
         let counter = Counter::new("Comparing keys", None);
         while let Some(both) = merge.next().await? {
@@ -164,13 +175,9 @@ impl Reverting {
         }
         drop((merge, counter));
         let mut reverting = draft.finish(client).await?;
+        reverting.revision = Some(revision);
+        ensure_namespace_exists(selection, reverting.plan.selected)?;
         match selection.namespace() {
-            Some(namespace) if reverting.plan.selected == 0 => bail!(
-                "there is no namespace {} below {}, neither at that moment nor now: check the \
-                 name, the moment and --kubernetes-prefix",
-                namespace.name,
-                key_text(&namespace.root)
-            ),
             Some(_) => reverting.ensure_nothing_terminates()?,
             None if reverting.plan.selected == 0 => {
                 let text = "no such key exists, neither at that moment nor now: check the spelling";
@@ -224,10 +231,17 @@ impl Reverting {
     pub fn lines(&self, out: &Printer<'_>) -> Vec<String> {
         let (first, form) = (self.plan.first(NAMED_MAX), wording::key_form(out.is_hex));
         let others = self.plan.total() - first.len() as u64;
-        let mut lines = Vec::from_iter(first.into_iter().map(|line| line_text(line, form)));
+        let mut lines =
+            Vec::from_iter(first.into_iter().map(|line| match (self.revision, line.kind) {
+                (None, Kind::Deleted) => line_text(line, form).replacen("deleted", "missing", 1),
+                _ => line_text(line, form),
+            }));
         lines.extend((others > 0).then(|| format!("… and {}", counted(others, "more key"))));
         let leases = self.plan.lease_objects;
         lines.extend((leases > 0).then(|| format!("Skipped: {}", counted(leases, "Lease object"))));
+        let later = self.plan.later;
+        lines
+            .extend((later > 0).then(|| format!("Skipped for --until: {}", counted(later, "key"))));
         lines
     }
 
@@ -241,7 +255,7 @@ impl Reverting {
         };
         json!({
             "plan": self.fingerprint(), "dryRun": self.written.is_none(),
-            "put": put, "deleted": deleted, "leased": leased,
+            "put": put, "deleted": deleted, "leased": leased, "putLater": self.plan.later,
             "leaseObjects": self.plan.lease_objects, "warnings": self.warnings,
             "keys": Vec::from_iter(self.plan.first(len.min(NAMED_MAX)).into_iter().map(line_json)),
             "changedMeanwhile": conflicts.count, "changedMeanwhileKeys": keys(conflicts),
@@ -255,11 +269,13 @@ impl Reverting {
     ///
     /// If the members refuse a write, or stop answering.
     pub async fn write(&mut self, client: &Client) -> Result<()> {
+        let again = self.again();
         let (total, written) = (self.plan.total(), self.written.insert(Written::default()));
         let target = Target::new(client, Counter::new("Writing keys", Some(total)));
-        self.plan.write(&target, written).await.with_context(|| {
+        self.plan.write(&target, written).await.map_err(|error| {
+            let remedy = if is_too_large(&error) { "raise --max-request-bytes, and " } else { "" };
             let done = written.put + written.deleted;
-            format!("stopped after {done} of {total} keys, so run the command again")
+            error.context(format!("stopped after {done} of {total} keys, so {remedy}{again}"))
         })?;
         if self.plan.needs_check() {
             target.counter.suspend(|| note("Checking in 10 s that Kubernetes keeps the objects."));
@@ -280,17 +296,21 @@ impl Reverting {
         for (what, keys) in [("written meanwhile", conflicts), ("deleted again", lost)] {
             keys.first.iter().for_each(|key| note(&format!("{what}: {}", key_text(key))));
         }
+        let (again, objects) = (self.again(), counted(lost.count, "object"));
         ensure!(
             lost.count == 0,
-            "Kubernetes has deleted {} again: stop kube-controller-manager, and run the command \
-             again, for their owners too",
-            counted(lost.count, "object")
+            "Kubernetes has deleted {objects} again: mind the warnings, stop \
+             kube-controller-manager, and {again}"
         );
-        ensure!(
-            conflicts.count == 0,
-            "{} keys were written meanwhile and are not reverted: run the command again",
-            conflicts.count
-        );
+        let keys = counted(conflicts.count, "key");
+        ensure!(conflicts.count == 0, "not reverted, because written meanwhile: {keys}; {again}");
         Ok(())
+    }
+
+    /// Says how to go on. A time such as `10m ago` would name another moment by then.
+    fn again(&self) -> String {
+        let moment =
+            self.revision.map(|revision| format!(", with --revision {revision} as its moment"));
+        format!("run the command again for a new plan{}", moment.unwrap_or_default())
     }
 }

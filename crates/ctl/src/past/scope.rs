@@ -3,14 +3,14 @@
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use bytes::Bytes;
 use clap::Args;
 use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, TypedValueParser};
 use undo::{Kind, Namespace, Selection};
 
 use crate::failure::{BAD_ARGUMENTS, exit};
-use crate::quoting::{shell_bytes, shell_word};
+use crate::quoting::{key_text, shell_bytes, shell_word};
 use crate::range::bytes;
 
 /// The default of kube-apiserver's `--etcd-prefix`.
@@ -69,6 +69,17 @@ fn namespace(text: &str) -> Result<String, &'static str> {
 /// Parses a revision. To members, 0 would mean the latest.
 pub(crate) fn revision(text: &str) -> Result<i64, &'static str> {
     text.parse().ok().filter(|it| *it > 0).ok_or("expected a revision, as `history` shows them")
+}
+
+/// Fails if a namespace is selected, and no keys were found.
+pub(crate) fn ensure_namespace_exists(selection: &Selection, keys: u64) -> Result<()> {
+    let Some(Namespace { root, name }) = selection.namespace().filter(|_| keys == 0) else {
+        return Ok(());
+    };
+    bail!(
+        "there is no namespace {name} below {}: check the name, the moment and --kubernetes-prefix",
+        key_text(root)
+    )
 }
 
 impl Kubernetes {

@@ -51,7 +51,7 @@ pub(crate) enum Earlier {
     Stored(Box<dyn Stored>),
 }
 
-pub(super) fn pair(KeyValue { key, value, mod_revision, lease, .. }: KeyValue) -> Pair {
+pub(crate) fn pair(KeyValue { key, value, mod_revision, lease, .. }: KeyValue) -> Pair {
     Pair { key, value, revision: mod_revision, lease: (lease != 0).then_some(lease) }
 }
 

@@ -70,6 +70,7 @@ pub(super) fn warning(concern: Concern, objects: &Sample<String>) -> String {
             "already had a deletionTimestamp, so Kubernetes will finish the deletion unless you \
              choose an earlier moment"
         }
+        Concern::Encrypted => "encrypted, so their owners and deletionTimestamps are unknown",
         Concern::NoOwner => {
             "the owner will not exist, so the garbage collector may delete these again unless you \
              revert it too"

@@ -57,13 +57,15 @@ fn advance(view: &View<'_>, before: &RevertStatus, phase: RevertPhase) -> Revert
     let is_approved = before.is_approved(view.spec.approve.as_deref());
     match (phase, job.and_then(|job| Some((job, job.outcome.as_ref()?)))) {
         (_, Some((_, RevertOutcome::Written(counts)))) => RevertStatus {
-            problem: (counts.lost > 0).then(|| counts.to_string()),
+            problem: (counts.lost + counts.changed > 0).then(|| counts.to_string()),
             ..finish(before, counts.to_string())
         },
         (RevertPhase::Counting, Some((_, RevertOutcome::Counted(found))))
             if found.counts.put == 0 && found.counts.deleted == 0 =>
         {
-            finish(before, format!("there is nothing to approve: {}", found.counts))
+            let mut text = format!("there is nothing to approve: {}", found.counts);
+            text.extend(found.warnings.iter().map(|warning| format!(". Warning: {warning}")));
+            finish(before, text)
         }
         (RevertPhase::Proposed, _) if is_approved && !view.spec.paused => {
             enter(before, after_approval(before))

@@ -60,7 +60,8 @@ async fn call(
     let cluster = kubernetes.cluster(&caller.name).await?;
     let members = Members::open(kubernetes, &cluster, caller.secret.as_deref(), member).await?;
     let promote = cluster.patch_command(&json!({"follow": {"promote": true}}));
-    let ctl = cluster.command("ctl");
+    let mut ctl = cluster.command("ctl");
+    ctl.extend(caller.secret.iter().map(|secret| format!(" --secret {secret}")));
     // Suggested commands begin with this, so it must name namespace and context.
     let program = program.unwrap_or_else(|| format!("{ctl} --"));
     let wording = vec![

@@ -54,6 +54,7 @@ impl State {
                 key: found.key(),
                 value: found.value(),
                 version,
+                is_leased: found.lease().is_some(),
                 time: None,
             });
         }

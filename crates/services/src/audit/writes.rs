@@ -2,12 +2,16 @@
 
 use store::{Operation, OperationResponse, Response, Txn, TxnResponse};
 
-use super::TEXT_BYTES_MAX;
+use super::{Entry, TEXT_BYTES_MAX};
+
+/// Length from which operations get a line of their own, in bytes.
+const LINE_BYTES: usize = 64 << 10;
 
 /// The operations of a transaction, and the number of deleted keys.
 #[derive(Debug, Default)]
 pub(super) struct Writes {
-    operations: Vec<String>,
+    /// The operations that are not logged yet.
+    text: String,
     /// `None` if there was no deletion.
     pub(super) deleted: Option<i64>,
 }
@@ -30,35 +34,38 @@ fn range(key: &[u8], end: &[u8]) -> String {
 
 impl Writes {
     /// Lists both branches of a transaction that only reads, was refused, or has no answer.
-    pub(super) fn requested(txn: &Txn) -> Writes {
+    pub(super) fn requested(txn: &Txn, entry: &Entry) -> Writes {
         let mut writes = Writes::default();
-        writes.add(txn, None);
+        writes.add(txn, None, entry);
         writes
     }
 
     /// Lists what was executed.
-    pub(super) fn executed(txn: Option<&Txn>, response: &Response) -> Writes {
+    pub(super) fn executed(txn: Option<&Txn>, response: &Response, entry: &Entry) -> Writes {
         let mut writes = Writes::default();
         if let (Some(txn), Response::Txn(response)) = (txn, response) {
-            writes.add(txn, Some(response));
+            writes.add(txn, Some(response), entry);
         } else if let Response::DeleteRange(range) = response {
             writes.deleted = Some(range.deleted);
         }
         writes
     }
 
-    fn add(&mut self, txn: &Txn, response: Option<&TxnResponse>) {
+    fn add(&mut self, txn: &Txn, response: Option<&TxnResponse>, entry: &Entry) {
         let branches = [(true, &txn.success), (false, &txn.failure)].into_iter();
         let taken = branches.filter(|(holds, _)| response.is_none_or(|it| it.succeeded == *holds));
         for (at, operation) in taken.flat_map(|(_, branch)| branch).enumerate() {
+            if LINE_BYTES < self.text.len() {
+                entry.log_part(&std::mem::take(&mut self.text));
+            }
             match (operation, response.and_then(|response| response.responses.get(at))) {
-                (Operation::Txn(txn), Some(OperationResponse::Txn(it))) => self.add(txn, Some(it)),
-                (Operation::Txn(txn), _) => self.add(txn, None),
-                (Operation::Put(put), _) => {
-                    self.operations.push(format!("put {}", quoted(&put.key)))
+                (Operation::Txn(txn), Some(OperationResponse::Txn(it))) => {
+                    self.add(txn, Some(it), entry)
                 }
+                (Operation::Txn(txn), _) => self.add(txn, None, entry),
+                (Operation::Put(put), _) => self.push(&format!("put {}", quoted(&put.key))),
                 (Operation::Range(get), _) => {
-                    self.operations.push(format!("get {}", range(&get.key, &get.range_end)));
+                    self.push(&format!("get {}", range(&get.key, &get.range_end)));
                 }
                 (Operation::DeleteRange(delete), answer) => {
                     let mut text = format!("delete {}", range(&delete.key, &delete.range_end));
@@ -66,13 +73,17 @@ impl Writes {
                         *self.deleted.get_or_insert(0) += range.deleted;
                         text += &format!(" ({})", range.deleted);
                     }
-                    self.operations.push(text);
+                    self.push(&text);
                 }
             }
         }
     }
 
-    pub(super) fn text(&self) -> Option<String> {
-        (!self.operations.is_empty()).then(|| self.operations.join(", "))
+    fn push(&mut self, operation: &str) {
+        self.text.extend([if self.text.is_empty() { "" } else { ", " }, operation]);
+    }
+
+    pub(super) fn text(&self) -> Option<&str> {
+        (!self.text.is_empty()).then_some(&self.text)
     }
 }

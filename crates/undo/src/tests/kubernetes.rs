@@ -71,6 +71,7 @@ fn namespace_holds_only_its_own_objects_by_metadata_and_by_key() {
         ("namespaces/shop2 Namespace shop2 u", false),
         ("pods/shop2/x Pod shop2/x u", false),
         ("pods/other/shop Pod other/shop u", false),
+        ("tenant/pods/shop/x Pod shop/x u", false),
         ("clusterroles/shop ClusterRole shop u", false),
         ("example.com/shop/x Shop x u", false),
         ("example.com/shop/other/x Shop other/x u", false),
@@ -174,11 +175,57 @@ fn check_names_objects_that_are_deleted_again() {
 }
 
 #[test]
-fn history_finds_where_the_deletion_of_a_namespace_began() {
-    let mut history = History::new(shop(), 1, 9);
-    for (revision, uid) in (1..).zip(["a", "a!", "a!", "b"]) {
-        let (key, value) = entry(&format!("namespaces/shop Namespace shop {uid}"));
-        history.add(Event { revision, key: &key, value: &value.unwrap(), version: 2, time: None });
+fn history_finds_where_a_deletion_began() {
+    use crate::Start::{At, Earlier, Hidden};
+    // The first line is the state at revision 1. `-` is a deletion, and `~` a lease.
+    for (lines, expected) in [
+        ("NS a, NS a!, -a/shop/x, NS a!", &[At(2)][..]),
+        ("NS a, NS a!, -a/shop/x, -NS a, NS b, -a/shop/y", &[At(2), At(6)]),
+        ("NS a!, -a/shop/x, NS a!, -NS a", &[Earlier]),
+        ("NS a!, -NS a", &[Earlier]),
+        ("NS a!, -NS a, NS b, NS b!", &[At(4)]),
+        ("namespaces/shop, -a/shop/x, -namespaces/shop", &[Hidden]),
+        ("NS a, a/shop/x K shop/x u!, -a/shop/x", &[At(2)]),
+        ("NS a, -a/shop/x, a/shop/p K shop/p p! x, -a/shop/p", &[At(2)]),
+        ("~a/shop/old, -a/shop/x, ~a/shop/new, -a/shop/new, -a/shop/old", &[At(2)]),
+    ] {
+        let (mut history, mut initial) = (History::new(shop(), 1, 9), Vec::new());
+        for (revision, line) in (1..).zip(lines.split(", ")) {
+            let (version, is_leased) = (i64::from(!line.starts_with('-')), line.starts_with('~'));
+            let line = line.replace(['-', '~'], "").replace("NS", "namespaces/shop Namespace shop");
+            let (key, value) = entry(&line);
+            let value = value.filter(|_| version > 0).unwrap_or_default();
+            if revision == 1 {
+                initial.push(Pair { key, value, revision, lease: is_leased.then_some(1) });
+            } else {
+                history.add(Event {
+                    revision,
+                    key: &key,
+                    value: &value,
+                    version,
+                    is_leased,
+                    time: None,
+                });
+            }
+        }
+        let found = history.deletions().accidents(1, &initial);
+        assert_eq!(Vec::from_iter(found.iter().map(|it| it.start)), expected, "{lines}");
     }
-    assert_eq!(history.termination(), Some(2));
+}
+
+#[test]
+fn object_with_absurdly_many_owners_is_opaque() {
+    let value = |owners| entry(&format!("a/x K x u{}", " o".repeat(owners))).1.unwrap();
+    assert_eq!([1000, 1100].map(|owners| Object::decode(&value(owners)).is_some()), [true, false]);
+}
+
+#[test]
+fn encrypted_objects_other_than_secrets_may_have_owners() {
+    for (line, may_have) in [("secrets/shop/x", false), ("pods/shop/x", true)] {
+        let (model, mut advice) = (model(&[line], &[]), Advice::default());
+        let mut plan = model.plan(At(&model, 1, 9), &shop()).unwrap();
+        run(plan.advise(At(&model, 3, 9), &mut advice)).unwrap();
+        assert_eq!(advice.concerns.contains_key(&Concern::Encrypted), may_have);
+        assert_eq!(advice.controllers.len(), usize::from(may_have));
+    }
 }

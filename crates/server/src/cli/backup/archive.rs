@@ -175,17 +175,33 @@ impl Archive for Backups {
         ensure!(since <= reader.now + FUTURE_MIN, "--since is in the future: check its zone");
         let mut decoded = Ok(());
         let add = |record: &Record, time: Millis| match KeyValue::decode(record.message.clone()) {
-            Ok(KeyValue { ref key, ref value, version, .. }) => {
+            Ok(KeyValue { ref key, ref value, version, lease, .. }) => {
                 let revision = record.change.revision.0.cast_signed();
-                history.add(Event { revision, key, value, version, time: Some(time) });
+                history.add(Event {
+                    revision,
+                    key,
+                    value,
+                    version,
+                    is_leased: lease != 0,
+                    time: Some(time),
+                });
             }
             Err(error) => decoded = Err(error),
         };
         let read = reader.changes(settle(&reader, given, &Wanted::Latest)?, since, add).await?;
         drop(reader);
         decoded.context("a file with changes is damaged: `holdfast backup verify` names it")?;
+        read.damage.iter().for_each(|damage| warn(damage));
+        if let Some(earlier) = read.predecessor {
+            warn(&format!(
+                "this history began with a restore: for what came before, give --history {earlier}"
+            ));
+        }
         for (first, last) in read.gaps {
-            warn(&format!("the backups lack the changes of revisions {first} to {last}"));
+            warn(&format!(
+                "the backups lack the changes of revisions {first} to {last}, which \
+                 hinders a revert to these and later ones: see `holdfast backup status`"
+            ));
         }
         let [first, last] = [read.first, read.last].map(|(revision, _)| revision.0.cast_signed());
         Ok(Extent { first, last, times: Some([read.first.1, read.last.1]) })

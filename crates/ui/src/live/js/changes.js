@@ -49,8 +49,9 @@ function revisionRow(found, prefix) {
     // No argument of a command can hold a zero byte.
     const [common] = bytes(found.common_prefix).split("\0");
     const keys = common ? `--prefix ${shellWord(common)}` : "--all";
-    const words = `${keys} --revision ${before(found.revision)} --only ${kinds.join(",")}`;
-    row.append(...command("To undo all of them, and later changes of this kind:", words));
+    const revisions = `--revision ${before(found.revision)} --until ${found.revision}`;
+    const words = `${keys} ${revisions} --only ${kinds.join(",")}`;
+    row.append(...command("To undo all of them:", words));
   }
   return row;
 }
@@ -98,7 +99,7 @@ function undo(key, revision, hasLease) {
 
 const command = (label, words) => [
   muted(label),
-  element("code", "command", `holdfast revert ${words}`),
+  element("code", "command", `holdfast revert --endpoints ${shellWord(location.origin)} ${words}`),
 ];
 
 /** Returns bytes as one word for a shell, in visible ASCII. */
