@@ -8,7 +8,7 @@ use protox::prost_reflect::prost::Message;
 
 const PROTO: &str = "../../proto";
 
-const FILES: [&str; 15] = [
+const FILES: [&str; 16] = [
     "authpb/auth.proto",
     "etcdserverpb/auth.proto",
     "etcdserverpb/cluster.proto",
@@ -19,6 +19,7 @@ const FILES: [&str; 15] = [
     "grpc/health/v1/health.proto",
     "holdfast/v1/admission.proto",
     "holdfast/v1/backups.proto",
+    "holdfast/v1/checks.proto",
     "holdfast/v1/following.proto",
     "holdfast/v1/inspection.proto",
     "holdfast/v1/usage.proto",

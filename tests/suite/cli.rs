@@ -6,6 +6,8 @@ mod failover;
 mod habits;
 mod released;
 mod script;
+mod settings;
+mod shell;
 mod undo;
 
 use std::ffi::OsString;

@@ -17,9 +17,11 @@ use anyhow::{Context, Result, anyhow};
 use etcd_api::Refusal;
 use etcd_api::etcdserverpb::AuthenticateRequest;
 use etcd_api::etcdserverpb::auth_client::AuthClient;
-use http::header::{AUTHORIZATION, HeaderValue};
+use http::header::{AUTHORIZATION, HOST, HeaderValue};
 use http::{HeaderName, Request, Response, Uri};
+use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
+use hyper::client::conn::http1;
 use hyper::client::conn::http2::{SendRequest, handshake};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use rustls::pki_types::ServerName;
@@ -74,6 +76,67 @@ trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
+/// Longest page that is read, in bytes.
+const PAGE_BYTES_MAX: usize = 4 << 20;
+
+impl Endpoint {
+    async fn open(
+        &self,
+        forwarded: Option<SocketAddr>,
+        tls: Option<&CallerTls>,
+    ) -> Result<(Box<dyn Stream>, Uri)> {
+        let url = &self.url;
+        let failed = || format!("cannot connect to {}", self.text);
+        let stream: Box<dyn Stream> = match url.socket_path() {
+            Some(path) => Box::new(UnixStream::connect(path).await.with_context(failed)?),
+            None => {
+                let stream = match forwarded {
+                    Some(address) => TcpStream::connect(address).await,
+                    None => TcpStream::connect((url.host(), url.port())).await,
+                };
+                let stream = stream.with_context(failed)?;
+                stream.set_nodelay(true).with_context(failed)?;
+                Box::new(stream)
+            }
+        };
+        let host = if url.scheme().is_unix() { "localhost".to_owned() } else { url.authority() };
+        let (stream, scheme) = if url.scheme().is_tls() {
+            let tls = tls.ok_or_else(|| anyhow!("no TLS settings for {}", self.text))?;
+            (secure(stream, server_name(url), tls).await.with_context(failed)?, "https")
+        } else {
+            (stream, "http")
+        };
+        let origin = Uri::builder()
+            .scheme(scheme)
+            .authority(host.as_str())
+            .path_and_query("/")
+            .build()
+            .with_context(failed)?;
+        Ok((stream, origin))
+    }
+
+    /// Reads a page such as `/metrics`.
+    pub async fn page(&self, tls: Option<&CallerTls>, path: &str) -> Result<String> {
+        let (stream, origin) = self.open(None, tls).await?;
+        let (stream, host) =
+            (TokioIo::new(stream), origin.authority().map_or("", |it| it.as_str()));
+        // Without TLS, etcd takes all of HTTP/2 for gRPC.
+        let response = if self.url.scheme().is_tls() {
+            let (mut sender, connection) = handshake(TokioExecutor::new(), stream).await?;
+            tokio::spawn(connection);
+            sender
+                .send_request(Request::get(format!("https://{host}{path}")).body(Body::empty())?)
+                .await?
+        } else {
+            let (mut sender, connection) = http1::handshake(stream).await?;
+            tokio::spawn(connection);
+            sender.send_request(Request::get(path).header(HOST, host).body(Body::empty())?).await?
+        };
+        let body = Limited::new(response.into_body(), PAGE_BYTES_MAX).collect().await;
+        Ok(String::from_utf8(body.map_err(|error| anyhow!(error))?.to_bytes().into())?)
+    }
+}
+
 impl Channel {
     /// Connects to a member. Also returns the origin of the requests, which generated clients need.
     pub async fn connect(
@@ -92,37 +155,12 @@ impl Channel {
         forwarded: Option<SocketAddr>,
         tls: Option<&CallerTls>,
     ) -> Result<(Channel, Uri)> {
-        let url = &endpoint.url;
         let failed = || format!("cannot connect to {}", endpoint.text);
-        let stream: Box<dyn Stream> = match url.socket_path() {
-            Some(path) => Box::new(UnixStream::connect(path).await.with_context(failed)?),
-            None => {
-                let stream = match forwarded {
-                    Some(address) => TcpStream::connect(address).await,
-                    None => TcpStream::connect((url.host(), url.port())).await,
-                };
-                let stream = stream.with_context(failed)?;
-                stream.set_nodelay(true).with_context(failed)?;
-                Box::new(stream)
-            }
-        };
-        let host = if url.scheme().is_unix() { "localhost".to_owned() } else { url.authority() };
-        let (stream, scheme) = if url.scheme().is_tls() {
-            let tls = tls.ok_or_else(|| anyhow!("no TLS settings for {}", endpoint.text))?;
-            (secure(stream, server_name(url), tls).await.with_context(failed)?, "https")
-        } else {
-            (stream, "http")
-        };
+        let (stream, origin) = endpoint.open(forwarded, tls).await?;
         let (requests, connection) =
             handshake(TokioExecutor::new(), TokioIo::new(stream)).await.with_context(failed)?;
         // When the connection ends, its calls return the error.
         tokio::spawn(async move { drop(connection.await) });
-        let origin = Uri::builder()
-            .scheme(scheme)
-            .authority(host.as_str())
-            .path_and_query("/")
-            .build()
-            .with_context(failed)?;
         Ok((Channel { requests, caller: None, limit: None }, origin))
     }
 

@@ -2,9 +2,11 @@
 
 mod alarm;
 mod auth;
+mod check;
 mod diff;
 mod dump;
 mod endpoint;
+mod findings;
 mod history;
 mod keys;
 mod lease;
@@ -12,6 +14,7 @@ mod member;
 mod revert;
 mod role;
 mod status;
+mod survey;
 mod txn;
 mod usage;
 mod user;
@@ -29,6 +32,9 @@ use crate::failure::{BAD_CONNECTION, BAD_FEATURE, exit, with_code};
 use crate::flags::Calling;
 use crate::output::{Format, Printer};
 use crate::past::{Archive, Invocation};
+
+pub use member::{leader, members};
+pub use survey::newest;
 
 /// The program that runs a command.
 pub struct Host<'h> {
@@ -80,8 +86,12 @@ enum Command {
     /// Show all members of the cluster, and which one leads.
     ///
     /// Fails if a member in --endpoints does not answer. The other members follow these.
-    /// Whether the cluster serves requests is checked by `endpoint health`.
+    /// A terminal gets fewer columns, unless -w is given. For a verdict, use `check`.
     Status(status::Status),
+    /// Check quorum, data, backups, certificates, space, memory, clocks and versions.
+    ///
+    /// Each finding comes with a remedy. The exit status is 1 if a check has failed.
+    Check(check::Check),
     /// Show which prefixes fill the store.
     Usage(usage::Usage),
     /// List, add and remove members.
@@ -149,7 +159,7 @@ pub fn execute(
     if out.chosen == Some(Format::Table) && !command.takes_table() {
         return Err(exit(BAD_FEATURE, "this command has no table: use -w simple, json or fields"));
     }
-    if out.chosen == Some(Format::Fields) && command.is_about_the_past() {
+    if out.chosen == Some(Format::Fields) && command.lacks_fields() {
         return Err(exit(BAD_FEATURE, "this command has no fields: use -w simple or json"));
     }
     let invocation = Invocation::new(program, flags, environment, archive);
@@ -169,6 +179,7 @@ pub fn execute(
             Command::Lease(lease) => lease.run(client, out).await?,
             Command::Compact(compact) => compact.run(client, out).await?,
             Command::Status(status) => return status.run(client, out).await,
+            Command::Check(check) => return check.run(client, out).await,
             Command::Usage(usage) => usage.run(client, archive, out).await?,
             Command::Member(member) => member.run(client, out).await?,
             Command::MoveLeader(to) => to.run(client, out).await?,
@@ -192,9 +203,9 @@ pub fn execute(
 }
 
 impl Command {
-    fn is_about_the_past(&self) -> bool {
-        use Command::{Diff, Dump, History, Load, Revert};
-        matches!(self, History(_) | Diff(_) | Revert(_) | Dump(_) | Load(_))
+    fn lacks_fields(&self) -> bool {
+        use Command::{Check, Diff, Dump, History, Load, Revert};
+        matches!(self, Check(_) | History(_) | Diff(_) | Revert(_) | Dump(_) | Load(_))
     }
 
     /// Returns whether the command has a table, or prints its text instead as in etcdctl.
@@ -208,7 +219,7 @@ impl Command {
                 | Command::Member(member::Member::List { .. })
                 | Command::Compact(_)
                 | Command::Defrag(_)
-                | Command::Auth(auth::Auth::Enable | auth::Auth::Disable)
+                | Command::Auth(auth::Auth::Enable { .. } | auth::Auth::Disable)
         )
     }
 }

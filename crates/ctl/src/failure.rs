@@ -91,7 +91,8 @@ pub fn describe_all(error: anyhow::Error) -> String {
 }
 
 /// The next step for each refusal. etcd's texts do not name one.
-const REMEDIES: [(Refusal, &str); 7] = [
+const REMEDIES: [(Refusal, &str); 8] = [
+    (Refusal::Unhealthy, "`holdfast check` names members that are down: start or remove them"),
     (Refusal::UserNameEmpty, "authentication is on, so give --user"),
     (Refusal::AuthFailed, "check --user and --password"),
     (Refusal::InvalidAuthToken, "check --user or --operator-token-file, and try again"),
@@ -102,7 +103,16 @@ const REMEDIES: [(Refusal, &str); 7] = [
 ];
 
 /// The same for the ends of the errors of TLS.
-const TLS_REMEDIES: [(&str, &str); 2] = [
+const TLS_REMEDIES: [(&str, &str); 8] = [
+    ("UnknownCA", "the member refuses the client certificate: --cert is not from its CA"),
+    ("DecryptError", "the member refuses the client certificate: another CA has signed --cert"),
+    (
+        "CertificateExpired",
+        "the member refuses the client certificate: renew --cert, or set the clocks",
+    ),
+    ("CertificateRevoked", "the member refuses the client certificate: --cert is revoked"),
+    ("UnsupportedCertificate", "the member refuses the client certificate: it lacks clientAuth"),
+    ("BadCertificate", "the member refuses the client certificate: its log says why"),
     ("UnknownIssuer", "name the CA of the members with --cacert"),
     ("CertificateRequired", "give a client certificate with --cert and --key"),
 ];

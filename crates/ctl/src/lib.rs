@@ -44,7 +44,7 @@ use settings::Environment;
 
 pub use ::client::Channel;
 pub use client::{Client, Forwarded, Preset, block_on};
-pub use commands::{Host, command, execute, is_ours};
+pub use commands::{Host, command, execute, is_ours, leader, members, newest};
 pub use flags::Calling;
 pub use output::{Format, Printer};
 pub use progress::Progress;

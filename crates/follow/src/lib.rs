@@ -13,6 +13,7 @@ mod forward;
 mod lag;
 mod local;
 mod source;
+mod watchers;
 
 use std::fmt;
 use std::sync::Arc;

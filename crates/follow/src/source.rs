@@ -10,6 +10,7 @@ use bytes::Bytes;
 use client::{Channel, Credentials, Endpoint};
 use etcd_api::etcdserverpb::alarm_request::AlarmAction;
 use etcd_api::etcdserverpb::auth_client::AuthClient;
+use etcd_api::etcdserverpb::cluster_client::ClusterClient;
 use etcd_api::etcdserverpb::kv_client::KvClient;
 use etcd_api::etcdserverpb::lease_client::LeaseClient;
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
@@ -64,12 +65,7 @@ impl SourceClient {
         url: &Url,
         waiting_bytes_max: usize,
     ) -> Result<SourceClient, CallError> {
-        // The files may be gone once this cluster is promoted, so they are only read to connect.
-        let (identity, trusted_ca) = (config.identity.clone(), config.trusted_ca.clone());
-        let tool = Tool { identity, trusted_ca, is_unverified: false };
-        let tls =
-            url.scheme().is_tls().then(|| CallerTls::of_tool(tool)).transpose().map_err(failed)?;
-        let endpoint = Endpoint { text: url.to_string(), url: url.clone() };
+        let (endpoint, tls) = access(config, url)?;
         let connected = Channel::connect(&endpoint, tls.as_ref(), &Credentials::None).await;
         let (channel, origin) = connected.map_err(|error| failed(error.root_cause()))?;
         Ok(SourceClient {
@@ -100,6 +96,12 @@ impl SourceClient {
 
     pub(crate) fn lease(&self, rights: Rights) -> LeaseClient<Channel> {
         client!(LeaseClient, self, rights)
+    }
+
+    /// Returns the number of the source's members.
+    pub(crate) async fn members_len(&self) -> Result<usize, CallError> {
+        let mut cluster = client!(ClusterClient, self, Rights::Own);
+        Ok(answer(cluster.member_list(api::MemberListRequest::default()).await)?.members.len())
     }
 
     fn maintenance(&self) -> MaintenanceClient<Channel> {
@@ -255,6 +257,19 @@ impl Parts for File {
         };
         Ok(part.map(|part| part.blob))
     }
+}
+
+/// Returns how to reach a member of the source.
+pub(crate) fn access(
+    config: &FollowConfig,
+    url: &Url,
+) -> Result<(Endpoint, Option<CallerTls>), CallError> {
+    // The files may be gone once this cluster is promoted, so they are only read to connect.
+    let (identity, trusted_ca) = (config.identity.clone(), config.trusted_ca.clone());
+    let tool = Tool { identity, trusted_ca, is_unverified: false };
+    let tls =
+        url.scheme().is_tls().then(|| CallerTls::of_tool(tool)).transpose().map_err(failed)?;
+    Ok((Endpoint { text: url.to_string(), url: url.clone() }, tls))
 }
 
 /// Returns a read that costs the source almost nothing.

@@ -32,6 +32,11 @@ impl Clocks {
         if median < 0 { own.checked_sub(by) } else { own.checked_add(by) }.unwrap_or(own)
     }
 
+    /// Returns by how many milliseconds this member's clock is ahead of that median.
+    pub fn ahead_millis(&self) -> i64 {
+        self.median.load(Ordering::Relaxed).saturating_neg()
+    }
+
     /// Records by how many milliseconds a peer's clock is ahead; `None` if that is not known any
     /// more.
     pub(crate) fn set(&self, peer: u64, offset: Option<i64>) {

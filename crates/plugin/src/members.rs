@@ -9,8 +9,9 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use ctl::{Channel, Pem, Preset};
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::{StatusRequest, StatusResponse};
-use etcd_api::holdfast::StateRequest;
 use etcd_api::holdfast::admission_client::AdmissionClient;
+use etcd_api::holdfast::checks_client::ChecksClient;
+use etcd_api::holdfast::{CheckRequest, Finding, StateRequest};
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
@@ -163,6 +164,20 @@ impl Members {
         let (_, (channel, origin)) = self.reach().await.ok()?;
         let state = AdmissionClient::with_origin(channel, origin).state(StateRequest {}).await;
         Some(state.ok()?.into_inner().comparison?.text)
+    }
+
+    /// Has a member judge the cluster. Those before 0.3.0 find nothing.
+    pub(crate) async fn findings(&self) -> Result<Vec<Finding>> {
+        ensure!(!self.forwards.is_empty(), "none runs");
+        let (_, (channel, origin)) = self.reach().await?;
+        in_time(async {
+            match ChecksClient::with_origin(channel, origin).check(CheckRequest {}).await {
+                Ok(answer) => Ok(answer.into_inner().findings),
+                Err(status) if status.code() == Code::Unimplemented => Ok(Vec::new()),
+                Err(status) => Err(anyhow!("{}", status.message())),
+            }
+        })
+        .await
     }
 
     /// Returns the pods whose members answer.

@@ -99,6 +99,14 @@ fn check(command: &str, cluster: &Cluster, changes: &str) -> Result<String> {
     let own = ClusterFacts {
         pods: fact(&facts, "pods"),
         claims: fact(&facts, "claims"),
+        findings: Ok(Vec::from_iter(facts["members"].as_object().into_iter().flatten().map(
+            |(topic, severity)| etcd_api::holdfast::Finding {
+                severity: i32::from(*severity == "failed") + 1,
+                topic: topic.clone(),
+                message: format!("a finding about {topic}"),
+                remedy: String::new(),
+            },
+        ))),
         references: missing.into_iter().map(|object| (object, Ok(false))).collect(),
     };
     let namespaces = [cluster.metadata.namespace.clone()];

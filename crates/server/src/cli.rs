@@ -5,12 +5,15 @@
 
 mod backup;
 mod completions;
+mod defaults;
 mod dev;
 mod follow;
 mod import;
+mod kubeadm;
 mod man;
 mod member_flags;
 mod restore;
+mod setup;
 mod snapshot;
 mod stored;
 #[cfg(test)]
@@ -34,6 +37,9 @@ enum Command {
     ///
     /// Their data is deleted when the command ends.
     Dev(dev::Dev),
+    /// Write certificates and settings for the machines and clients of a cluster.
+    #[command(subcommand)]
+    Setup(setup::Setup),
     /// Show, verify and restore backups.
     #[command(subcommand)]
     Backup(Box<backup::Backup>),
@@ -82,6 +88,7 @@ pub(crate) fn command() -> clap::Command {
         let order = names.iter().position(|other| other == name).filter(|_| name != "dev");
         let has_format = ctl::is_ours(name) || ["completions", "man"].contains(&name);
         let one = backup::archive::with_flags(one.display_order(order.map_or(0, |at| at + 1)));
+        let one = map_leaves(one, &defaults::with_flag);
         if has_format { one } else { map_leaves(one, &|leaf| leaf.arg(Format::flag())) }
     })
 }
@@ -104,7 +111,10 @@ pub(crate) fn run(
 }
 
 fn dispatch(words: &[OsString], environment: &Environment, out: &mut Printer<'_>) -> Result<u8> {
-    let Some(matches) = parse(command(), words, environment, ctl::is_ours, out)? else {
+    let root = command();
+    let defaults::Line { words, environment, program } =
+        &defaults::Line::new(&root, words, environment)?;
+    let Some(matches) = parse(root, words, environment, ctl::is_ours, out)? else {
         return Ok(0);
     };
     if matches.subcommand_name().is_some_and(ctl::is_ours) {
@@ -112,7 +122,7 @@ fn dispatch(words: &[OsString], environment: &Environment, out: &mut Printer<'_>
         if archive.is_some() {
             transport::descriptors::raise_limit();
         }
-        let host = Host { program: "holdfast", preset: None, archive: archive.as_deref() };
+        let host = Host { program, preset: None, archive: archive.as_deref() };
         return ctl::execute(&matches, environment, host, out);
     }
     out.chosen = Format::chosen(innermost(&matches));
@@ -124,6 +134,7 @@ fn dispatch(words: &[OsString], environment: &Environment, out: &mut Printer<'_>
     transport::descriptors::raise_limit();
     match Command::from_arg_matches(&matches)? {
         Command::Dev(dev) => return dev.run(out),
+        Command::Setup(setup) => setup.run(out)?,
         Command::Backup(backup) => return backup.run(out),
         Command::Snapshot(snapshot) => return snapshot.run(out),
         Command::Import(import) => import.run(out)?,

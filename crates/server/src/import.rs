@@ -5,6 +5,7 @@
 
 mod etcd_file;
 mod etcd_log;
+mod etcd_restore;
 mod snapshot_file;
 
 use std::collections::BTreeSet;
@@ -17,9 +18,11 @@ use ctl::Progress;
 use sha2::{Digest, Sha256};
 use store::{EtcdDatabase, Imported};
 
+use crate::layout::joined::is_mark;
 use etcd_file::Database;
 use etcd_log::EtcdLog;
 
+pub(crate) use etcd_restore::fresh_restore;
 pub(crate) use snapshot_file::{HashCheck, Snapshot, read_snapshot};
 
 /// A member of etcd that is not running.
@@ -57,6 +60,11 @@ impl EtcdMember {
     /// Locks the database of a member and reads its log.
     pub(crate) fn open(dir: &Path, log_dir: Option<&Path>) -> Result<EtcdMember> {
         let path = dir.join("member/snap/db");
+        ensure!(
+            !is_mark(&dir.join("member/snap")),
+            "{} is not the data directory of an etcd member, but of Holdfast",
+            dir.display()
+        );
         let database = File::open(&path).with_context(|| {
             format!(
                 "{} is not the data directory of an etcd member: {} cannot be read",

@@ -16,6 +16,7 @@ use replica::Replica;
 use settings::{Config, ConfigError, LogOutput};
 
 pub(crate) mod foreign;
+pub(crate) mod joined;
 pub(crate) mod log_place;
 pub(crate) mod restoring;
 

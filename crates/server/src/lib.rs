@@ -20,7 +20,7 @@
 //! | `layout` | The directories of a member. |
 //! | `import` | Reads snapshot files, and etcd's database and log. |
 //! | `cli` | Flags and output of each command that is not in the crate `ctl`. |
-//! | `progress`, `cleanup`, `metered_disk` | What long commands show, and leave after Ctrl-C. |
+//! | `cleanup`, `metered_disk` | What long commands show, and leave after Ctrl-C. |
 //! | `health`, `metrics_page`, `log`, `systemd` | What the process reports about itself. |
 //!
 //! Errors here end the process with a message and nothing decides by their cause, so they are

@@ -31,6 +31,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 const OUR_CRATES: &[&str] = &[
     "backup",
     "backup_core",
+    "checks",
     "client",
     "ctl",
     "disk",

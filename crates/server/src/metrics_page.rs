@@ -23,6 +23,7 @@ use std::sync::Arc;
 use member::{ColdMetrics, RequestMetrics};
 use metrics::{Page, Process, Type, Volume};
 use settings::{Config, ETCD_VERSION, FeatureGates};
+use tls::TlsFactory;
 use transport::ClientMetrics;
 
 use crate::parts::Parts;
@@ -44,6 +45,7 @@ pub(crate) struct Metrics {
     /// The memory plan at the start.
     plan: memory::Plan,
     features: FeatureGates,
+    tls: TlsFactory,
 }
 
 impl Metrics {
@@ -58,7 +60,13 @@ impl Metrics {
             volume: Volume::new(&config.data_dir),
             plan: crate::budget::plan(config),
             features: config.features.clone(),
+            tls: TlsFactory::default(),
         }
+    }
+
+    /// Also reports the ends of these certificates.
+    pub(crate) fn with_tls(self, tls: TlsFactory) -> Metrics {
+        Metrics { tls, ..self }
     }
 
     /// Returns all metrics in Prometheus' text format. `parts` is `None` before the member has
@@ -91,6 +99,11 @@ impl Metrics {
         }
         if let Some(backup) = parts.and_then(|parts| parts.backup.as_ref()) {
             backup::describe_metrics(&backup.status(), &mut page);
+        }
+        let name = "holdfast_certificate_not_after_seconds";
+        page.family(name, Type::Gauge, "End of each certificate in use, by its flag, since 1970.");
+        for end in self.tls.expiries() {
+            page.series(name, &[("flag", end.flag)], end.not_after.max(0).cast_unsigned());
         }
         self.health.describe(&mut page);
         self.volume.describe(&mut page);

@@ -52,6 +52,9 @@ const CONNECTION_INTERVAL: Duration = Duration::from_millis(50);
 /// Time limit for sending the last spans to the collector when the member stops.
 const SPANS_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Interval of the warnings about certificates near their end.
+const EXPIRY_INTERVAL: Duration = Duration::from_hours(1);
+
 /// Time limit for the read that a health probe makes.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -72,14 +75,32 @@ pub(crate) fn run(config: Config) -> Result<ExitCode> {
     code
 }
 
-async fn run_member(config: Config) -> Result<ExitCode> {
+/// Checks the data directory, the memory and the certificates, before anything listens.
+fn prepare(config: &Config) -> Result<TlsFactory> {
     descriptors::raise_limit();
-    // This must come before the first write to the directory.
-    layout::refuse_foreign_data(&config)?;
-    guard::check(&config)?;
-    budget::log(&config);
-    let metrics = Arc::new(Metrics::new(&config));
-    let tls = TlsFactory::new(&config).context("cannot set up TLS")?;
+    crate::start::convert_restore_of_etcd(config)?;
+    // This must come before any other write to the directory.
+    layout::refuse_foreign_data(config)?;
+    guard::check(config)?;
+    budget::log(config);
+    let tls = TlsFactory::new(config).context("cannot set up TLS")?;
+    tokio::spawn(warn_of_expiries(tls.clone()));
+    Ok(tls)
+}
+
+async fn warn_of_expiries(tls: TlsFactory) {
+    loop {
+        let ends = tls.expiries().into_iter();
+        for found in ends.filter_map(|end| checks::certificate(end.flag, end.seconds_left())) {
+            warn!(problem = found.message, remedy = found.remedy, "certificate must be renewed");
+        }
+        sleep(EXPIRY_INTERVAL).await;
+    }
+}
+
+async fn run_member(config: Config) -> Result<ExitCode> {
+    let tls = prepare(&config)?;
+    let metrics = Arc::new(Metrics::new(&config).with_tls(tls.clone()));
     let spans = config.spans.as_ref().map(Spans::start).transpose()?.map(Arc::new);
     let health = Arc::new(MemberHealth::new(metrics.clone()));
     let pages = Pages::new(health.clone(), PROBE_TIMEOUT).restricted(&config.security);
@@ -96,6 +117,7 @@ async fn run_member(config: Config) -> Result<ExitCode> {
         _ = terminate.recv() => return Ok(ExitCode::SUCCESS),
         _ = interrupt.recv() => return Ok(ExitCode::SUCCESS),
     };
+    layout::joined::mark(&config);
     let disk = state.disk.clone();
     let (handle, local, mut driver) = start(&config, state, &tls, metrics.member.clone())?;
     host.set(local.clone());
@@ -116,7 +138,8 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     let parts = Parts::start(&config, handle.clone())?;
     health.set(parts.clone());
     let (backup, counted) = (parts.backup.clone(), &metrics.services);
-    let inspector = Inspector::start(local, &handle, backup, counted, &config.data_dir);
+    let inspector =
+        Inspector::start(local, &handle, backup, counted, &config.data_dir, tls.clone());
     let server = transport::serve(transport::Plan {
         listeners,
         shards,
@@ -235,10 +258,8 @@ fn routes(
 ) -> Routes {
     let (authenticator, bytes_max) = (authenticator.clone(), config.limits.request_bytes);
     let checks = services::Admission::new(handle.clone(), authenticator, mirror.clone(), bytes_max);
-    let mut routes = services::routes(config, checks.clone(), backup.clone(), metrics);
-    if config.ui {
-        routes = routes.add_service(InspectionService::server(checks.clone(), inspector, metrics));
-    }
+    let routes = services::routes(config, checks.clone(), backup.clone(), metrics);
+    let routes = InspectionService::new(checks.clone(), inspector, metrics).add_to(routes, config);
     routes.add_service(AdmissionServer::new(Admitted { checks, decisions: decisions.clone() }))
 }
 

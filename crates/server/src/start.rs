@@ -1,6 +1,7 @@
 //! Opens the data of a member, or creates it on the first start.
 
 mod contradictions;
+mod conversion;
 mod join;
 pub(crate) mod restoration;
 mod restored;
@@ -34,6 +35,7 @@ use crate::{admission, layout};
 use join::{NewMember, new_member};
 
 pub(crate) use contradictions::warn_of_absent_members;
+pub(crate) use conversion::convert_restore_of_etcd;
 pub(crate) use join::known_peers;
 
 /// Time that calls in progress have to finish when a listener closes.

@@ -209,11 +209,14 @@ impl Authenticator {
         if let Some(token) = &sender.token {
             return self.check(auth, token.as_bytes()).map(Some).ok_or(Refusal::InvalidAuthToken);
         }
-        let identity = sender.peer.as_ref().and_then(|peer| peer.identity.as_ref());
-        let name = identity.and_then(|identity| identity.common_name.as_deref());
-        Ok(name
-            .filter(|name| self.names_from_certificates && !name.is_empty())
-            .map(|name| Caller::User { name: name.into(), revision: auth.revision() }))
+        let name = self.user_of_certificate(sender);
+        Ok(name.map(|name| Caller::User { name: name.into(), revision: auth.revision() }))
+    }
+
+    /// Returns the user that the sender's certificate stands for.
+    pub(crate) fn user_of_certificate<'s>(&self, sender: &'s Sender) -> Option<&'s str> {
+        let name = sender.peer.as_ref()?.identity.as_ref()?.common_name.as_deref();
+        name.filter(|name| self.names_from_certificates && !name.is_empty())
     }
 
     /// Checks the token of a stream once, so that the stream may last longer than the token.

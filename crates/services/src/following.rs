@@ -109,6 +109,7 @@ impl Following for FollowingService {
         let work = async {
             let mirror = self.mirror(&request).await?;
             let api::PromoteRequest { dry_run, source_lost } = *request.get_ref();
+            let source = (dry_run && !source_lost).then(|| Arc::clone(&mirror));
             let promoted = complete(async move {
                 match (dry_run, source_lost) {
                     (true, true) => mirror.follower().check_promotion_without_source().await,
@@ -121,6 +122,10 @@ impl Following for FollowingService {
             Ok(api::PromoteResponse {
                 revision: signed(promoted.revision),
                 pause_milliseconds: millis(promoted.pause),
+                warnings: match source {
+                    Some(source) => source.warn_of_watchers().await,
+                    None => Vec::new(),
+                },
             })
         };
         self.methods.promote.answer(work).await

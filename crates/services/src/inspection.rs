@@ -19,10 +19,13 @@ mod viewer;
 use std::sync::Arc;
 
 use etcd_api::holdfast as api;
+use etcd_api::holdfast::checks_server::{Checks, ChecksServer};
 use etcd_api::holdfast::inspection_server::{Inspection, InspectionServer};
+use follow_core::FormerSource;
 use replica::Published;
 use store::AlarmKind;
 use tonic::{Request, Response, Status};
+use transport::Routes;
 
 use crate::admission::{Admission, Learner};
 use crate::authentication::Sender;
@@ -32,7 +35,7 @@ use viewer::Viewer;
 
 pub use inspector::Inspector;
 
-/// Serves the data of the live page.
+/// Serves the checks, and the data of the live page.
 #[derive(Clone, Debug)]
 pub struct InspectionService {
     admission: Admission,
@@ -43,18 +46,19 @@ pub struct InspectionService {
     keys: Method,
     history: Method,
     changes: Method,
+    check: Method,
 }
 
 impl InspectionService {
-    /// Creates the service, ready for [`Routes`](transport::Routes).
+    /// Creates the service.
     #[must_use]
-    pub fn server(
+    pub fn new(
         admission: Admission,
         inspector: &Inspector,
         metrics: &Arc<Metrics>,
-    ) -> InspectionServer<InspectionService> {
+    ) -> InspectionService {
         let method = |name| Method::new(metrics, "holdfast.v1.Inspection", name);
-        InspectionServer::new(InspectionService {
+        InspectionService {
             admission,
             inspector: inspector.clone(),
             overview: method("Overview"),
@@ -63,7 +67,15 @@ impl InspectionService {
             keys: method("Keys"),
             history: method("History"),
             changes: method("Changes"),
-        })
+            check: Method::new(metrics, "holdfast.v1.Checks", "Check"),
+        }
+    }
+
+    /// Adds the checks, and with `--ui` the calls of the page.
+    #[must_use]
+    pub fn add_to(self, routes: Routes, config: &settings::Config) -> Routes {
+        let routes = routes.add_service(ChecksServer::new(self.clone()));
+        if config.ui { routes.add_service(InspectionServer::new(self)) } else { routes }
     }
 
     async fn admit<T>(&self, request: &Request<T>) -> Result<(Arc<Published>, Viewer), Status> {
@@ -78,7 +90,17 @@ impl InspectionService {
         request: Request<api::OverviewRequest>,
     ) -> Result<api::OverviewResponse, Status> {
         let (published, viewer) = self.admit(&request).await?;
-        let members = self.inspector.states(&published).await.into_iter().map(|(id, state)| {
+        let (user, readable_prefixes) = (viewer.name().to_owned(), viewer.prefixes());
+        let overview = self.judge(&published, &Sender::of(&request)).await;
+        Ok(api::OverviewResponse { user, readable_prefixes, ..overview })
+    }
+
+    /// Returns the states of all members, with the findings.
+    async fn judge(&self, published: &Published, sender: &Sender) -> api::OverviewResponse {
+        let is_admin = self.admission.check_admin(published, sender).is_ok();
+        let members = self.inspector.states(published).await.into_iter().map(|(id, mut state)| {
+            let vitals = state.iter_mut().flat_map(|state| &mut state.vitals);
+            vitals.filter(|_| !is_admin).for_each(|vitals| vitals.backup_fault.clear());
             let known = published.members.get(&id).cloned().unwrap_or_default();
             api::MemberOverview {
                 id,
@@ -100,19 +122,21 @@ impl InspectionService {
         });
         let identity = self.admission.handle().identity();
         let mirror = self.admission.mirror();
-        let lag = mirror.map_or_else(|| follow::lag_of(&published), |mirror| mirror.lag());
+        let lag = mirror.map_or_else(|| follow::lag_of(published), |mirror| mirror.lag());
         let is_about_to_copy = mirror.is_some() && lag.state == api::FollowState::NotFollowing;
         let follow_state = if is_about_to_copy { api::FollowState::Copying } else { lag.state };
-        Ok(api::OverviewResponse {
+        let overview = api::OverviewResponse {
             follow_state: follow_state.into(),
+            source_runs: lag.former_source != FormerSource::Silent,
+            source_writes: lag.former_source == FormerSource::Writes,
             follow_lag_micros: lag.age.map(member::micros),
             cluster_id: identity.cluster_id,
             member_id: identity.member_id,
             members: members.collect(),
             alarms: alarms.collect(),
-            user: viewer.name().to_owned(),
-            readable_prefixes: viewer.prefixes(),
-        })
+            ..Default::default()
+        };
+        api::OverviewResponse { findings: checks::judge(&overview), ..overview }
     }
 
     async fn explain(
@@ -182,6 +206,28 @@ impl InspectionService {
         let view = published.view.clone();
         drop(published);
         keys::history(view, self.admission.handle().readers(), request.get_ref()).await
+    }
+}
+
+#[tonic::async_trait]
+impl Checks for InspectionService {
+    async fn check(
+        &self,
+        request: Request<api::CheckRequest>,
+    ) -> Result<Response<api::CheckResponse>, Status> {
+        let work = async {
+            let sender = Sender::of(&request);
+            let published = self.admission.admit_own(request.metadata(), Learner::Serves).await?;
+            self.admission.check_identity(&published, &sender)?;
+            let user = self.admission.authenticator().user_of_certificate(&sender);
+            let mut findings = self.judge(&published, &sender).await.findings;
+            findings.extend(checks::users(published.auth.is_enabled(), user));
+            Ok(api::CheckResponse {
+                user_of_certificate: user.unwrap_or_default().to_owned(),
+                findings,
+            })
+        };
+        self.check.answer(work).await
     }
 }
 

@@ -49,7 +49,7 @@ fn parse_as_go(text: &str) -> Option<Duration> {
 }
 
 /// Returns a decimal number times `unit`, rounded down.
-fn scaled(number: &str, unit: u64) -> Option<u64> {
+pub(crate) fn scaled(number: &str, unit: u64) -> Option<u64> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     if whole.is_empty() && fraction.is_empty() || fraction.contains('.') {
         return None;

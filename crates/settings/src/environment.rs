@@ -53,6 +53,14 @@ pub(crate) fn apply(
             )));
             continue;
         }
+        let weaker = flag.variable(PREFIXES[0]);
+        let differs = |other: &OsString| {
+            !other.is_empty()
+                && other.as_bytes().trim_ascii_end() != value.as_bytes().trim_ascii_end()
+        };
+        if environment.get(&weaker).is_some_and(differs) {
+            notices.push(Notice::warn(format!("{weaker} is ignored, because {variable} is given")));
+        }
         settings.set(flag, value, Origin::Environment(variable.clone()))?;
         notices.push(Notice::info(format!("using {variable} for --{}", flag.target())));
     }

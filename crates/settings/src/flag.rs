@@ -164,6 +164,11 @@ impl Flag {
             Ok(Value::Path(PathBuf::from(text)))
         } else if self.kind == Kind::Paths {
             Ok(Value::Paths(paths(text)))
+        } else if self.target().ends_with("-bytes") {
+            let text = text.to_str().ok_or("UTF-8 text")?;
+            let bytes = read_size(text).map(|bytes| bytes.to_string());
+            let read = self.kind.read(bytes.as_deref().unwrap_or(text));
+            read.map_err(|expected| expected + ", or a size such as 512MiB or 8GB")
         } else {
             self.kind.read(text.to_str().ok_or("UTF-8 text")?)
         }
@@ -236,6 +241,20 @@ fn paths(text: &OsStr) -> Vec<PathBuf> {
     paths
 }
 
+/// Parses a size with a unit. As in Kubernetes, `G` and `GB` are powers of 1,000, and `Gi` and
+/// `GiB` powers of 1,024.
+fn read_size(text: &str) -> Option<u64> {
+    let text = text.to_ascii_lowercase();
+    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit() && c != '.')?);
+    let unit = unit.trim_start();
+    let unit = unit.strip_suffix('b').or(Some(unit).filter(|unit| !unit.is_empty()))?;
+    let (letter, base) = unit.strip_suffix('i').map_or((unit, 1000_u64), |letter| (letter, 1024));
+    let (power, _) =
+        (0..).zip(["", "k", "m", "g", "t"]).find(|(_, it)| *it == letter && unit != "i")?;
+    let thousandths = crate::duration::scaled(number, 1000)?;
+    Some(thousandths.checked_mul(base.pow(power))? / 1000)
+}
+
 /// Parses a number like Go: decimal, or with the prefix `0x`, `0o`, `0b` or `0`.
 fn read_number(text: &str) -> Option<u64> {
     let (digits, radix) = match text.get(..2) {
@@ -275,6 +294,16 @@ mod tests {
             Kind::Number(0, u64::MAX).read("x"),
             Err("a whole number of at least 0".to_owned())
         );
+    }
+
+    #[test]
+    fn sizes_take_units() {
+        for (text, bytes) in [("8GiB", 8 << 30), ("1.5 Mi", 3 << 19), ("2kb", 2000), ("7B", 7)] {
+            assert_eq!(read_size(text), Some(bytes), "{text}");
+        }
+        for text in ["010", "0x1b", "0b1", "-1G", "G", "1i", "1Gbit", "99999999T"] {
+            assert_eq!(read_size(text), None, "{text}");
+        }
     }
 
     #[test]

@@ -34,6 +34,8 @@ mod location;
 mod nearest;
 mod notice;
 pub mod secret;
+mod settings_file;
+mod sources;
 mod storage;
 mod table;
 mod threads;
@@ -59,6 +61,7 @@ pub use follow::FollowConfig;
 pub use help::{ETCD_VERSION, print_help, print_version};
 pub use location::Location;
 pub use notice::{Notice, Weight};
+pub use settings_file::{SETTINGS_FILE_NAME, SettingsFile};
 pub use storage::{
     CATCH_UP_ENTRIES_DEFAULT, Durability, QUOTA_BYTES_DEFAULT, StorageConfig, StorageFormat,
 };
@@ -453,21 +456,7 @@ pub fn load(arguments: &[OsString], environment: &Environment) -> Result<Loaded,
     if parsed.wants_version {
         return Ok(Loaded::Version);
     }
-    let file_flag = table::find("config-file").expect("the table has it");
-    let path = settings.path("config-file").or_else(|| {
-        environment::lookup(environment, file_flag).map(|(_, value)| PathBuf::from(value))
-    });
-    match path {
-        Some(path) => {
-            settings = Settings::new(table::GROUPS);
-            notices.push(Notice::info(format!(
-                "using the settings in {}; other flags and environment variables are ignored",
-                path.display()
-            )));
-            file::apply(&path, &mut settings, &mut notices)?;
-        }
-        None => environment::apply(environment, &mut settings, &mut notices)?,
-    }
+    let settings = sources::complete(settings, environment, &mut notices)?;
     let config = build::config(&settings, &mut notices)?;
     checks::check(&config, &settings, &mut notices)?;
     Ok(Loaded::Member(Box::new(config), notices))

@@ -1,7 +1,7 @@
 //! Values of flags with their sources, before they become a [`Config`](crate::Config).
 
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -32,6 +32,8 @@ pub struct Settings {
 #[derive(Debug)]
 pub(crate) struct Given {
     pub(crate) value: Value,
+    /// The value as it was written.
+    pub(crate) text: OsString,
     origin: Origin,
     /// Name under which the flag was set, which may be an old one.
     pub(crate) named: &'static Flag,
@@ -76,7 +78,7 @@ impl Settings {
         let has_own_value =
             self.values.get(flag.name).is_some_and(|given| given.named.name == flag.name);
         if named.name == flag.name || !has_own_value {
-            self.values.insert(flag.name, Given { value, origin, named });
+            self.values.insert(flag.name, Given { value, text: text.to_owned(), origin, named });
         }
         Ok(())
     }

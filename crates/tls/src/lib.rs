@@ -38,10 +38,12 @@
 //!
 //! References: etcd's `client/pkg/transport/listener.go` and `tlsutil` at 3.7; RFC 5280 §5.
 
+pub mod authority;
 mod caller;
 mod chain;
 mod constraints;
 mod error;
+mod expiry;
 mod fuzz;
 mod identity;
 pub mod jws;
@@ -65,6 +67,7 @@ use std::sync::Arc;
 pub use caller::{CallerTls, Pem, Tool};
 pub use error::TlsError;
 pub use error::handshake_failure;
+pub use expiry::Expiry;
 pub use fuzz::accepts_as_chain;
 pub use identity::Identity;
 pub use read_ahead::ReadAhead;
@@ -74,7 +77,7 @@ use material::FlagGroup;
 use settings::{CertificateFiles, Config, Url};
 
 /// Creates the TLS configurations of all listeners and outgoing connections.
-#[derive(Clone)]
+#[derive(Clone, Debug, Default)]
 pub struct TlsFactory {
     client_server: Option<Arc<ServerTls>>,
     peer_server: Option<Arc<ServerTls>>,
@@ -112,6 +115,8 @@ impl TlsFactory {
             peer.identity = Some(made("peer", [&urls.listen_peer, &urls.advertise_peer])?);
         }
 
+        (client.auto, peer.auto) = (config.client_tls.identity.is_none(), is_peer_made);
+
         let speaks_tls = |urls: &[Url]| urls.iter().any(|url| url.scheme().is_tls());
         let server = |side, tls: &_| ServerTls::new(side, tls, policy).map(Arc::new);
         let client_server = match client.identity {
@@ -129,6 +134,13 @@ impl TlsFactory {
             false => None,
         };
         Ok(TlsFactory { client_server, peer_server, peer_caller: peer_caller.map(Arc::new) })
+    }
+
+    /// Returns when the certificates end that are in use. After a failed reload, these are not
+    /// those in the files.
+    #[must_use]
+    pub fn expiries(&self) -> Vec<Expiry> {
+        self.client_server.iter().chain(&self.peer_server).flat_map(|it| it.expiries()).collect()
     }
 
     /// Returns the configuration for connections from clients; `None` without a certificate.

@@ -178,7 +178,7 @@ pub(crate) fn warn_if_nameless(flag: &'static str, path: &Path, leaf: &Certifica
     }
 }
 
-fn now() -> i64 {
+pub(crate) fn now() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     since.as_secs().cast_signed()
 }
@@ -238,7 +238,7 @@ pub(crate) fn public_roots() -> Vec<Certificate> {
 }
 
 /// Reads all certificates in a file. There must be at least one.
-fn certificates(source_file: &NamedFile) -> Result<Vec<Certificate>, TlsError> {
+pub(crate) fn certificates(source_file: &NamedFile) -> Result<Vec<Certificate>, TlsError> {
     certificates_in(source_file, &read(source_file)?)
 }
 

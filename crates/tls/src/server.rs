@@ -14,6 +14,7 @@ use settings::{TlsConfig, TlsPolicy};
 
 use crate::chain::Chains;
 use crate::error::TlsError;
+use crate::expiry::{self, Expiry};
 use crate::material::{self, FlagGroup, Revoked, Role};
 use crate::reload::{CHECK_INTERVAL, Reloading};
 use crate::suites;
@@ -23,7 +24,7 @@ use crate::x509::Purpose;
 /// TLS configuration for incoming connections, reloaded when its files change.
 #[derive(Debug)]
 pub struct ServerTls {
-    config: Reloading<Arc<ServerConfig>>,
+    config: Reloading<(Arc<ServerConfig>, Vec<Expiry>)>,
 }
 
 impl ServerTls {
@@ -43,15 +44,21 @@ impl ServerTls {
         policy: &TlsPolicy,
     ) -> Result<ServerTls, TlsError> {
         let (tls, policy) = (tls.clone(), policy.clone());
-        let files = files(&tls, Role::Called);
-        let make = move || server_config(side, &tls, &policy).map(Arc::new);
+        let mut files = files(&tls, Role::Called);
+        files.extend(tls.client_identity.iter().map(|files| files.certificate.clone()));
+        let make =
+            move || Ok((Arc::new(server_config(side, &tls, &policy)?), expiry::all(side, &tls)));
         Ok(ServerTls { config: Reloading::new(files, interval, make)? })
     }
 
     /// Returns the configuration for the next handshake.
     #[must_use]
     pub fn config(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.config.current())
+        Arc::clone(&self.config.current().0)
+    }
+
+    pub(crate) fn expiries(&self) -> Vec<Expiry> {
+        self.config.current().1.clone()
     }
 }
 

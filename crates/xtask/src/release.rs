@@ -5,7 +5,7 @@
 //! profile, so a release includes its own.
 
 mod chart;
-mod etcd_image;
+pub(crate) mod etcd_image;
 mod krew;
 mod packages;
 mod sbom;
@@ -177,7 +177,12 @@ impl Release<'_> {
             }
         }
         if !images.is_empty() {
-            written.push(self.write_image("holdfast", &format!("{VERSION}-etcd"), images)?);
+            written.push(self.write_image(
+                "holdfast",
+                &format!("{VERSION}-etcd"),
+                images.clone(),
+            )?);
+            written.push(self.write_image("etcd", etcd_image::KUBEADM_TAG, images)?);
         }
         Ok((written, contents))
     }

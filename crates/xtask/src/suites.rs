@@ -105,10 +105,6 @@ const SUITES: [Suite; 3] = [
                 "snapshots name the version 3.6, so that etcd 3.6 takes them, too",
             ),
             (
-                "TestRestoreCompactionRevBump",
-                "it starts the server on a directory of etcdutl; use `holdfast import`",
-            ),
-            (
                 "Test(.*Corrupt|CtlV3DefragOffline|BreakConsistentIndex|EtctlutlMigrate).*|\
                  TestForceNewCluster_(MemberCount|Backend.*)|TestHTTPLivezReadyzHandler",
                 "they open or damage the database file of etcd",

@@ -1,40 +1,16 @@
 //! `history`, `diff`, `revert`, `dump` and `load`, from all three sources and against etcd.
 
-use std::fs;
-use std::process::{Command, Stdio};
-
 use anyhow::{Context, Result, ensure};
-use tempfile::TempDir;
-use tests::{Cluster, Options, Server, programs};
+use tests::{Server, programs};
 
-use super::PATIENCE;
+use super::shell::Shell;
 
 /// Three keys are put, and one beside them. Revision 6 deletes two, 7 changes one, 8 creates one.
 const ACCIDENT: &str = r#"
     for key in /app/a/1 /app/a/2 /app/b /apple; do holdfast put $key '{"size":1}'; done
     holdfast del /app/a/ --prefix; holdfast put /app/b '{"size":2}'; holdfast put /app/c new"#;
 
-/// A member, and a shell that calls it. `$url` has its backups.
-struct Shell {
-    cluster: Cluster,
-    dir: TempDir,
-}
-
 impl Shell {
-    fn start(server: Server, flags: &[&str]) -> Result<Shell> {
-        let dir = tempfile::tempdir()?;
-        fs::create_dir(dir.path().join("backups"))?;
-        std::os::unix::fs::symlink(
-            fs::canonicalize(programs::holdfast()?)?,
-            dir.path().join("holdfast"),
-        )?;
-        let flags = Vec::from_iter(
-            flags.iter().map(|it| it.replace("$PWD", &dir.path().to_string_lossy())),
-        );
-        let flags = Vec::from_iter(flags.iter().map(String::as_str).chain(["--bcrypt-cost=4"]));
-        Ok(Shell { cluster: Cluster::start(Options::new(server, 1).flags(&flags))?, dir })
-    }
-
     fn with_backups() -> Result<Shell> {
         let flags = ["--backup-url=file://$PWD/backups", "--backup-compression=zstd"];
         let shell = Shell::start(Server::Holdfast, &flags)?;
@@ -42,24 +18,6 @@ impl Shell {
             "holdfast backup create first; {ACCIDENT}; holdfast backup create last"
         ))?;
         Ok(shell)
-    }
-
-    /// Runs lines that must succeed, and returns their output with their errors.
-    fn run(&self, lines: &str) -> Result<String> {
-        let script = format!("exec 2>&1; PATH=$PWD:$PATH url=file://$PWD/backups\n{lines}");
-        let mut bash = Command::new("bash");
-        bash.args(["-eo", "pipefail", "-c", &script]).current_dir(&self.dir).stdin(Stdio::null());
-        let output =
-            bash.envs(PATIENCE).env("ETCDCTL_ENDPOINTS", self.cluster.client_url(0)).output()?;
-        let said = String::from_utf8_lossy(&output.stdout).into_owned();
-        ensure!(output.status.success(), "`{lines}` has said: {said}");
-        Ok(said)
-    }
-
-    fn says(&self, lines: &str, text: &str) -> Result<String> {
-        let said = self.run(lines)?;
-        ensure!(said.contains(text), "`{lines}` does not say `{text}`, but: {said}");
-        Ok(said)
     }
 
     /// Runs the command that ends a text.
@@ -103,7 +61,9 @@ fn deleted_prefix_returns_in_three_commands_and_that_can_be_undone() -> Result<(
         }
         let reverted = shell.follow(&history, "2 keys were put back and 0 deleted")?;
         shell.says("holdfast diff --all --revision 5", "0 deleted, 1 changed, 1 created")?;
+        shell.run("holdfast put /app/later 1")?;
         shell.follow(&reverted, "0 keys were put back and 2 deleted")?;
+        shell.says("holdfast del /app/later", "1")?;
         shell.run("holdfast dump --all | cmp - before; holdfast snapshot save file")?;
         shell
             .says("holdfast revert --all --snapshot-file file --revision 5 --yes", "3 keys were")?;

@@ -207,3 +207,34 @@ fn users_of_etcd_log_in_after_the_import() {
         Ok(())
     });
 }
+
+#[test]
+fn directories_that_etcdutl_has_restored_start_with_their_members() {
+    let Some(etcdutl) = or_skip("the test of etcd's files", programs::etcdutl()) else { return };
+    run(async {
+        let source = Cluster::start(Options::new(Server::Holdfast, 1))?;
+        fill(&source.client(0)?).await?;
+        let (expected, file) = (hashes(&source.client(0)?).await?, save(&source, "out.db")?);
+        let mut cluster = Cluster::prepare(Options::new(Server::Holdfast, 3))?;
+        let members = [0, 1, 2].map(|at| format!("m{at}={}", cluster.peer_url(at))).join(",");
+        for at in 0..3 {
+            let flags = [
+                format!("--name=m{at}"),
+                format!("--initial-cluster={members}"),
+                format!("--data-dir={}", cluster.data(at).display()),
+                format!("--initial-advertise-peer-urls={}", cluster.peer_url(at)),
+            ];
+            restore(&etcdutl, &file, &cluster, &flags.each_ref().map(String::as_str))?;
+        }
+        let original = std::fs::read(cluster.data(0).join("member/snap/db"))?;
+        cluster.start_all()?;
+        cluster.client(1)?.put("new", "").await?;
+        cluster.stop(0)?;
+        cluster.start_member(0)?;
+        ensure!(cluster.client(0)?.range("new").await?.count == 1, "they are not one cluster");
+        ensure!(hashes(&cluster.client(0)?).await? == expected, "the contents differ");
+        ensure!(std::fs::read(cluster.data(0).join("etcd-original/snap/db"))? == original);
+        ensure!(cluster.data(0).join("member/snap/db").exists(), "k0s would join again");
+        Ok(())
+    });
+}

@@ -146,3 +146,19 @@ fn writes_are_not_passed_on_to_a_cluster_that_has_replaced_the_source() {
         Ok(())
     });
 }
+
+#[test]
+fn dry_run_warns_of_clients_that_still_watch_the_source() {
+    run(async {
+        let source = Cluster::start(Options::new(Server::Holdfast, 1))?;
+        let copy = Cluster::start(follower(&source, 1, &[]))?;
+        await_state(&copy, "following")?;
+        let (said, is_ready) = follow(&copy, &["promote", "--dry-run"])?;
+        ensure!(is_ready && !said.contains("watch"), "{said}");
+        let watching = Cluster::start(follower(&source, 1, &[]))?;
+        await_state(&watching, "following")?;
+        let (said, is_ready) = follow(&copy, &["promote", "--dry-run"])?;
+        ensure!(is_ready && said.contains("clients still watch the source"), "{said}");
+        Ok(())
+    });
+}

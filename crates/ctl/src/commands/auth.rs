@@ -1,23 +1,39 @@
 //! `auth`: turns authentication on and off.
 
-use anyhow::Result;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
 use clap::Subcommand;
 use etcd_api::Refusal;
+use etcd_api::authpb::UserAddOptions;
 use etcd_api::etcdserverpb::auth_client::AuthClient;
 use etcd_api::etcdserverpb::{
     AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthStatusRequest,
-    AuthUserGrantRoleRequest,
+    AuthUserAddRequest, AuthUserGrantRoleRequest,
 };
+use etcd_api::holdfast::CheckRequest;
+use etcd_api::holdfast::checks_client::ChecksClient;
+use tokio::time::sleep;
 use tonic::Status;
 
-use crate::client::{Client, rpc};
+use super::keys::Consistency;
+use super::member;
+use crate::client::{Client, PAUSE, rpc};
 use crate::output::Printer;
 use crate::output::json::Object;
+
+/// How long `--add-root` waits for the members.
+const START_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Auth {
     /// Turn authentication on. The user `root` must exist, and gets the role `root`.
-    Enable,
+    Enable {
+        /// For a new cluster: wait for its members, and add `root` without a password.
+        /// Needs a client certificate with that name.
+        #[arg(long)]
+        add_root: bool,
+    },
     /// Turn authentication off.
     Disable,
     /// Show whether authentication is on.
@@ -27,7 +43,10 @@ pub(super) enum Auth {
 impl Auth {
     pub(super) async fn run(self, client: &mut Client, out: &mut Printer<'_>) -> Result<()> {
         match self {
-            Auth::Enable => {
+            Auth::Enable { add_root: is_wanted } => {
+                if is_wanted {
+                    add_root(client).await?;
+                }
                 let mut done = rpc!(client, Write, AuthClient.auth_enable(AuthEnableRequest {}));
                 if is_refused(&done, Refusal::RootRoleNotGranted) {
                     grant_root(client).await?;
@@ -53,6 +72,37 @@ impl Auth {
         }
         Ok(())
     }
+}
+
+/// Adds `root` without a password, unless that would lock the caller out.
+async fn add_root(client: &mut Client) -> Result<()> {
+    client.prepare()?;
+    let began = Instant::now();
+    while let Err(error) = ensure_all_started(client).await {
+        if START_MAX < began.elapsed() {
+            return Err(error);
+        }
+        sleep(5 * PAUSE).await;
+    }
+    let user = rpc!(client, Read, ChecksClient.check(CheckRequest {}))?.user_of_certificate;
+    ensure!(
+        user == "root",
+        "nobody could log in: --add-root needs members with --client-cert-auth, and a --cert with \
+         the common name root; or run `holdfast user add root` instead"
+    );
+    let options = Some(UserAddOptions { no_password: true });
+    let request = AuthUserAddRequest { name: "root".into(), options, ..Default::default() };
+    let added = rpc!(client, Write, AuthClient.user_add(request));
+    if is_refused(&added, Refusal::UserExists) { Ok(()) } else { added.map(drop) }
+}
+
+async fn ensure_all_started(client: &mut Client) -> Result<()> {
+    let members = member::list(client, Consistency::Linearizable).await?.members;
+    ensure!(
+        members.iter().all(|it| !it.client_ur_ls.is_empty()),
+        "not all members have started: see `holdfast status`"
+    );
+    Ok(())
 }
 
 async fn grant_root(client: &mut Client) -> Result<()> {

@@ -1,7 +1,10 @@
 //! `member` and `move-leader`.
 
+use std::time::{Duration, Instant};
+
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
+use etcd_api::Refusal;
 use etcd_api::etcdserverpb::cluster_client::ClusterClient;
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::{
@@ -10,14 +13,19 @@ use etcd_api::etcdserverpb::{
     ResponseHeader, StatusRequest,
 };
 use futures_util::future::join_all;
+use tokio::time::sleep;
 
 use super::keys::Consistency;
-use crate::client::{Client, rpc};
-use crate::failure::{BAD_ARGUMENTS, UnknownOutcome, exit};
-use crate::output::Printer;
+use crate::client::{Client, PAUSE, rpc};
+use crate::failure::{BAD_ARGUMENTS, UnknownOutcome, exit, note};
 use crate::output::fields::Fields;
 use crate::output::json::Object;
+use crate::output::{Format, Printer};
+use crate::past::state::is_refusal;
 use crate::quoting::quoted;
+
+/// A leader adds a member only when it has been in contact with the others for five seconds.
+const SETTLING: Duration = Duration::from_secs(7);
 
 const HEADINGS: [&str; 6] = ["ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"];
 
@@ -42,30 +50,54 @@ pub(super) enum Member {
     },
     /// Give a learner a vote.
     Promote {
-        /// Hexadecimal ID of the member.
-        #[arg(value_parser = parse_id)]
-        id: u64,
+        /// Name or hexadecimal ID of the member.
+        member: String,
     },
     /// Change the URLs at which the others reach a member.
     Update {
-        /// Hexadecimal ID of the member.
-        #[arg(value_parser = parse_id)]
-        id: u64,
+        /// Name or hexadecimal ID of the member.
+        member: String,
         /// The new URLs, separated by commas.
         #[arg(long, value_name = "URLS")]
         peer_urls: String,
     },
     /// Remove a member.
     Remove {
-        /// Hexadecimal ID of the member.
-        #[arg(value_parser = parse_id)]
-        id: u64,
+        /// Name or hexadecimal ID of the member.
+        member: String,
     },
 }
 
-fn parse_id(text: &str) -> Result<u64, &'static str> {
-    u64::from_str_radix(text, 16)
-        .map_err(|_| "expected a hexadecimal ID, as `holdfast member list` shows it")
+/// Returns the ID of a member. A name such as `db1` is also a number, and an ID wins over it.
+async fn find(client: &mut Client, text: &str) -> Result<u64> {
+    let id = u64::from_str_radix(text, 16).ok();
+    let all = match (members(client).await, id) {
+        (Err(_), Some(id)) => return Ok(id),
+        (all, _) => all?,
+    };
+    let named = Vec::from_iter(all.iter().filter(|it| it.name == text && !text.is_empty()));
+    match (id, &named[..]) {
+        (Some(id), _) if named.is_empty() || all.iter().any(|it| it.id == id) => Ok(id),
+        (_, [member]) => Ok(member.id),
+        (_, named) => {
+            let which = if named.is_empty() { "no member has" } else { "several members have" };
+            let each = all.iter().map(|it| format!("{:x} {}", it.id, quoted(&it.name)));
+            let each = Vec::from_iter(each).join(", ");
+            Err(exit(
+                BAD_ARGUMENTS,
+                format!("{which} the name {}: choose from {each}", quoted(text)),
+            ))
+        }
+    }
+}
+
+/// Returns the members, as the first endpoint that answers knows them.
+///
+/// # Errors
+///
+/// If none answers.
+pub async fn members(client: &mut Client) -> Result<Vec<api::Member>> {
+    Ok(list(client, Consistency::Serializable).await?.members)
 }
 
 impl Member {
@@ -80,17 +112,20 @@ impl Member {
                     MemberAddRequest { peer_ur_ls: split(&peer_urls), is_learner: learner };
                 return add(&name, request, client, out).await;
             }
-            Member::Promote { id } => {
+            Member::Promote { member } => {
+                let id = find(client, &member).await?;
                 let request = MemberPromoteRequest { id };
                 let done = rpc!(client, Write, ClusterClient.member_promote(request))?;
                 (id, "promoted in", done.header, done.members)
             }
-            Member::Update { id, peer_urls } => {
+            Member::Update { member, peer_urls } => {
+                let id = find(client, &member).await?;
                 let request = MemberUpdateRequest { id, peer_ur_ls: split(&peer_urls) };
                 let done = rpc!(client, Write, ClusterClient.member_update(request))?;
                 (id, "updated in", done.header, done.members)
             }
-            Member::Remove { id } => {
+            Member::Remove { member } => {
+                let id = find(client, &member).await?;
                 let request = MemberRemoveRequest { id };
                 let done = rpc!(client, Write, ClusterClient.member_remove(request))?;
                 (id, "removed from", done.header, done.members)
@@ -124,7 +159,15 @@ async fn add(
     out: &mut Printer<'_>,
 ) -> Result<()> {
     let urls = request.peer_ur_ls.join(",");
-    let added = rpc!(client, Write, ClusterClient.member_add(request))?;
+    let began = Instant::now();
+    let added = loop {
+        match rpc!(client, Write, ClusterClient.member_add(request.clone())) {
+            Err(error) if is_refusal(&error, Refusal::Unhealthy) && began.elapsed() < SETTLING => {
+                sleep(5 * PAUSE).await
+            }
+            added => break added?,
+        }
+    };
     let new = added.member.context("the member was added, but the answer does not name it")?;
     let all = added.members.iter().flat_map(|member| {
         let name = if member.id == new.id { name } else { &member.name };
@@ -142,7 +185,14 @@ async fn add(
     );
     let json = to_json(added.header, Some(&new), &added.members, out);
     let fields = |fields: Fields| fields.header(added.header).id("ID", new.id);
-    Ok(out.answer(|out| out.line(text), || json, fields)?)
+    out.answer(|out| out.line(text), || json, fields)?;
+    if out.format() == Format::Simple {
+        note(
+            "warning: variables named HOLDFAST_…, as in /etc/default/holdfast, override these: \
+             change those instead. Machines of `holdfast setup add` have these settings already.",
+        );
+    }
+    Ok(())
 }
 
 fn print_list(list: &MemberListResponse, out: &mut Printer<'_>) -> Result<()> {
@@ -199,37 +249,40 @@ fn to_json(
 
 #[derive(Args, Debug)]
 pub(super) struct MoveLeader {
-    /// Hexadecimal ID of the member that is to lead.
-    #[arg(value_parser = parse_id)]
-    id: u64,
+    /// Name or hexadecimal ID of the member that is to lead.
+    member: String,
 }
 
 impl MoveLeader {
     pub(super) async fn run(self, client: &mut Client, out: &mut Printer<'_>) -> Result<()> {
+        let id = find(client, &self.member).await?;
         let (from, mut leader) = leader(client).await?;
-        let request = MoveLeaderRequest { target_id: self.id };
+        let request = MoveLeaderRequest { target_id: id };
         let done = match rpc!(leader, Write, MaintenanceClient.move_leader(request)) {
             Err(error) if error.is::<UnknownOutcome>() => {
                 let now = rpc!(leader, Local, MaintenanceClient.status(StatusRequest {}));
                 match now.map_or(0, |status| status.leader) {
-                    0 => bail!("{:x} may not have taken over: see `holdfast status`", self.id),
-                    now if now == self.id => MoveLeaderResponse::default(),
+                    0 => bail!("{id:x} may not have taken over: see `holdfast status`"),
+                    now if now == id => MoveLeaderResponse::default(),
                     now => bail!(
                         "{:x} did not take over in time, and {now:x} leads: check with `holdfast \
                          status` that it runs and has caught up",
-                        self.id
+                        id
                     ),
                 }
             }
             done => done?,
         };
-        Ok(out
-            .done(done.header, format!("Leadership transferred from {from:x} to {:x}", self.id))?)
+        Ok(out.done(done.header, format!("Leadership transferred from {from:x} to {:x}", id))?)
     }
 }
 
 /// Finds the leader: among the endpoints, or else at its client URL.
-async fn leader(client: &mut Client) -> Result<(u64, Client)> {
+///
+/// # Errors
+///
+/// If there is none, or it cannot be reached.
+pub async fn leader(client: &mut Client) -> Result<(u64, Client)> {
     let id = rpc!(client, Read, MaintenanceClient.status(StatusRequest {}))?.leader;
     let is_leader = async |mut one: Client| {
         let status = rpc!(one, Local, MaintenanceClient.status(StatusRequest {})).ok()?;
@@ -239,7 +292,7 @@ async fn leader(client: &mut Client) -> Result<(u64, Client)> {
     if let Some(leader) = found.next() {
         return Ok((id, leader));
     }
-    let members = list(client, Consistency::Serializable).await?.members;
+    let members = members(client).await?;
     let urls = members.into_iter().find(|member| member.id == id).unwrap_or_default().client_ur_ls;
     if let Ok(other) = client.of_member(&urls)
         && let Some(leader) = is_leader(other).await

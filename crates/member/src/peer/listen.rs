@@ -58,7 +58,7 @@ pub async fn bind(url: &Url) -> Result<PeerListener> {
     let advice = || {
         format!(
             "cannot listen for peers on {url}: stop the process that uses the address, or choose \
-             another one with --listen-peer-urls"
+             another one with --listen-peer-urls; it must be an address of this machine"
         )
     };
     if url.scheme().is_unix() {

@@ -21,6 +21,7 @@ use crate::cluster::Cluster;
 use crate::findings::{self, ClusterFacts, Findings, Operator, Platform, Read, Right};
 use crate::findings::{INSTALLER_RIGHTS, OPERATOR_RIGHTS, USER_RIGHTS};
 use crate::flags::Check;
+use crate::members::Members;
 use crate::{output, secrets};
 
 /// Number of clusters whose objects are read at the same time.
@@ -191,9 +192,12 @@ async fn facts(kubernetes: &Kubernetes, cluster: &Cluster) -> ClusterFacts {
         let found = read(api.get_metadata_opt(name).await);
         references.push((format!("{kind} {name}"), found.map(|found| found.is_some())));
     }
+    let judged =
+        async { Members::prepare(kubernetes, cluster, None, None).await?.findings().await };
     ClusterFacts {
         pods: read(api::list(&kubernetes.api(), &api::selector(cluster.name())).await),
         claims: read(api::list(&kubernetes.api(), "").await),
         references,
+        findings: judged.await.map_err(|error| format!("{error:#}")),
     }
 }

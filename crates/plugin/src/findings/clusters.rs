@@ -1,5 +1,7 @@
 //! The checks of one cluster.
 
+use etcd_api::holdfast::Finding;
+use etcd_api::holdfast::finding::Severity;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt as _;
 use planner::crd::ConditionType;
@@ -18,6 +20,8 @@ pub(crate) struct ClusterFacts {
     pub(crate) claims: Read<Vec<PersistentVolumeClaim>>,
     /// The objects that the specification names, as `KIND NAME`, and whether they exist.
     pub(crate) references: Vec<(String, Read<bool>)>,
+    /// What the rules of `holdfast check` say.
+    pub(crate) findings: Read<Vec<Finding>>,
 }
 
 pub(crate) fn cluster(cluster: &Cluster, facts: &ClusterFacts, platform: &Platform) -> Section {
@@ -49,7 +53,28 @@ pub(crate) fn cluster(cluster: &Cluster, facts: &ClusterFacts, platform: &Platfo
     storage(&mut section, cluster, facts, platform);
     backups(&mut section, cluster, facts);
     version(&mut section, cluster, platform);
+    for finding in section.known("the members", &facts.findings).into_iter().flatten() {
+        of_members(&mut section, cluster, finding);
+    }
     section
+}
+
+/// Adds a finding of the members, with its remedy on Kubernetes. The status has already judged the
+/// other topics, and only their failures are added.
+fn of_members(section: &mut Section, cluster: &Cluster, finding: &Finding) {
+    let remedy = match finding.topic.as_str() {
+        "certificates" => "renew the Secret of spec.tls, or read the operator's log".to_owned(),
+        "space" => format!("raise the sizes in spec.storage, or see {}", cluster.command("top")),
+        "memory" => "raise the memory limit in spec.resources".to_owned(),
+        "clocks" => "synchronise the clocks of the nodes".to_owned(),
+        _ if finding.severity() == Severity::Failed => cluster.command("status"),
+        _ => return,
+    };
+    match finding.severity() {
+        Severity::Passed => section.pass(&finding.message),
+        Severity::Warning => section.warn(&finding.message, remedy),
+        Severity::Failed => section.fail(&finding.message, remedy),
+    }
 }
 
 fn pods(section: &mut Section, cluster: &Cluster, pods: &[Pod]) {

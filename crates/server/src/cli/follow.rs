@@ -37,6 +37,8 @@ pub(super) enum Follow {
     Cancel(Calling),
     /// Copy the followed cluster again, and replace everything here.
     Restart(Calling),
+    /// Print the static pod of a member that follows kubeadm's etcd, with that etcd's settings.
+    Manifest(super::kubeadm::Manifest),
 }
 
 const HEADINGS: [&str; 7] =
@@ -65,13 +67,15 @@ impl Follow {
                 };
                 let json = json!({
                     "dryRun": dry_run, "sourceLost": source_lost, "revision": done.revision,
-                    "pauseMilliseconds": done.pause_milliseconds,
+                    "pauseMilliseconds": done.pause_milliseconds, "warnings": done.warnings,
                 });
                 out.either(describe(request, &done), json)?;
+                done.warnings.iter().for_each(|it| ctl::failure::note(&format!("warning: {it}")));
                 if !dry_run && !source_lost {
                     ctl::failure::note(STOP_THE_SOURCE);
                 }
             }
+            Follow::Manifest(manifest) => manifest.run(out)?,
             Follow::Cancel(calling) => {
                 let request = CancelPromotionRequest {};
                 let sequel = "the promotion may not be canceled: run this again";

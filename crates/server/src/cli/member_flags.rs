@@ -57,6 +57,11 @@ impl Repository {
         REPOSITORY_FLAGS.iter().map(|flag| describe(&REPOSITORY[0], flag).hide_short_help(true))
     }
 
+    pub(super) fn at(url: String, matches: &ArgMatches) -> Repository {
+        let value = |flag: &'static Flag| Some((flag, matches.get_raw(flag.name)?.next()?.into()));
+        Repository { url, values: REPOSITORY_FLAGS.iter().filter_map(value).collect() }
+    }
+
     pub(super) fn config(&self) -> Result<RepositoryConfig, ConfigError> {
         let mut settings = Settings::new(REPOSITORY);
         for (flag, value) in &self.values {
@@ -79,11 +84,7 @@ impl Args for Repository {
 
 impl FromArgMatches for Repository {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Repository, clap::Error> {
-        let value = |flag: &'static Flag| Some((flag, matches.get_raw(flag.name)?.next()?.into()));
-        Ok(Repository {
-            url: matches.get_one("url").cloned().expect("clap requires it"),
-            values: REPOSITORY_FLAGS.iter().filter_map(value).collect(),
-        })
+        Ok(Repository::at(matches.get_one("url").cloned().expect("clap requires it"), matches))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {

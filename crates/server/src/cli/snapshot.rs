@@ -27,7 +27,7 @@ const PIPE_CLOSED: u8 = 141;
 
 #[derive(Subcommand)]
 pub(super) enum Snapshot {
-    /// Save a snapshot of a cluster, taken from one of its members.
+    /// Save a snapshot of a cluster, from the endpoint with the newest data.
     Save {
         /// The file to write, or `-` for the standard output.
         file: PathBuf,
@@ -49,12 +49,11 @@ impl Snapshot {
             Snapshot::Save { file, calling } => {
                 let name = file.display();
                 ensure!(!file.is_dir(), "{name} is a directory: name a file to write");
-                let client = Client::new(calling, None)?;
-                let count = client.each().len();
-                ensure!(
-                    count == 1,
-                    "--endpoints holds {count} URLs: name only one member to take the snapshot from"
-                );
+                let mut client = Client::new(calling, None)?;
+                if client.each().len() > 1 {
+                    client = block_on(ctl::newest(&client))?;
+                    note(&format!("Taking the snapshot from {}.", client.endpoint()));
+                }
                 if file.as_os_str() == "-" {
                     return save_to_output(&client, out);
                 }

@@ -69,7 +69,7 @@ pub(super) struct Entry {
     #[prost(uint64, tag = "3")]
     pub(super) index: u64,
     #[prost(bytes = "bytes", tag = "4")]
-    data: Bytes,
+    pub(super) data: Bytes,
 }
 
 /// The member that wrote a log.

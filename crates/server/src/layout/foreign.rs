@@ -8,6 +8,7 @@ use std::{fs, io};
 
 use settings::{Config, escaped};
 
+use crate::layout::joined::is_mark;
 use crate::layout::{OLD, member_flags};
 
 /// Description of etcd's data.
@@ -114,8 +115,14 @@ fn names(dir: &Path) -> io::Result<Vec<OsString>> {
 
 fn recognise(path: &Path, name: &str, kind: DirectoryKind) -> Option<Foreign> {
     let foreign = |kind, advice: String| Some(Foreign { path: path.to_owned(), kind, advice });
-    if name == "lost+found" || name.starts_with('.') {
+    if name == "lost+found" || name.starts_with('.') || is_mark(path) {
         return None;
+    }
+    if name.starts_with("etcd-original") {
+        return foreign(
+            "what etcdutl once restored here",
+            "move it away, or restore again".to_owned(),
+        );
     }
     if let Some(etcd) = of_etcd(path) {
         return Some(etcd);
@@ -152,6 +159,7 @@ fn is_of_etcd(path: &Path, name: &str) -> bool {
     };
     let has = |name: &str| path.join(name).exists();
     match name {
+        _ if ["", "snap", "member/snap"].iter().any(|snap| is_mark(&path.join(snap))) => false,
         "snap" => has("db") || path.is_dir() && path.with_file_name("wal").is_dir(),
         "wal" => has_log(),
         "member" | "proxy" => false,

@@ -27,7 +27,7 @@ use crate::bootstrap::restored_cluster_id;
 use crate::layout::OLD;
 
 /// Name of the directory in which the new data is written, beside that of the member.
-const NEW: &str = "member.new";
+pub(crate) const NEW: &str = "member.new";
 
 /// Turns the member in `dir` into a new cluster with the data it has and with these peer URLs. Does
 /// nothing if it is already the only member and may lead, so that the flag may stay set.

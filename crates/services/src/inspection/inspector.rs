@@ -11,9 +11,11 @@ use member::peer::{Local, PeerAnswer, Unanswered};
 use member::{Handle, micros};
 use metrics::{Histogram, Process, Volume};
 use prost::Message;
-use replica::Published;
+use replica::{Published, Status, StorageFormat};
+use tls::{Expiry, TlsFactory};
 use tokio::task::JoinSet;
 use transport::Workers;
+use xxhash_rust::xxh64::xxh64;
 
 use crate::counters::{Metrics, RequestKind};
 
@@ -41,6 +43,7 @@ struct Parts {
     backup: Option<Arc<Backup>>,
     metrics: Arc<Metrics>,
     volume: Volume,
+    tls: TlsFactory,
 }
 
 /// A member's ID, and its answer with the age that the answer has by now, in microseconds.
@@ -56,9 +59,10 @@ impl Inspector {
         backup: Option<Arc<Backup>>,
         metrics: &Arc<Metrics>,
         data_dir: &Path,
+        tls: TlsFactory,
     ) -> Inspector {
         let (handle, metrics) = (handle.clone(), Arc::clone(metrics));
-        let parts = Arc::new(Parts { handle, backup, metrics, volume: Volume::new(data_dir) });
+        let parts = Arc::new(Parts { handle, backup, metrics, volume: Volume::new(data_dir), tls });
         let answering = Arc::clone(&parts);
         local.set_answerer(Arc::new(move |topic| answering.answer(topic)));
         Inspector { local, parts }
@@ -182,6 +186,31 @@ impl Parts {
             backup: self.backup.as_deref().map(backup_age),
             recorded,
             comparison: Some(self.handle.consistency().message()),
+            vitals: Some(self.vitals(&status)),
+        }
+    }
+
+    fn vitals(&self, status: &Status) -> api::Vitals {
+        let end = |it: Expiry| api::CertificateEnd {
+            flag: it.flag.to_owned(),
+            seconds_left: it.seconds_left(),
+        };
+        let keeps_values = status.storage_format == Some(StorageFormat::Snapshots);
+        let values = if keeps_values { status.footprint.value_bytes } else { 0 };
+        let backup = self.backup.as_ref().map(|backup| backup.status()).unwrap_or_default();
+        let cluster_id = self.handle.identity().cluster_id;
+        api::Vitals {
+            certificates: self.tls.expiries().into_iter().map(end).collect(),
+            index_bytes: (status.footprint.index_bytes + values) as u64,
+            index_limit_bytes: status.index_bytes_max as u64,
+            memory_limit_bytes: self.handle.bulk().plan().limit as u64,
+            clock_ahead_millis: self.handle.clocks().ahead_millis(),
+            backup_url_hash: self
+                .backup
+                .as_ref()
+                .map_or(0, |it| xxh64(it.url().trim_end_matches('/').as_bytes(), 0)),
+            has_backups_of_namesake: backup.others.iter().any(|it| it.cluster_id == cluster_id),
+            backup_fault: backup.fault.map(|fault| fault.text).unwrap_or_default(),
         }
     }
 

@@ -5,6 +5,13 @@ use crate::flag::{Flag, Kind, flag, path, switch};
 /// The `Member` group.
 pub(super) const MEMBER: &[Flag] = &[
     flag("name", Kind::Text, "default", "Name of the member, for people."),
+    flag(
+        "settings",
+        Kind::Path,
+        "",
+        "Directory of `holdfast setup`, or a file with lines like HOLDFAST_NAME=m1. Flags and \
+         variables win over it. Commands read it too. Holdfast only.",
+    ),
     flag("data-dir", Kind::Path, "", "Data directory."),
     path(
         "wal-dir",

@@ -174,6 +174,7 @@ const OTHERS: &[&str] = &[
     "leader-lease-reads",
     "memory-budget-bytes",
     "operator-token-file",
+    "settings",
     "storage-format",
     "ui",
 ];

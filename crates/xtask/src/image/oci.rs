@@ -23,6 +23,7 @@ const CONFIG: &str = "application/vnd.oci.image.config.v1+json";
 const LAYER: &str = "application/vnd.oci.image.layer.v1.tar";
 
 /// The image for one architecture.
+#[derive(Clone)]
 pub(crate) struct Image {
     pub(crate) arch: Arch,
     /// Its files, as an archive.

@@ -15,6 +15,9 @@ use crate::tools::debian::{self, Unpacked};
 use crate::workspace::Workspace;
 use crate::{files, image, tools};
 
+/// kubeadm reads the tag as a version of etcd, and never upgrades to a lower one.
+pub(crate) const KUBEADM_TAG: &str = concat!("3.7.1-holdfast.", env!("CARGO_PKG_VERSION"));
+
 /// The commands of BusyBox that have a name of their own in the image.
 const COMMANDS: &str = "awk base64 basename cat chmod chown cp cut date df dirname du echo env \
                         expr false find grep gzip head hostname id kill ln ls mkdir mktemp mv nc \
@@ -22,12 +25,12 @@ const COMMANDS: &str = "awk base64 basename cat chmod chown cp cut date df dirna
                         timeout touch tr true uniq wc wget which xargs";
 
 /// Returns Debian's static bash and BusyBox.
-pub(super) fn shell(arch: Arch) -> Result<[Unpacked; 2]> {
+pub(crate) fn shell(arch: Arch) -> Result<[Unpacked; 2]> {
     Ok([debian::unpack("bash-static", arch)?, debian::unpack("busybox-static", arch)?])
 }
 
 /// Returns the image for one architecture.
-pub(super) fn image(
+pub(crate) fn image(
     workspace: &Workspace,
     server: &Path,
     shell: &[Unpacked; 2],

@@ -33,7 +33,7 @@ pub(super) const PACKAGES: &[Package] = &[
         KUBERNETES,
         &["kube-apiserver", "kube-controller-manager", "kube-scheduler"],
     ),
-    package("kubernetes-node", KUBERNETES, &["kubelet", "kube-proxy"]),
+    package("kubernetes-node", KUBERNETES, &["kubelet", "kube-proxy", "kubeadm"]),
     package("kubernetes-client", KUBERNETES, &["kubectl"]),
     package("kubernetes-helm", "4.2.0", &["helm"]),
     package("coredns", "1.8.4", &["coredns"]),

@@ -201,6 +201,7 @@ pub(super) const SETS: &[Set] = &[
             ),
             tool("kubelet", "k8s.io/kubernetes/cmd/kubelet", "KUBELET_BIN", 30),
             tool("kube-proxy", "k8s.io/kubernetes/cmd/kube-proxy", "KUBE_PROXY_BIN", 15),
+            tool("kubeadm", "k8s.io/kubernetes/cmd/kubeadm", "KUBEADM_BIN", 15),
         ],
     },
     Set {

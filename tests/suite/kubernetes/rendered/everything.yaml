@@ -864,6 +864,18 @@ spec:
               left, so either that failed, or the certificate comes from a Secret that
               someone else renews. After it expires, members or clients cannot connect.
             runbook_url: https://runbooks.example/HoldfastCertificateExpires.md
+        - alert: HoldfastMemberCertificateExpires
+          expr: |-
+            holdfast_certificate_not_after_seconds - time() < 7 * 24 * 3600
+          for: 1h
+          labels:
+            severity: warning
+          annotations:
+            summary: 'the certificate in {{ $labels.flag }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
+            description: >-
+              The member still uses this certificate, whatever its files hold. After it
+              expires, members or clients cannot connect.
+            runbook_url: https://runbooks.example/HoldfastMemberCertificateExpires.md
     - name: holdfast-operator
       rules:
         - alert: HoldfastOperatorDown

@@ -85,16 +85,17 @@ pub(super) fn release(Release { name, calling }: Release, out: &mut Printer<'_>)
     Ok(out.either(text, json!({ "name": request.name, "released": !released.was_missing }))?)
 }
 
-/// Calls one member after the other, until one leads.
+/// Calls the leader. If it is not found, or has just changed, tries each endpoint.
 async fn call_leader<T>(
     calling: Calling,
     limit: Duration,
     call: impl AsyncFn(BackupsClient<Channel>) -> Result<T, Status>,
 ) -> Result<T> {
     let mut failure = None;
-    let members = Client::new(calling, None)?;
+    let mut members = Client::new(calling, None)?;
     members.prepare()?;
-    for member in members.each() {
+    let leader = ctl::leader(&mut members).await.map(|(_, leader)| leader);
+    for member in leader.into_iter().chain(members.each()) {
         let client = match member.connect().await {
             Ok((channel, origin)) => BackupsClient::with_origin(channel, origin),
             Err(error) => {

@@ -1,17 +1,6 @@
 /** The view of the cluster at a glance. */
 
-import {
-  age,
-  count,
-  hex,
-  listed,
-  moment,
-  nameText,
-  namer,
-  number,
-  percent,
-  size,
-} from "./format.js";
+import { age, count, hex, moment, nameText, namer, number, percent, size } from "./format.js";
 import { beginning, cause, length, timelineFor } from "./outages.js";
 import { WINDOW, latency, series } from "./rates.js";
 import { link, meter, muted, patch, withAttributes } from "./widgets.js";
@@ -26,10 +15,7 @@ const UNREACHED = {
   OLDER_VERSION: ["older version", "It answers, but its version does not report its state."],
 };
 
-const ALARMS = {
-  NOSPACE: "The quota is used up, so only reads and deletions work. See Storage for what fills it.",
-  CORRUPT: "The members' data differs, or a copy was promoted, so requests are refused.",
-};
+const MOODS = { WARNING: "warn", FAILED: "bad" };
 
 /** What a copy of another cluster does, by its state. */
 const FOLLOWING = {
@@ -90,12 +76,8 @@ function comparison(members) {
 
 function headline({ overview, name, members, term, leaderId }, timeline) {
   const answering = members.filter(({ state, reach }) => state || reach === "OLDER_VERSION").length;
-  const isWhole =
-    answering === members.length &&
-    !overview.alarms &&
-    !members.some(differs) &&
-    FOLLOWING[overview.follow_state]?.[0] !== "bad";
-  const mood = leaderId ? (isWhole ? "good" : "warn") : "bad";
+  const moods = overview.findings.map(({ severity }) => MOODS[severity]);
+  const mood = ["bad", "warn"].find((one) => moods.includes(one)) ?? "good";
   const title = leaderId ? `${name(leaderId)} leads in term ${term}` : "No leader is known";
   const facts = `${answering} of ${Words.counted(members.length, "member")} in reach`;
   const outage = timeline?.outages.find((one) => one.cause !== "STARTED" || one.state);
@@ -121,21 +103,17 @@ function headline({ overview, name, members, term, leaderId }, timeline) {
   );
 }
 
-function notices({ overview, name, members }) {
-  const found = [];
-  const notice = (title, text) =>
-    found.push(element("p", "notice bad", element("b", "", title), text));
-  for (const [alarm, text] of Object.entries(ALARMS)) {
-    const raised = (overview.alarms ?? []).filter((one) => one.name === alarm);
-    const by = listed(raised.map(({ member_id: id }) => name(id)));
-    if (raised.length > 0) notice(`Alarm ${alarm}, raised by ${by}. `, text);
-  }
-  for (const { id } of members.filter(({ state }) => state?.has_shortage)) {
-    notice(`${name(id)} lacks disk space or another resource. `, "Its log says which.");
-  }
-  for (const { id, state } of members.filter(differs)) {
-    notice(`${name(id)} has other data. `, `${state.comparison.text}.`);
-  }
+function notices({ overview }) {
+  const found = overview.findings
+    .filter(({ severity, topic }) => severity && topic !== "following")
+    .map(({ severity, message, remedy }) =>
+      element(
+        "p",
+        `notice ${MOODS[severity]}`,
+        element("b", "", nameText(message)),
+        ` → ${remedy}`,
+      ),
+    );
   if (Object.hasOwn(FOLLOWING, overview.follow_state ?? "")) {
     const [mood, text] = FOLLOWING[overview.follow_state];
     const lag = overview.follow_lag_micros;

@@ -1,0 +1,242 @@
+//! `holdfast setup`: writes certificates and settings for plain machines. It calls nobody.
+
+mod directory;
+mod files;
+mod machine;
+mod script;
+
+use std::path::PathBuf;
+use std::time::Duration;
+use std::{env, fs};
+
+use anyhow::{Context, Result, ensure};
+use clap::parser::ValueSource;
+use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, Subcommand};
+use ctl::failure::note;
+use ctl::{Printer, shell_word};
+use serde_json::json;
+use settings::{CredentialSource, Location, REPOSITORY_FLAGS};
+use tls::authority::{LIFETIME, new_secret};
+
+use super::member_flags::Repository;
+use directory::Directory;
+use files::Files;
+use machine::Machine;
+
+#[derive(Subcommand)]
+pub(super) enum Setup {
+    /// Create the authorities, and a directory for each machine and for the administrator.
+    New {
+        #[command(flatten)]
+        issuing: Issuing,
+        /// The machines, such as m1=10.0.0.1 or m2=db2.example.com. A port after the address is
+        /// that for clients (default: 2379); members use the next one.
+        #[arg(required = true, value_name = "NAME=ADDRESS", value_delimiter = ',')]
+        machines: Vec<Machine>,
+        #[command(flatten)]
+        backups: Backups,
+    },
+    /// Print a script that installs a machine's files beside the package, and starts its member.
+    ///
+    /// Pipe it into `ssh root@MACHINE sh`. It holds the machine's keys.
+    Script {
+        /// The cluster's directory.
+        dir: PathBuf,
+        /// Name of the machine.
+        machine: String,
+        /// Do not start the member, so that it can be restored first.
+        #[arg(long)]
+        no_start: bool,
+    },
+    /// Create the directory of a machine that will join the running cluster.
+    Add {
+        #[command(flatten)]
+        issuing: Issuing,
+        /// The machine, as for `setup new`.
+        #[arg(value_name = "NAME=ADDRESS")]
+        machine: Machine,
+    },
+    /// Take a machine out of all settings, and move its directory to `removed`.
+    Remove {
+        /// The cluster's directory.
+        dir: PathBuf,
+        /// Name of the machine.
+        machine: String,
+    },
+    /// Create a certificate and settings for a client, in `clients/USER`.
+    Client {
+        #[command(flatten)]
+        issuing: Issuing,
+        /// The user that the certificate stands for.
+        #[arg(value_parser = machine::name)]
+        user: String,
+        /// Also write browser.p12, and its password.
+        #[arg(long)]
+        browser: bool,
+    },
+    /// Renew all certificates. Keys stay, and old certificates work until they end.
+    Renew(Issuing),
+}
+
+#[derive(Args)]
+pub(super) struct Issuing {
+    /// The cluster's directory.
+    dir: PathBuf,
+    /// How long the certificates last.
+    #[arg(long, value_name = "DURATION", default_value = "730d", value_parser = lifetime)]
+    valid_for: Duration,
+}
+
+fn lifetime(text: &str) -> Result<Duration, &'static str> {
+    let is_allowed = |it: &Duration| (Duration::from_secs(1)..=LIFETIME).contains(it);
+    settings::parse_duration(text).filter(is_allowed).ok_or("expected up to ten years, like 365d")
+}
+
+impl Setup {
+    pub(super) fn run(self, out: &mut Printer<'_>) -> Result<()> {
+        let word = |dir: &PathBuf| shell_word(&dir.to_string_lossy());
+        let (directory, text) = match self {
+            Setup::Script { dir, machine, no_start } => {
+                ensure!(!out.is_terminal(), "the script holds keys: pipe it into `ssh MACHINE sh`");
+                let start = if no_start { "" } else { script::START };
+                return script::print(&Directory::open(&dir)?.path_of(&machine)?, start, out);
+            }
+            Setup::New { issuing: Issuing { dir, valid_for }, machines, backups } => {
+                let directory = Directory::create(&dir, machines, &backups.files()?, valid_for)?;
+                let text = format!(
+                    "Keep {} safe, and off the machines: it has all keys. Next:\n{}\n  export \
+                     HOLDFAST_SETTINGS={}\n  holdfast auth enable --add-root\n  holdfast check",
+                    word(&dir),
+                    directory.install_commands(),
+                    word(&std::path::absolute(dir.join(directory::ADMIN))?)
+                );
+                (directory, text)
+            }
+            Setup::Add { issuing: Issuing { dir, valid_for }, machine } => {
+                let add = format!(
+                    "holdfast member add {} --peer-urls {}",
+                    machine.name,
+                    shell_word(&machine.peer_url())
+                );
+                let directory = Directory::open(&dir)?.add(machine, valid_for)?;
+                let commands = directory.install_commands();
+                (
+                    directory,
+                    format!("Next, announce it, and update all machines:\n  {add}\n{commands}"),
+                )
+            }
+            Setup::Remove { dir, machine } => {
+                let directory = Directory::open(&dir)?.remove(&machine)?;
+                let text = format!(
+                    "Its certificates stay valid, so wipe its disk. Next, if that is not done:\n  \
+                     holdfast member remove {machine}\n{}",
+                    directory.install_commands()
+                );
+                (directory, text)
+            }
+            Setup::Client { issuing: Issuing { dir, valid_for }, user, browser } => {
+                let directory = Directory::open(&dir)?;
+                let password = browser.then(new_secret::<12>).transpose()?;
+                let path = directory.add_client(&user, password, valid_for)?;
+                let text = format!(
+                    "Give the client the files in {}. If its user is new, add it, and grant it a \
+                     role:\n  holdfast user add {user} --no-password",
+                    word(&path)
+                );
+                (directory, text)
+            }
+            Setup::Renew(Issuing { dir, valid_for }) => {
+                let directory = Directory::open(&dir)?;
+                directory.renew(valid_for)?;
+                let commands = directory.install_commands();
+                (directory, format!("Renewed. Give clients their new files, and run:\n{commands}"))
+            }
+        };
+        let machines = Vec::from_iter(directory.machines.iter().map(|it| &it.name));
+        Ok(out.either(text, json!({ "machines": machines, "endpoints": directory.endpoints() }))?)
+    }
+}
+
+/// The flags for backups, if there is a URL.
+pub(super) struct Backups(Option<(Repository, ArgMatches)>);
+
+impl Backups {
+    /// Returns the settings and files that machines and administrator need for the backups.
+    fn files(&self) -> Result<Files> {
+        let mut files = Files::default();
+        let Some((repository, matches)) = &self.0 else {
+            note("warning: without --backup-url, the cluster has no backups");
+            return Ok(files);
+        };
+        let config = repository.config()?;
+        files.set("HOLDFAST_BACKUP_URL", &config.url)?;
+        files.set("HOLDFAST_BACKUP_COMPRESSION", "zstd")?;
+        let is_typed = |id| matches.value_source(id) == Some(ValueSource::CommandLine);
+        for flag in REPOSITORY_FLAGS.iter().filter(|flag| is_typed(flag.name)) {
+            let value = matches.get_raw(flag.name).into_iter().flatten().next().unwrap_or_default();
+            files.set(&flag.variable("HOLDFAST"), &value.to_string_lossy())?;
+        }
+        let read = |path: &PathBuf| {
+            fs::read(path).with_context(|| format!("{} cannot be read", path.display()))
+        };
+        let new_key = || Ok(format!("{}\n", new_secret::<32>()?).into());
+        files.put("backup.key", config.encryption_keys.as_ref().map_or_else(new_key, read)?);
+        files.set("HOLDFAST_BACKUP_ENCRYPTION_KEY_FILE", "backup.key")?;
+        if let Some(path) = &config.trusted_ca {
+            files.put("backup-ca.crt", read(path)?);
+            files.set("HOLDFAST_BACKUP_CACERT", "backup-ca.crt")?;
+        }
+        let names: &[&str] = match config.location {
+            _ if config.credentials == CredentialSource::Platform => return Ok(files),
+            Location::Directory(_) => return Ok(files),
+            Location::S3 { .. } => {
+                &["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"]
+            }
+            Location::Google { .. } => &["GOOGLE_SERVICE_ACCOUNT_KEY"],
+            Location::Azure { .. } => &["AZURE_STORAGE_ACCOUNT_KEY", "AZURE_STORAGE_SAS_TOKEN"],
+        };
+        let value = |name: &str| match &config.credentials {
+            CredentialSource::Directory(dir) => fs::read(dir.join(name)).ok(),
+            CredentialSource::Environment | CredentialSource::Platform => {
+                env::var(name).ok().map(String::into_bytes)
+            }
+        };
+        let found =
+            names.iter().filter_map(|name| Some((name, value(name).filter(|it| !it.is_empty())?)));
+        let found = Vec::from_iter(found);
+        ensure!(
+            names.len().div_ceil(2) <= found.len(),
+            "the backups have no credentials: set {}, or give --backup-credentials",
+            names[..names.len().div_ceil(2)].join(" and ")
+        );
+        for (name, value) in found {
+            note(&format!("The machines get your {name}."));
+            files.put(&format!("credentials/{name}"), value);
+        }
+        files.set("HOLDFAST_BACKUP_CREDENTIALS", "credentials")?;
+        Ok(files)
+    }
+}
+
+impl Args for Backups {
+    fn augment_args(command: Command) -> Command {
+        let url = Arg::new("backup-url").long("backup-url").value_name("URL");
+        let url = url.help("Repository for backups, which are encrypted and compressed");
+        command.arg(url).args(Repository::flags().map(|flag| flag.requires("backup-url")))
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Backups::augment_args(command)
+    }
+}
+
+impl FromArgMatches for Backups {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Backups, clap::Error> {
+        let url = matches.get_one("backup-url").cloned();
+        Ok(Backups(url.map(|url| (Repository::at(url, matches), matches.clone()))))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Backups::from_arg_matches(matches).map(|new| *self = new)
+    }
+}

@@ -1,0 +1,80 @@
+#!/bin/sh
+# Installs the files of one machine of a Holdfast cluster. `holdfast setup script` appends the calls.
+set -eu
+umask 077
+target=/etc/holdfast
+defaults=/etc/default/holdfast
+
+refuse() {
+    echo "holdfast: nothing was installed: $*" >&2
+    exit 1
+}
+
+begin() {
+    [ "$(id -u)" = 0 ] || refuse "run this as root"
+    getent passwd holdfast >/dev/null || refuse "install the package of Holdfast first"
+    holdfast setup --help >/dev/null 2>&1 || refuse "install Holdfast 0.3.0 or later first"
+    new=$(mktemp -d "$target.XXXXXX")
+    trap 'rm -rf "$new"' EXIT
+}
+
+# add NAME BASE64
+add() {
+    mkdir -p "$(dirname "$new/$1")"
+    echo "$2" | base64 -d >"$new/$1"
+}
+
+has_member() {
+    [ -n "$(find "$1/member/" -type f -size +0 2>/dev/null)" ]
+}
+
+warn_unless_shared() {
+    case $(stat -f -c %T "$1" 2>/dev/null) in
+    ext* | xfs | btrfs | zfs | tmpfs | overlayfs)
+        printf 'holdfast: warning: %s is on a local disk, but all members must share their backups\n' "$1" >&2
+        ;;
+    esac
+}
+
+# finish DATA_DIRECTORY OTHER_WRITABLE_DIRECTORY…
+finish() {
+    data=$1
+    shift
+    printf %s "$data" >"$new/.data"
+    installed=$(cat $target/.data 2>/dev/null) || installed=/var/lib/holdfast
+    if cmp -s "$new/.identity" $target/.identity; then
+        ! has_member "$installed" || has_member "$data" ||
+            refuse "the member would start empty. Stop holdfast, and move $installed/member to $data"
+    else
+        for directory in "$installed" "$data"; do
+            ! has_member "$directory" ||
+                refuse "$directory holds another member. Check that this is the right machine; if so, stop holdfast, and move $directory/member away"
+        done
+        ! systemctl is-active --quiet holdfast || refuse "another member runs here"
+        [ ! -e $target ] || mv -T $target "$(mktemp -d $target.old-XXXXXX)"
+    fi
+    chgrp -R holdfast "$new"
+    chmod -R g+rX "$new"
+    # A running member reads the files again, so each is replaced at once. Old keys and settings stay.
+    (cd "$new" && find . -type f) | while IFS= read -r file; do
+        install -d -m 750 -g holdfast $target "$(dirname "$target/$file")"
+        cmp -s "$new/$file" "$target/$file" || mv --backup=numbered "$new/$file" "$target/$file"
+    done
+    if ! grep -qsx "HOLDFAST_SETTINGS=$target" $defaults; then
+        [ ! -e $defaults ] || cp -p --backup=numbered $defaults $defaults.before-setup
+        printf '%s\n' "# Variables here win over $target/settings." "HOLDFAST_SETTINGS=$target" \
+            HOLDFAST_DATA_DIR= >$defaults
+    fi
+    [ -e "$data" ] || install -d -m 700 -o holdfast -g holdfast "$data"
+    install -d -m 755 /etc/systemd/system/holdfast.service.d
+    unit=/etc/systemd/system/holdfast.service.d/setup.conf
+    echo '[Service]' >$unit
+    chmod 644 $unit
+    for directory in "$data" "$@"; do
+        printf 'ReadWritePaths="-%s"\n' "$(printf %s "$directory" | sed 's/["\\]/\\&/g; s/%/%%/g')" >>$unit
+        runuser -u holdfast -- test -w "$directory" ||
+            printf 'holdfast: warning: the user holdfast cannot write to %s\n' "$directory" >&2
+    done
+    systemctl daemon-reload
+    echo "Installed $target. A running member takes new certificates within a second, and new settings at its next start."
+}
