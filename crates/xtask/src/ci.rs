@@ -8,6 +8,7 @@
 //! Tests of processes mostly wait. Steps that only compute therefore run beside them, at the lowest
 //! priority. A failure before the fork ends the run. A later one does not stop the other steps.
 
+mod guides;
 mod output;
 mod robustness;
 mod runner;

@@ -9,10 +9,10 @@ use std::num::NonZero;
 use anyhow::{Context, Result, ensure};
 
 use crate::ci::output::Format;
-use crate::ci::robustness;
 use crate::ci::runner::{Job, Lane, Scope, Step};
 use crate::ci::setup::{self, Need, text};
 use crate::ci::system::Packages;
+use crate::ci::{guides, robustness};
 use crate::command::{CommandLine, on_path};
 use crate::image::VERSION;
 use crate::programs::PROGRAMS;
@@ -122,6 +122,11 @@ pub(super) const STEPS: &[Step] = &[
         .needing(&[Need::Tool("apiserver-storage"), ETCDCTL, ETCDUTL]),
     foreground("robustness", "etcd's robustness model", robustness::run)
         .needing(&[Need::Root, SYSTEM, robustness::DRIVER])
+        .long(),
+    foreground("machines", "the guide for plain machines", guides::machines)
+        .needing(&[Need::Root, SYSTEM]),
+    foreground("kubeadm", "the guide for kubeadm, there and back", guides::kubeadm)
+        .needing(&[Need::Root, SYSTEM, Need::Go])
         .long(),
     foreground("kubernetes", "the operator on a local Kubernetes", kubernetes)
         .needing(&[Need::Root]),

@@ -24,6 +24,7 @@ const PACKAGES: &[(&str, Option<&str>)] = &[
     ("libprotobuf-dev", None),
     ("nftables", Some("nft")),
     ("postgresql", None),
+    ("procps", Some("pgrep")),
     ("protobuf-compiler", Some("protoc")),
     ("python3-venv", None),
     ("runc", Some("runc")),
