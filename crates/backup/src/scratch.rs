@@ -15,7 +15,7 @@ use member::random::random;
 use mvcc::{Scratch, ScratchError, SegmentFile, Spill};
 use settings::escaped_path;
 
-/// So many bytes stay in memory, so that a small store needs no directory.
+/// So many bytes stay in memory if no file can be written, so that a small store needs no room.
 const MEMORY_BYTES: usize = 16 << 20;
 
 /// A directory for temporary files.
@@ -99,11 +99,10 @@ impl TemporaryFiles {
 
 impl Scratch for TemporaryFiles {
     fn keep(&self, bytes: Vec<u8>) -> Result<Arc<dyn SegmentFile>, ScratchError> {
-        if self.memory_bytes.load(Ordering::Relaxed) + bytes.len() <= MEMORY_BYTES {
-            return Ok(self.in_memory(bytes));
-        }
+        let fits = self.memory_bytes.load(Ordering::Relaxed) + bytes.len() <= MEMORY_BYTES;
         let mut file = match (create(&self.dir), self.warn) {
             (Ok(file), _) => file,
+            (Err(_), _) if fits => return Ok(self.in_memory(bytes)),
             (Err(error), None) => return Err(self.failure(&error)),
             (Err(error), Some(warn)) => {
                 if !self.has_warned.swap(true, Ordering::Relaxed) {
@@ -112,8 +111,11 @@ impl Scratch for TemporaryFiles {
                 return Ok(self.in_memory(bytes));
             }
         };
-        file.write_all(&bytes).map_err(|error| self.failure(&error))?;
-        Ok(Arc::new(OpenFile { file, bytes: bytes.len() as u64 }))
+        match file.write_all(&bytes) {
+            Ok(()) => Ok(Arc::new(OpenFile { file, bytes: bytes.len() as u64 })),
+            Err(_) if fits => Ok(self.in_memory(bytes)),
+            Err(error) => Err(self.failure(&error)),
+        }
     }
 }
 

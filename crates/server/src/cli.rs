@@ -120,10 +120,14 @@ fn dispatch(words: &[OsString], environment: &Environment, out: &mut Printer<'_>
     if matches.subcommand_name().is_some_and(ctl::is_ours) {
         let archive = backup::archive::chosen(&matches)?;
         if archive.is_some() {
+            crate::budget::tuning::configure_command();
             transport::descriptors::raise_limit();
         }
         let host = Host { program, preset: None, archive: archive.as_deref() };
         return ctl::execute(&matches, environment, host, out);
+    }
+    if matches.subcommand_matches("backup").and_then(|it| it.subcommand_name()) == Some("revert") {
+        crate::budget::tuning::configure_command();
     }
     out.chosen = Format::chosen(innermost(&matches));
     // No error, because a variable may have set it for other commands.

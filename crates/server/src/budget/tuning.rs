@@ -49,6 +49,13 @@ pub(crate) fn configure() {
     }
 }
 
+/// Does the same for a command that loads a store, if there is little memory.
+pub(crate) fn configure_command() {
+    if process_inputs().is_tight() {
+        configure();
+    }
+}
+
 /// Turns huge pages off if there is little memory. Unlike the other settings, this also works for
 /// commands, and after the limit was lowered.
 pub(crate) fn limit_pages() {
