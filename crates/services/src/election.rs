@@ -73,8 +73,18 @@ impl ElectionService {
         let api::CampaignRequest { name, lease, value } = request;
         let place = queues.enter(&name, lease, value.clone()).await?;
         let created = place.created.0.cast_signed();
-        if place.is_outdated {
-            put(&queues, place.key(), created, place.lease, value).await?;
+        if place.is_outdated
+            && let Err(refusal) = put(&queues, place.key(), created, place.lease, value).await
+        {
+            // As in etcd, the key is gone before the client can campaign again.
+            let delete = Operation::DeleteRange(DeleteRange {
+                key: place.key().clone(),
+                ..DeleteRange::default()
+            });
+            if queues.transact(place.key(), created, delete, None).await.is_ok() {
+                place.keep();
+            }
+            return Err(refusal);
         }
         if place.wait(&name).await?.is_none() {
             return Err(not_leader());

@@ -219,7 +219,7 @@ impl QueueEntry {
         self.key.as_ref().expect("the client still waits")
     }
 
-    /// Keeps the key, because the client has what it waited for.
+    /// Leaves the key as it is, because the client no longer waits.
     pub(crate) fn keep(mut self) -> Bytes {
         self.key.take().expect("the client still waits")
     }

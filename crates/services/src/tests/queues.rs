@@ -140,3 +140,14 @@ async fn observer_sees_each_value_and_the_next_leader() {
     let late = election::ProclaimRequest { leader: Some(leader), value: bytes("x") };
     assert_eq!(first.proclaim(late).await.unwrap_err().message(), "election: not leader");
 }
+
+#[tokio::test]
+async fn refused_campaign_has_resigned_when_it_answers() {
+    let (member, mut clients) = Clients::alone().await;
+    clients.kv.put(api::PutRequest { key: bytes("e/7"), ..Default::default() }).await.unwrap();
+    let without_lease = election::CampaignRequest { name: bytes("e"), lease: 7, value: bytes("a") };
+    elections(&member).campaign(without_lease).await.unwrap_err();
+    assert!(
+        member.admission().handle().published().view.get(b"e/7").is_none_or(|it| it.is_tombstone())
+    );
+}
