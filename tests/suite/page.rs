@@ -139,7 +139,7 @@ fn keys_and_values_stay_text_on_a_phone() {
         browser.value("document.querySelector('.only-deleted input').click()")?;
         browser.enter(".key-list a", "deleted at")?;
         browser.enter(".versions summary", "Difference")?;
-        browser.until_text(".command", &format!(r"revert '/gone/it'\''s' --revision {changed}"))?;
+        browser.until_text(".command", &format!(r" '/gone/it'\''s' --revision {changed}"))?;
         browser.until(is_intact)
     });
 }

@@ -25,7 +25,7 @@ pub(super) struct Revert {
     #[arg(long, value_parser = revision, alias = "rev")]
     revision: Option<i64>,
     /// Leave keys alone that were put after this revision.
-    #[arg(long, value_name = "REVISION", value_parser = revision)]
+    #[arg(long, value_name = "REVISION", value_parser = revision, hide_short_help = true)]
     until: Option<i64>,
     #[command(flatten)]
     only: Only,

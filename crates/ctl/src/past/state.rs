@@ -22,8 +22,8 @@ const FIRST_KEYS: usize = 8;
 /// Maximum number of keys in a page.
 const PAGE_KEYS_MAX: usize = 1_000;
 
-/// The same for a page without values.
-const LISTED_KEYS_MAX: usize = 50_000;
+/// What a listed key takes besides its own bytes.
+const LISTED_KEY_BYTES: usize = 24;
 
 /// Size that pages should have, in bytes.
 const PAGE_BYTES: usize = 4 << 20;
@@ -43,6 +43,8 @@ pub(crate) struct Members {
     limit: usize,
     /// Keys at which the next pages end.
     ends: VecDeque<Bytes>,
+    /// Size that a list without values should have, in bytes.
+    list_bytes: usize,
 }
 
 /// The earlier state of a command.
@@ -70,7 +72,13 @@ pub(super) fn is_too_large(error: &anyhow::Error) -> bool {
 impl Members {
     /// Reads whatever is the latest at each page.
     pub(super) fn latest(client: &Client) -> Members {
-        Members { client: client.clone(), revision: 0, limit: FIRST_KEYS, ends: VecDeque::new() }
+        Members {
+            client: client.clone(),
+            revision: 0,
+            limit: FIRST_KEYS,
+            ends: VecDeque::new(),
+            list_bytes: PAGE_BYTES / 2,
+        }
     }
 
     /// Reads the present revision. Asks for it with a selected key, which the user may read.
@@ -119,15 +127,16 @@ impl State for Members {
         let part = Span { start: span.start.clone(), end: near.clone().or(span.end.clone()) };
         let request = RangeRequest { limit: self.limit.try_into()?, ..RangeRequest::default() };
         let RangeResponse { kvs, more, count, .. } = self.read(&part, request).await?;
-        let fitting = |size: fn(&KeyValue) -> usize| {
-            (PAGE_BYTES * kvs.len() / kvs.iter().map(size).sum::<usize>().max(1)).max(1)
+        let fitting = |bytes: usize, size: fn(&KeyValue) -> usize| {
+            (bytes * kvs.len() / kvs.iter().map(size).sum::<usize>().max(1)).max(1)
         };
         if !kvs.is_empty() {
-            let fitting = fitting(|it| it.key.len() + it.value.len());
+            let fitting = fitting(PAGE_BYTES, |it| it.key.len() + it.value.len());
             self.limit = fitting.min(4 * self.limit).min(PAGE_KEYS_MAX);
         }
         if near.is_none() && 4 * PAGE_KEYS_MAX < usize::try_from(count)? {
-            let limit = fitting(|it| it.key.len()).min(LISTED_KEYS_MAX).try_into()?;
+            let limit =
+                fitting(self.list_bytes, |it| it.key.len() + LISTED_KEY_BYTES).try_into()?;
             let request = RangeRequest { limit, keys_only: true, ..RangeRequest::default() };
             let listed = self.read(span, request).await?.kvs;
             let ends = listed.chunks(PAGE_KEYS_MAX).filter_map(<[_]>::last);
@@ -159,7 +168,11 @@ impl Earlier {
                     revision <= latest,
                     "revision {revision} is in the future: the latest one is {latest}"
                 );
-                Ok(Earlier::Members(Box::new(Members { revision, ..now })))
+                Ok(Earlier::Members(Box::new(Members {
+                    revision,
+                    list_bytes: 3 * PAGE_BYTES,
+                    ..now
+                })))
             }
         }
     }

@@ -48,6 +48,7 @@ pub(super) fn with_flag(command: Command) -> Command {
     let flag = (Arg::new("settings").long("settings").value_name("PATH").help_heading(CONNECTION))
         .value_parser(value_parser!(OsString))
         .value_hint(ValueHint::FilePath)
+        .hide_short_help(!has(&command, "endpoints") || has(&command, "url"))
         .help("Directory of `holdfast setup`, or a member's settings. Default: $HOLDFAST_SETTINGS");
     let is_useful = ["endpoints", "url", "initial_cluster"].iter().any(|id| has(&command, id));
     command.args(is_useful.then_some(flag))

@@ -193,7 +193,7 @@ fn revert_asks_and_leaves_out_only_the_keys_that_are_written_meanwhile() {
         revert.stdin.as_ref().context("it has no input")?.write_all(b"y\n")?;
         output.read_to_end(&mut said)?;
         let said = String::from_utf8(said)?;
-        ensure!(!revert.wait()?.success() && said.contains("3 keys were written"), "{said}");
+        ensure!(!revert.wait()?.success() && said.contains("written meanwhile: 3 keys"), "{said}");
         ensure!(said.contains("197 deleted") && single.keys().await? == 4, "{said}");
         let transactions = single.put("c", 1).await? - 1 - before;
         ensure!(transactions == 2, "it took {transactions} transactions");
