@@ -15,9 +15,10 @@ const SAMPLED_SEEDS: u64 = 24;
 /// First seed of sample 0, far from the fixed seeds.
 const SAMPLED_FROM: u64 = 1_000_000_000;
 /// Seeds in which `whole` meets what only one in ten thousand does.
-const RARE_SEEDS: [u64; 2] = [
-    401_039, // A change of a copy's users is applied after its timeout.
-    672_005, // A quarantine begins in the turn in which a command is applied.
+const RARE_SEEDS: [u64; 3] = [
+    401_039,   // A change of a copy's users is applied after its timeout.
+    672_005,   // A quarantine begins in the turn in which a command is applied.
+    5_004_834, // The snapshot with a new key is still on its way at the end.
 ];
 /// Maximum number of failures that are reported in detail.
 const TOLD_MAX: u64 = 3;

@@ -148,6 +148,9 @@ impl World {
         let (now, settings) = (self.timers.now(), self.options.settings);
         let state = lock(&self.bucket.state);
         let (mut files, is_harmed) = (state.files.clone(), state.harmed_at.is_some());
+        let snapshots = status.history.map(|id| format!("{id}/snapshots/"));
+        let is_uploading = snapshots
+            .is_some_and(|it| state.landing.iter().any(|(_, path, _)| path.starts_with(&it)));
         drop(state);
         let fail =
             |oracle, text: String| violation(oracle, format!("{text}; {status:?}")).map(|()| false);
@@ -165,7 +168,10 @@ impl World {
                 fail("repairs", "it still fails".to_owned())
             };
         };
-        files.keys.truncate(1);
+        // Old keys are needed until the snapshot with the new one arrives.
+        if !is_uploading {
+            files.keys.truncate(1);
+        }
         let evidence = Evidence::of(files, now);
         let Some(history) = status.history.and_then(|id| evidence.listing.get(id)) else {
             return fail("repairs", "its history has no files".to_owned());
