@@ -44,7 +44,7 @@ pub(super) struct Bucket {
 pub(super) struct State {
     pub(super) files: Files,
     /// Uploads that are under way, with their ends. They finish even if their process dies.
-    landing: Vec<(Millis, String, Object)>,
+    pub(super) landing: Vec<(Millis, String, Object)>,
     /// Until when each fault lasts.
     suffers: BTreeMap<Fault, Millis>,
     /// The files that writers have deleted since the last audit.
