@@ -44,7 +44,7 @@ pub(super) struct Bucket {
 pub(super) struct State {
     pub(super) files: Files,
     /// Uploads that are under way, with their ends. They finish even if their process dies.
-    pub(super) landing: Vec<(Millis, String, Object)>,
+    landing: Vec<(Millis, String, Object)>,
     /// Until when each fault lasts.
     suffers: BTreeMap<Fault, Millis>,
     /// The files that writers have deleted since the last audit.
@@ -135,6 +135,13 @@ impl Bucket {
             }
             *harmed_at = Some(self.timers.now());
         }
+    }
+}
+
+impl State {
+    /// Returns whether a snapshot of a history is on its way.
+    pub(super) fn awaits_snapshot_of(&self, id: store::HistoryId) -> bool {
+        self.landing.iter().any(|(_, path, _)| path.starts_with(&format!("{id}/snapshots/")))
     }
 }
 

@@ -148,9 +148,7 @@ impl World {
         let (now, settings) = (self.timers.now(), self.options.settings);
         let state = lock(&self.bucket.state);
         let (mut files, is_harmed) = (state.files.clone(), state.harmed_at.is_some());
-        let snapshots = status.history.map(|id| format!("{id}/snapshots/"));
-        let is_uploading = snapshots
-            .is_some_and(|it| state.landing.iter().any(|(_, path, _)| path.starts_with(&it)));
+        let is_uploading = status.history.is_some_and(|id| state.awaits_snapshot_of(id));
         drop(state);
         let fail =
             |oracle, text: String| violation(oracle, format!("{text}; {status:?}")).map(|()| false);
