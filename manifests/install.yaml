@@ -18,7 +18,10 @@ rules:
     verbs: [create]
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
-    resourceNames: [raftclusters.raft.holdfast.dev, raftbackups.raft.holdfast.dev]
+    resourceNames:
+      - raftclusters.raft.holdfast.dev
+      - raftbackups.raft.holdfast.dev
+      - raftusers.raft.holdfast.dev
     verbs: [get, update]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -87,10 +90,10 @@ metadata:
 rules:
   # The operator never changes a specification.
   - apiGroups: [raft.holdfast.dev]
-    resources: [raftclusters, raftbackups]
+    resources: [raftclusters, raftbackups, raftusers]
     verbs: [get, list, watch]
   - apiGroups: [raft.holdfast.dev]
-    resources: [raftclusters/status, raftbackups/status]
+    resources: [raftclusters/status, raftbackups/status, raftusers/status]
     verbs: [get, patch, update]
   # Required to set owner references with blockOwnerDeletion.
   - apiGroups: [raft.holdfast.dev]
@@ -155,7 +158,7 @@ rules:
     verbs: [get, list, watch]
 ---
 # Source: holdfast-operator/templates/rbac.yaml
-# Extends the default roles view, edit and admin to RaftClusters and RaftBackups.
+# Extends the default roles view, edit and admin to RaftClusters, RaftBackups and RaftUsers.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -172,7 +175,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [raft.holdfast.dev]
-    resources: [raftclusters, raftclusters/status, raftbackups, raftbackups/status]
+    resources: [raftclusters, raftclusters/status, raftbackups, raftbackups/status, raftusers, raftusers/status]
     verbs: [get, list, watch]
 ---
 # Source: holdfast-operator/templates/rbac.yaml
@@ -191,7 +194,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [raft.holdfast.dev]
-    resources: [raftclusters, raftbackups]
+    resources: [raftclusters, raftbackups, raftusers]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [raft.holdfast.dev]
     resources: [raftclusters/scale]
@@ -396,4 +399,4 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: holdfast-operator
                     app.kubernetes.io/instance: "holdfast-operator"
-# Sources: 6b0b0b38
+# Sources: 6b3c6732

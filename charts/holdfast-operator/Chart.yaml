@@ -31,6 +31,11 @@ annotations:
       name: raftbackups.raft.holdfast.dev
       displayName: Raft backup
       description: A backup of a cluster that is kept for some time
+    - kind: RaftUser
+      version: v1alpha1
+      name: raftusers.raft.holdfast.dev
+      displayName: Raft user
+      description: A user of a cluster, with its permissions and a Secret
   artifacthub.io/crdsExamples: |
     - apiVersion: raft.holdfast.dev/v1alpha1
       kind: RaftCluster

@@ -571,7 +571,7 @@ spec:
                       labels: {}
                     nodeSelector: {}
                     tolerations: []
-                  description: "Additions to the pods: labels, annotations and scheduling. The pods of rehearsals and reverts get them too, except for `topologySpreadConstraints`."
+                  description: "Additions to the pods: metadata, scheduling, variables, volumes and sidecars. The pods of rehearsals and reverts get them too, except for `topologySpreadConstraints`."
                   properties:
                     affinity:
                       properties:
@@ -959,6 +959,73 @@ spec:
                               type: "array"
                           type: "object"
                       type: "object"
+                    env:
+                      description: "Environment variables of Holdfast's container, such as `HTTPS_PROXY` for backups."
+                      items:
+                        properties:
+                          name:
+                            maxLength: 253
+                            type: "string"
+                          value:
+                            type: "string"
+                          valueFrom:
+                            properties:
+                              configMapKeyRef:
+                                properties:
+                                  key:
+                                    type: "string"
+                                  name:
+                                    type: "string"
+                                  optional:
+                                    type: "boolean"
+                                required:
+                                  - "key"
+                                  - "name"
+                                type: "object"
+                              fieldRef:
+                                properties:
+                                  apiVersion:
+                                    type: "string"
+                                  fieldPath:
+                                    type: "string"
+                                required:
+                                  - "fieldPath"
+                                type: "object"
+                              resourceFieldRef:
+                                properties:
+                                  containerName:
+                                    type: "string"
+                                  divisor:
+                                    x-kubernetes-int-or-string: true
+                                  resource:
+                                    type: "string"
+                                required:
+                                  - "resource"
+                                type: "object"
+                              secretKeyRef:
+                                properties:
+                                  key:
+                                    type: "string"
+                                  name:
+                                    type: "string"
+                                  optional:
+                                    type: "boolean"
+                                required:
+                                  - "key"
+                                  - "name"
+                                type: "object"
+                            type: "object"
+                        required:
+                          - "name"
+                        type: "object"
+                      maxItems: 64
+                      type: "array"
+                      x-kubernetes-list-map-keys:
+                        - "name"
+                      x-kubernetes-list-type: "map"
+                      x-kubernetes-validations:
+                        - message: "podTemplate.env sets POD_NAME, or a variable that begins with HOLDFAST_, ETCD_ or ETCDCTL_, which would change the operator's settings: use spec.server and its extraArgs"
+                          rule: "self.all(variable, !variable.name.matches('^(POD_NAME$|HOLDFAST_|ETCD_|ETCDCTL_)'))"
                     metadata:
                       default:
                         annotations: {}
@@ -1097,6 +1164,623 @@ spec:
                       x-kubernetes-validations:
                         - message: "podTemplate.serviceAccountName is not a valid name of a ServiceAccount: correct it, or remove it and the operator creates an account without rights"
                           rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')"
+                    sidecars:
+                      description: "Further containers. They start before Holdfast and stop after it, and can mount `volumes`. A pod is ready only while they are."
+                      items:
+                        properties:
+                          args:
+                            items:
+                              type: "string"
+                            type: "array"
+                          command:
+                            items:
+                              type: "string"
+                            type: "array"
+                          env:
+                            items:
+                              properties:
+                                name:
+                                  type: "string"
+                                value:
+                                  type: "string"
+                                valueFrom:
+                                  properties:
+                                    configMapKeyRef:
+                                      properties:
+                                        key:
+                                          type: "string"
+                                        name:
+                                          type: "string"
+                                        optional:
+                                          type: "boolean"
+                                      required:
+                                        - "key"
+                                        - "name"
+                                      type: "object"
+                                    fieldRef:
+                                      properties:
+                                        apiVersion:
+                                          type: "string"
+                                        fieldPath:
+                                          type: "string"
+                                      required:
+                                        - "fieldPath"
+                                      type: "object"
+                                    resourceFieldRef:
+                                      properties:
+                                        containerName:
+                                          type: "string"
+                                        divisor:
+                                          x-kubernetes-int-or-string: true
+                                        resource:
+                                          type: "string"
+                                      required:
+                                        - "resource"
+                                      type: "object"
+                                    secretKeyRef:
+                                      properties:
+                                        key:
+                                          type: "string"
+                                        name:
+                                          type: "string"
+                                        optional:
+                                          type: "boolean"
+                                      required:
+                                        - "key"
+                                        - "name"
+                                      type: "object"
+                                  type: "object"
+                              required:
+                                - "name"
+                              type: "object"
+                            type: "array"
+                          envFrom:
+                            items:
+                              properties:
+                                configMapRef:
+                                  properties:
+                                    name:
+                                      type: "string"
+                                    optional:
+                                      type: "boolean"
+                                  required:
+                                    - "name"
+                                  type: "object"
+                                prefix:
+                                  type: "string"
+                                secretRef:
+                                  properties:
+                                    name:
+                                      type: "string"
+                                    optional:
+                                      type: "boolean"
+                                  required:
+                                    - "name"
+                                  type: "object"
+                              type: "object"
+                            type: "array"
+                          image:
+                            type: "string"
+                          imagePullPolicy:
+                            type: "string"
+                          lifecycle:
+                            properties:
+                              postStart:
+                                properties:
+                                  exec:
+                                    properties:
+                                      command:
+                                        items:
+                                          type: "string"
+                                        type: "array"
+                                    type: "object"
+                                  httpGet:
+                                    properties:
+                                      host:
+                                        type: "string"
+                                      httpHeaders:
+                                        items:
+                                          properties:
+                                            name:
+                                              type: "string"
+                                            value:
+                                              type: "string"
+                                          required:
+                                            - "name"
+                                            - "value"
+                                          type: "object"
+                                        type: "array"
+                                      path:
+                                        type: "string"
+                                      port:
+                                        x-kubernetes-int-or-string: true
+                                      scheme:
+                                        type: "string"
+                                    required:
+                                      - "port"
+                                    type: "object"
+                                  sleep:
+                                    properties:
+                                      seconds:
+                                        format: "int64"
+                                        type: "integer"
+                                    required:
+                                      - "seconds"
+                                    type: "object"
+                                  tcpSocket:
+                                    properties:
+                                      host:
+                                        type: "string"
+                                      port:
+                                        x-kubernetes-int-or-string: true
+                                    required:
+                                      - "port"
+                                    type: "object"
+                                type: "object"
+                              preStop:
+                                properties:
+                                  exec:
+                                    properties:
+                                      command:
+                                        items:
+                                          type: "string"
+                                        type: "array"
+                                    type: "object"
+                                  httpGet:
+                                    properties:
+                                      host:
+                                        type: "string"
+                                      httpHeaders:
+                                        items:
+                                          properties:
+                                            name:
+                                              type: "string"
+                                            value:
+                                              type: "string"
+                                          required:
+                                            - "name"
+                                            - "value"
+                                          type: "object"
+                                        type: "array"
+                                      path:
+                                        type: "string"
+                                      port:
+                                        x-kubernetes-int-or-string: true
+                                      scheme:
+                                        type: "string"
+                                    required:
+                                      - "port"
+                                    type: "object"
+                                  sleep:
+                                    properties:
+                                      seconds:
+                                        format: "int64"
+                                        type: "integer"
+                                    required:
+                                      - "seconds"
+                                    type: "object"
+                                  tcpSocket:
+                                    properties:
+                                      host:
+                                        type: "string"
+                                      port:
+                                        x-kubernetes-int-or-string: true
+                                    required:
+                                      - "port"
+                                    type: "object"
+                                type: "object"
+                              stopSignal:
+                                type: "string"
+                            type: "object"
+                          livenessProbe:
+                            properties:
+                              exec:
+                                properties:
+                                  command:
+                                    items:
+                                      type: "string"
+                                    type: "array"
+                                type: "object"
+                              failureThreshold:
+                                format: "int32"
+                                type: "integer"
+                              grpc:
+                                properties:
+                                  port:
+                                    format: "int32"
+                                    type: "integer"
+                                  service:
+                                    type: "string"
+                                required:
+                                  - "port"
+                                type: "object"
+                              httpGet:
+                                properties:
+                                  host:
+                                    type: "string"
+                                  httpHeaders:
+                                    items:
+                                      properties:
+                                        name:
+                                          type: "string"
+                                        value:
+                                          type: "string"
+                                      required:
+                                        - "name"
+                                        - "value"
+                                      type: "object"
+                                    type: "array"
+                                  path:
+                                    type: "string"
+                                  port:
+                                    x-kubernetes-int-or-string: true
+                                  scheme:
+                                    type: "string"
+                                required:
+                                  - "port"
+                                type: "object"
+                              initialDelaySeconds:
+                                format: "int32"
+                                type: "integer"
+                              periodSeconds:
+                                format: "int32"
+                                type: "integer"
+                              successThreshold:
+                                format: "int32"
+                                type: "integer"
+                              tcpSocket:
+                                properties:
+                                  host:
+                                    type: "string"
+                                  port:
+                                    x-kubernetes-int-or-string: true
+                                required:
+                                  - "port"
+                                type: "object"
+                              terminationGracePeriodSeconds:
+                                format: "int64"
+                                type: "integer"
+                              timeoutSeconds:
+                                format: "int32"
+                                type: "integer"
+                            type: "object"
+                          name:
+                            maxLength: 253
+                            type: "string"
+                          ports:
+                            items:
+                              properties:
+                                containerPort:
+                                  format: "int32"
+                                  type: "integer"
+                                hostIP:
+                                  type: "string"
+                                hostPort:
+                                  format: "int32"
+                                  type: "integer"
+                                name:
+                                  maxLength: 253
+                                  type: "string"
+                                protocol:
+                                  type: "string"
+                              required:
+                                - "containerPort"
+                              type: "object"
+                            maxItems: 16
+                            type: "array"
+                          readinessProbe:
+                            properties:
+                              exec:
+                                properties:
+                                  command:
+                                    items:
+                                      type: "string"
+                                    type: "array"
+                                type: "object"
+                              failureThreshold:
+                                format: "int32"
+                                type: "integer"
+                              grpc:
+                                properties:
+                                  port:
+                                    format: "int32"
+                                    type: "integer"
+                                  service:
+                                    type: "string"
+                                required:
+                                  - "port"
+                                type: "object"
+                              httpGet:
+                                properties:
+                                  host:
+                                    type: "string"
+                                  httpHeaders:
+                                    items:
+                                      properties:
+                                        name:
+                                          type: "string"
+                                        value:
+                                          type: "string"
+                                      required:
+                                        - "name"
+                                        - "value"
+                                      type: "object"
+                                    type: "array"
+                                  path:
+                                    type: "string"
+                                  port:
+                                    x-kubernetes-int-or-string: true
+                                  scheme:
+                                    type: "string"
+                                required:
+                                  - "port"
+                                type: "object"
+                              initialDelaySeconds:
+                                format: "int32"
+                                type: "integer"
+                              periodSeconds:
+                                format: "int32"
+                                type: "integer"
+                              successThreshold:
+                                format: "int32"
+                                type: "integer"
+                              tcpSocket:
+                                properties:
+                                  host:
+                                    type: "string"
+                                  port:
+                                    x-kubernetes-int-or-string: true
+                                required:
+                                  - "port"
+                                type: "object"
+                              terminationGracePeriodSeconds:
+                                format: "int64"
+                                type: "integer"
+                              timeoutSeconds:
+                                format: "int32"
+                                type: "integer"
+                            type: "object"
+                          resizePolicy:
+                            items:
+                              properties:
+                                resourceName:
+                                  type: "string"
+                                restartPolicy:
+                                  type: "string"
+                              required:
+                                - "resourceName"
+                                - "restartPolicy"
+                              type: "object"
+                            type: "array"
+                          resources:
+                            properties:
+                              claims:
+                                items:
+                                  properties:
+                                    name:
+                                      type: "string"
+                                    request:
+                                      type: "string"
+                                  required:
+                                    - "name"
+                                  type: "object"
+                                type: "array"
+                              limits:
+                                additionalProperties:
+                                  x-kubernetes-int-or-string: true
+                                type: "object"
+                              requests:
+                                additionalProperties:
+                                  x-kubernetes-int-or-string: true
+                                type: "object"
+                            type: "object"
+                          restartPolicy:
+                            type: "string"
+                          securityContext:
+                            properties:
+                              allowPrivilegeEscalation:
+                                type: "boolean"
+                              appArmorProfile:
+                                properties:
+                                  localhostProfile:
+                                    type: "string"
+                                  type:
+                                    type: "string"
+                                required:
+                                  - "type"
+                                type: "object"
+                              capabilities:
+                                properties:
+                                  add:
+                                    items:
+                                      type: "string"
+                                    type: "array"
+                                  drop:
+                                    items:
+                                      type: "string"
+                                    type: "array"
+                                type: "object"
+                              privileged:
+                                type: "boolean"
+                              procMount:
+                                type: "string"
+                              readOnlyRootFilesystem:
+                                type: "boolean"
+                              runAsGroup:
+                                format: "int64"
+                                type: "integer"
+                              runAsNonRoot:
+                                type: "boolean"
+                              runAsUser:
+                                format: "int64"
+                                type: "integer"
+                              seLinuxOptions:
+                                properties:
+                                  level:
+                                    type: "string"
+                                  role:
+                                    type: "string"
+                                  type:
+                                    type: "string"
+                                  user:
+                                    type: "string"
+                                type: "object"
+                              seccompProfile:
+                                properties:
+                                  localhostProfile:
+                                    type: "string"
+                                  type:
+                                    type: "string"
+                                required:
+                                  - "type"
+                                type: "object"
+                              windowsOptions:
+                                properties:
+                                  gmsaCredentialSpec:
+                                    type: "string"
+                                  gmsaCredentialSpecName:
+                                    type: "string"
+                                  hostProcess:
+                                    type: "boolean"
+                                  runAsUserName:
+                                    type: "string"
+                                type: "object"
+                            type: "object"
+                          startupProbe:
+                            properties:
+                              exec:
+                                properties:
+                                  command:
+                                    items:
+                                      type: "string"
+                                    type: "array"
+                                type: "object"
+                              failureThreshold:
+                                format: "int32"
+                                type: "integer"
+                              grpc:
+                                properties:
+                                  port:
+                                    format: "int32"
+                                    type: "integer"
+                                  service:
+                                    type: "string"
+                                required:
+                                  - "port"
+                                type: "object"
+                              httpGet:
+                                properties:
+                                  host:
+                                    type: "string"
+                                  httpHeaders:
+                                    items:
+                                      properties:
+                                        name:
+                                          type: "string"
+                                        value:
+                                          type: "string"
+                                      required:
+                                        - "name"
+                                        - "value"
+                                      type: "object"
+                                    type: "array"
+                                  path:
+                                    type: "string"
+                                  port:
+                                    x-kubernetes-int-or-string: true
+                                  scheme:
+                                    type: "string"
+                                required:
+                                  - "port"
+                                type: "object"
+                              initialDelaySeconds:
+                                format: "int32"
+                                type: "integer"
+                              periodSeconds:
+                                format: "int32"
+                                type: "integer"
+                              successThreshold:
+                                format: "int32"
+                                type: "integer"
+                              tcpSocket:
+                                properties:
+                                  host:
+                                    type: "string"
+                                  port:
+                                    x-kubernetes-int-or-string: true
+                                required:
+                                  - "port"
+                                type: "object"
+                              terminationGracePeriodSeconds:
+                                format: "int64"
+                                type: "integer"
+                              timeoutSeconds:
+                                format: "int32"
+                                type: "integer"
+                            type: "object"
+                          stdin:
+                            type: "boolean"
+                          stdinOnce:
+                            type: "boolean"
+                          terminationMessagePath:
+                            type: "string"
+                          terminationMessagePolicy:
+                            type: "string"
+                          tty:
+                            type: "boolean"
+                          volumeDevices:
+                            items:
+                              properties:
+                                devicePath:
+                                  type: "string"
+                                name:
+                                  type: "string"
+                              required:
+                                - "devicePath"
+                                - "name"
+                              type: "object"
+                            type: "array"
+                          volumeMounts:
+                            items:
+                              properties:
+                                mountPath:
+                                  type: "string"
+                                mountPropagation:
+                                  type: "string"
+                                name:
+                                  maxLength: 253
+                                  type: "string"
+                                readOnly:
+                                  type: "boolean"
+                                recursiveReadOnly:
+                                  type: "string"
+                                subPath:
+                                  type: "string"
+                                subPathExpr:
+                                  type: "string"
+                              required:
+                                - "mountPath"
+                                - "name"
+                              type: "object"
+                            maxItems: 16
+                            type: "array"
+                          workingDir:
+                            type: "string"
+                        required:
+                          - "name"
+                        type: "object"
+                      maxItems: 8
+                      type: "array"
+                      x-kubernetes-list-map-keys:
+                        - "name"
+                      x-kubernetes-list-type: "map"
+                      x-kubernetes-validations:
+                        - message: "a sidecar has the name of one of the operator's containers, holdfast and restore: choose another name"
+                          rule: "self.all(sidecar, !(sidecar.name in ['holdfast', 'restore']))"
+                        - message: "a sidecar has no image, or a restartPolicy other than Always: add the first, and remove the second"
+                          rule: "self.all(sidecar, has(sidecar.image) && (!has(sidecar.restartPolicy) || sidecar.restartPolicy == 'Always'))"
+                        - message: "a sidecar has a port of the member (2379 to 2381; client, peer or metrics): choose another number and name"
+                          rule: "self.all(sidecar, !has(sidecar.ports) || sidecar.ports.all(port, !(port.containerPort in [2379, 2380, 2381]) && !(has(port.name) && port.name in ['client', 'peer', 'metrics'])))"
                     tolerations:
                       default: []
                       items:
@@ -1166,7 +1850,864 @@ spec:
                         type: "object"
                       maxItems: 8
                       type: "array"
+                    volumeMounts:
+                      description: "Where Holdfast's container mounts `volumes`."
+                      items:
+                        properties:
+                          mountPath:
+                            maxLength: 253
+                            type: "string"
+                          mountPropagation:
+                            type: "string"
+                          name:
+                            maxLength: 253
+                            type: "string"
+                          readOnly:
+                            type: "boolean"
+                          recursiveReadOnly:
+                            type: "string"
+                          subPath:
+                            type: "string"
+                          subPathExpr:
+                            type: "string"
+                        required:
+                          - "mountPath"
+                          - "name"
+                        type: "object"
+                      maxItems: 16
+                      type: "array"
+                      x-kubernetes-list-map-keys:
+                        - "mountPath"
+                      x-kubernetes-list-type: "map"
+                      x-kubernetes-validations:
+                        - message: "a mountPath in podTemplate.volumeMounts is not a plain absolute path: write it like /mnt/files"
+                          rule: "self.all(mount, mount.mountPath.startsWith('/') && !mount.mountPath.matches('//|/[.]{1,2}(/|$)'))"
+                        - message: "a mountPath in podTemplate.volumeMounts would hide the program, its data, its certificates or files of the system: choose a path like /mnt/files"
+                          rule: "self.all(mount, !mount.mountPath.matches('^/((etc|var|var/lib|tmp)/?)?$|^/(holdfast|etc/holdfast|var/lib/holdfast(-backups)?|dev|proc|sys)(/|$)'))"
+                    volumes:
+                      description: "Further volumes of the pods, for `volumeMounts` and `sidecars`."
+                      items:
+                        properties:
+                          awsElasticBlockStore:
+                            properties:
+                              fsType:
+                                type: "string"
+                              partition:
+                                format: "int32"
+                                type: "integer"
+                              readOnly:
+                                type: "boolean"
+                              volumeID:
+                                type: "string"
+                            required:
+                              - "volumeID"
+                            type: "object"
+                          azureDisk:
+                            properties:
+                              cachingMode:
+                                type: "string"
+                              diskName:
+                                type: "string"
+                              diskURI:
+                                type: "string"
+                              fsType:
+                                type: "string"
+                              kind:
+                                type: "string"
+                              readOnly:
+                                type: "boolean"
+                            required:
+                              - "diskName"
+                              - "diskURI"
+                            type: "object"
+                          azureFile:
+                            properties:
+                              readOnly:
+                                type: "boolean"
+                              secretName:
+                                type: "string"
+                              shareName:
+                                type: "string"
+                            required:
+                              - "secretName"
+                              - "shareName"
+                            type: "object"
+                          cephfs:
+                            properties:
+                              monitors:
+                                items:
+                                  type: "string"
+                                type: "array"
+                              path:
+                                type: "string"
+                              readOnly:
+                                type: "boolean"
+                              secretFile:
+                                type: "string"
+                              secretRef:
+                                properties:
+                                  name:
+                                    type: "string"
+                                required:
+                                  - "name"
+                                type: "object"
+                              user:
+                                type: "string"
+                            required:
+                              - "monitors"
+                            type: "object"
+                          cinder:
+                            properties:
+                              fsType:
+                                type: "string"
+                              readOnly:
+                                type: "boolean"
+                              secretRef:
+                                properties:
+                                  name:
+                                    type: "string"
+                                required:
+                                  - "name"
+                                type: "object"
+                              volumeID:
+                                type: "string"
+                            required:
+                              - "volumeID"
+                            type: "object"
+                          configMap:
+                            properties:
+                              defaultMode:
+                                format: "int32"
+                                type: "integer"
+                              items:
+                                items:
+                                  properties:
+                                    key:
+                                      type: "string"
+                                    mode:
+                                      format: "int32"
+                                      type: "integer"
+                                    path:
+                                      type: "string"
+                                  required:
+                                    - "key"
+                                    - "path"
+                                  type: "object"
+                                type: "array"
+                              name:
+                                type: "string"
+                              optional:
+                                type: "boolean"
+                            required:
+                              - "name"
+                            type: "object"
+                          csi:
+                            properties:
+                              driver:
+                                type: "string"
+                              fsType:
+                                type: "string"
+                              nodePublishSecretRef:
+                                properties:
+                                  name:
+                                    type: "string"
+                                required:
+                                  - "name"
+                                type: "object"
+                              readOnly:
+                                type: "boolean"
+                              volumeAttributes:
+                                additionalProperties:
+                                  type: "string"
+                                type: "object"
+                            required:
+                              - "driver"
+                            type: "object"
+                          downwardAPI:
+                            properties:
+                              defaultMode:
+                                format: "int32"
+                                type: "integer"
+                              items:
+                                items:
+                                  properties:
+                                    fieldRef:
+                                      properties:
+                                        apiVersion:
+                                          type: "string"
+                                        fieldPath:
+                                          type: "string"
+                                      required:
+                                        - "fieldPath"
+                                      type: "object"
+                                    mode:
+                                      format: "int32"
+                                      type: "integer"
+                                    path:
+                                      type: "string"
+                                    resourceFieldRef:
+                                      properties:
+                                        containerName:
+                                          type: "string"
+                                        divisor:
+                                          x-kubernetes-int-or-string: true
+                                        resource:
+                                          type: "string"
+                                      required:
+                                        - "resource"
+                                      type: "object"
+                                  required:
+                                    - "path"
+                                  type: "object"
+                                type: "array"
+                            type: "object"
+                          emptyDir:
+                            properties:
+                              medium:
+                                type: "string"
+                              sizeLimit:
+                                x-kubernetes-int-or-string: true
+                            type: "object"
+                          ephemeral:
+                            properties:
+                              volumeClaimTemplate:
+                                properties:
+                                  metadata:
+                                    properties:
+                                      annotations:
+                                        additionalProperties:
+                                          type: "string"
+                                        type: "object"
+                                      creationTimestamp:
+                                        format: "date-time"
+                                        type: "string"
+                                      deletionGracePeriodSeconds:
+                                        format: "int64"
+                                        type: "integer"
+                                      deletionTimestamp:
+                                        format: "date-time"
+                                        type: "string"
+                                      finalizers:
+                                        items:
+                                          type: "string"
+                                        type: "array"
+                                      generateName:
+                                        type: "string"
+                                      generation:
+                                        format: "int64"
+                                        type: "integer"
+                                      labels:
+                                        additionalProperties:
+                                          type: "string"
+                                        type: "object"
+                                      managedFields:
+                                        items:
+                                          properties:
+                                            apiVersion:
+                                              type: "string"
+                                            fieldsType:
+                                              type: "string"
+                                            fieldsV1:
+                                              type: "object"
+                                            manager:
+                                              type: "string"
+                                            operation:
+                                              type: "string"
+                                            subresource:
+                                              type: "string"
+                                            time:
+                                              format: "date-time"
+                                              type: "string"
+                                          type: "object"
+                                        type: "array"
+                                      name:
+                                        type: "string"
+                                      namespace:
+                                        type: "string"
+                                      ownerReferences:
+                                        items:
+                                          properties:
+                                            apiVersion:
+                                              type: "string"
+                                            blockOwnerDeletion:
+                                              type: "boolean"
+                                            controller:
+                                              type: "boolean"
+                                            kind:
+                                              type: "string"
+                                            name:
+                                              type: "string"
+                                            uid:
+                                              type: "string"
+                                          required:
+                                            - "apiVersion"
+                                            - "kind"
+                                            - "name"
+                                            - "uid"
+                                          type: "object"
+                                        type: "array"
+                                      resourceVersion:
+                                        type: "string"
+                                      selfLink:
+                                        type: "string"
+                                      uid:
+                                        type: "string"
+                                    type: "object"
+                                  spec:
+                                    properties:
+                                      accessModes:
+                                        items:
+                                          type: "string"
+                                        type: "array"
+                                      dataSource:
+                                        properties:
+                                          apiGroup:
+                                            type: "string"
+                                          kind:
+                                            type: "string"
+                                          name:
+                                            type: "string"
+                                        required:
+                                          - "kind"
+                                          - "name"
+                                        type: "object"
+                                      dataSourceRef:
+                                        properties:
+                                          apiGroup:
+                                            type: "string"
+                                          kind:
+                                            type: "string"
+                                          name:
+                                            type: "string"
+                                          namespace:
+                                            type: "string"
+                                        required:
+                                          - "kind"
+                                          - "name"
+                                        type: "object"
+                                      resources:
+                                        properties:
+                                          limits:
+                                            additionalProperties:
+                                              x-kubernetes-int-or-string: true
+                                            type: "object"
+                                          requests:
+                                            additionalProperties:
+                                              x-kubernetes-int-or-string: true
+                                            type: "object"
+                                        type: "object"
+                                      selector:
+                                        properties:
+                                          matchExpressions:
+                                            items:
+                                              properties:
+                                                key:
+                                                  type: "string"
+                                                operator:
+                                                  type: "string"
+                                                values:
+                                                  items:
+                                                    type: "string"
+                                                  type: "array"
+                                              required:
+                                                - "key"
+                                                - "operator"
+                                              type: "object"
+                                            type: "array"
+                                          matchLabels:
+                                            additionalProperties:
+                                              type: "string"
+                                            type: "object"
+                                        type: "object"
+                                      storageClassName:
+                                        type: "string"
+                                      volumeAttributesClassName:
+                                        type: "string"
+                                      volumeMode:
+                                        type: "string"
+                                      volumeName:
+                                        type: "string"
+                                    type: "object"
+                                required:
+                                  - "spec"
+                                type: "object"
+                            type: "object"
+                          fc:
+                            properties:
+                              fsType:
+                                type: "string"
+                              lun:
+                                format: "int32"
+                                type: "integer"
+                              readOnly:
+                                type: "boolean"
+                              targetWWNs:
+                                items:
+                                  type: "string"
+                                type: "array"
+                              wwids:
+                                items:
+                                  type: "string"
+                                type: "array"
+                            type: "object"
+                          flexVolume:
+                            properties:
+                              driver:
+                                type: "string"
+                              fsType:
+                                type: "string"
+                              options:
+                                additionalProperties:
+                                  type: "string"
+                                type: "object"
+                              readOnly:
+                                type: "boolean"
+                              secretRef:
+                                properties:
+                                  name:
+                                    type: "string"
+                                required:
+                                  - "name"
+                                type: "object"
+                            required:
+                              - "driver"
+                            type: "object"
+                          flocker:
+                            properties:
+                              datasetName:
+                                type: "string"
+                              datasetUUID:
+                                type: "string"
+                            type: "object"
+                          gcePersistentDisk:
+                            properties:
+                              fsType:
+                                type: "string"
+                              partition:
+                                format: "int32"
+                                type: "integer"
+                              pdName:
+                                type: "string"
+                              readOnly:
+                                type: "boolean"
+                            required:
+                              - "pdName"
+                            type: "object"
+                          gitRepo:
+                            properties:
+                              directory:
+                                type: "string"
+                              repository:
+                                type: "string"
+                              revision:
+                                type: "string"
+                            required:
+                              - "repository"
+                            type: "object"
+                          glusterfs:
+                            properties:
+                              endpoints:
+                                type: "string"
+                              path:
+                                type: "string"
+                              readOnly:
+                                type: "boolean"
+                            required:
+                              - "endpoints"
+                              - "path"
+                            type: "object"
+                          hostPath:
+                            properties:
+                              path:
+                                type: "string"
+                              type:
+                                type: "string"
+                            required:
+                              - "path"
+                            type: "object"
+                          image:
+                            properties:
+                              pullPolicy:
+                                type: "string"
+                              reference:
+                                type: "string"
+                            type: "object"
+                          iscsi:
+                            properties:
+                              chapAuthDiscovery:
+                                type: "boolean"
+                              chapAuthSession:
+                                type: "boolean"
+                              fsType:
+                                type: "string"
+                              initiatorName:
+                                type: "string"
+                              iqn:
+                                type: "string"
+                              iscsiInterface:
+                                type: "string"
+                              lun:
+                                format: "int32"
+                                type: "integer"
+                              portals:
+                                items:
+                                  type: "string"
+                                type: "array"
+                              readOnly:
+                                type: "boolean"
+                              secretRef:
+                                properties:
+                                  name:
+                                    type: "string"
+                                required:
+                                  - "name"
+                                type: "object"
+                              targetPortal:
+                                type: "string"
+                            required:
+                              - "iqn"
+                              - "lun"
+                              - "targetPortal"
+                            type: "object"
+                          name:
+                            maxLength: 253
+                            type: "string"
+                          nfs:
+                            properties:
+                              path:
+                                type: "string"
+                              readOnly:
+                                type: "boolean"
+                              server:
+                                type: "string"
+                            required:
+                              - "path"
+                              - "server"
+                            type: "object"
+                          persistentVolumeClaim:
+                            properties:
+                              claimName:
+                                maxLength: 253
+                                type: "string"
+                              readOnly:
+                                type: "boolean"
+                            required:
+                              - "claimName"
+                            type: "object"
+                          photonPersistentDisk:
+                            properties:
+                              fsType:
+                                type: "string"
+                              pdID:
+                                type: "string"
+                            required:
+                              - "pdID"
+                            type: "object"
+                          portworxVolume:
+                            properties:
+                              fsType:
+                                type: "string"
+                              readOnly:
+                                type: "boolean"
+                              volumeID:
+                                type: "string"
+                            required:
+                              - "volumeID"
+                            type: "object"
+                          projected:
+                            properties:
+                              defaultMode:
+                                format: "int32"
+                                type: "integer"
+                              sources:
+                                items:
+                                  properties:
+                                    clusterTrustBundle:
+                                      properties:
+                                        labelSelector:
+                                          properties:
+                                            matchExpressions:
+                                              items:
+                                                properties:
+                                                  key:
+                                                    type: "string"
+                                                  operator:
+                                                    type: "string"
+                                                  values:
+                                                    items:
+                                                      type: "string"
+                                                    type: "array"
+                                                required:
+                                                  - "key"
+                                                  - "operator"
+                                                type: "object"
+                                              type: "array"
+                                            matchLabels:
+                                              additionalProperties:
+                                                type: "string"
+                                              type: "object"
+                                          type: "object"
+                                        name:
+                                          type: "string"
+                                        optional:
+                                          type: "boolean"
+                                        path:
+                                          type: "string"
+                                        signerName:
+                                          type: "string"
+                                      required:
+                                        - "path"
+                                      type: "object"
+                                    configMap:
+                                      properties:
+                                        items:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: "string"
+                                              mode:
+                                                format: "int32"
+                                                type: "integer"
+                                              path:
+                                                type: "string"
+                                            required:
+                                              - "key"
+                                              - "path"
+                                            type: "object"
+                                          type: "array"
+                                        name:
+                                          type: "string"
+                                        optional:
+                                          type: "boolean"
+                                      required:
+                                        - "name"
+                                      type: "object"
+                                    downwardAPI:
+                                      properties:
+                                        items:
+                                          items:
+                                            properties:
+                                              fieldRef:
+                                                properties:
+                                                  apiVersion:
+                                                    type: "string"
+                                                  fieldPath:
+                                                    type: "string"
+                                                required:
+                                                  - "fieldPath"
+                                                type: "object"
+                                              mode:
+                                                format: "int32"
+                                                type: "integer"
+                                              path:
+                                                type: "string"
+                                              resourceFieldRef:
+                                                properties:
+                                                  containerName:
+                                                    type: "string"
+                                                  divisor:
+                                                    x-kubernetes-int-or-string: true
+                                                  resource:
+                                                    type: "string"
+                                                required:
+                                                  - "resource"
+                                                type: "object"
+                                            required:
+                                              - "path"
+                                            type: "object"
+                                          type: "array"
+                                      type: "object"
+                                    secret:
+                                      properties:
+                                        items:
+                                          items:
+                                            properties:
+                                              key:
+                                                type: "string"
+                                              mode:
+                                                format: "int32"
+                                                type: "integer"
+                                              path:
+                                                type: "string"
+                                            required:
+                                              - "key"
+                                              - "path"
+                                            type: "object"
+                                          type: "array"
+                                        name:
+                                          type: "string"
+                                        optional:
+                                          type: "boolean"
+                                      required:
+                                        - "name"
+                                      type: "object"
+                                    serviceAccountToken:
+                                      properties:
+                                        audience:
+                                          type: "string"
+                                        expirationSeconds:
+                                          format: "int64"
+                                          type: "integer"
+                                        path:
+                                          type: "string"
+                                      required:
+                                        - "path"
+                                      type: "object"
+                                  type: "object"
+                                type: "array"
+                            type: "object"
+                          quobyte:
+                            properties:
+                              group:
+                                type: "string"
+                              readOnly:
+                                type: "boolean"
+                              registry:
+                                type: "string"
+                              tenant:
+                                type: "string"
+                              user:
+                                type: "string"
+                              volume:
+                                type: "string"
+                            required:
+                              - "registry"
+                              - "volume"
+                            type: "object"
+                          rbd:
+                            properties:
+                              fsType:
+                                type: "string"
+                              image:
+                                type: "string"
+                              keyring:
+                                type: "string"
+                              monitors:
+                                items:
+                                  type: "string"
+                                type: "array"
+                              pool:
+                                type: "string"
+                              readOnly:
+                                type: "boolean"
+                              secretRef:
+                                properties:
+                                  name:
+                                    type: "string"
+                                required:
+                                  - "name"
+                                type: "object"
+                              user:
+                                type: "string"
+                            required:
+                              - "image"
+                              - "monitors"
+                            type: "object"
+                          scaleIO:
+                            properties:
+                              fsType:
+                                type: "string"
+                              gateway:
+                                type: "string"
+                              protectionDomain:
+                                type: "string"
+                              readOnly:
+                                type: "boolean"
+                              secretRef:
+                                properties:
+                                  name:
+                                    type: "string"
+                                required:
+                                  - "name"
+                                type: "object"
+                              sslEnabled:
+                                type: "boolean"
+                              storageMode:
+                                type: "string"
+                              storagePool:
+                                type: "string"
+                              system:
+                                type: "string"
+                              volumeName:
+                                type: "string"
+                            required:
+                              - "gateway"
+                              - "secretRef"
+                              - "system"
+                            type: "object"
+                          secret:
+                            properties:
+                              defaultMode:
+                                format: "int32"
+                                type: "integer"
+                              items:
+                                items:
+                                  properties:
+                                    key:
+                                      type: "string"
+                                    mode:
+                                      format: "int32"
+                                      type: "integer"
+                                    path:
+                                      type: "string"
+                                  required:
+                                    - "key"
+                                    - "path"
+                                  type: "object"
+                                type: "array"
+                              optional:
+                                type: "boolean"
+                              secretName:
+                                type: "string"
+                            type: "object"
+                          storageos:
+                            properties:
+                              fsType:
+                                type: "string"
+                              readOnly:
+                                type: "boolean"
+                              secretRef:
+                                properties:
+                                  name:
+                                    type: "string"
+                                required:
+                                  - "name"
+                                type: "object"
+                              volumeName:
+                                type: "string"
+                              volumeNamespace:
+                                type: "string"
+                            type: "object"
+                          vsphereVolume:
+                            properties:
+                              fsType:
+                                type: "string"
+                              storagePolicyID:
+                                type: "string"
+                              storagePolicyName:
+                                type: "string"
+                              volumePath:
+                                type: "string"
+                            required:
+                              - "volumePath"
+                            type: "object"
+                        required:
+                          - "name"
+                        type: "object"
+                      maxItems: 16
+                      type: "array"
+                      x-kubernetes-list-map-keys:
+                        - "name"
+                      x-kubernetes-list-type: "map"
+                      x-kubernetes-validations:
+                        - message: "podTemplate.volumes has a name of the operator's volumes (data, client-tls, peer-tls, operator-token, follow, scratch, backups, backup-ca, -encryption, -keys or -token, holdfast-*): choose another name"
+                          rule: "self.all(volume, !volume.name.matches('^(data|client-tls|peer-tls|operator-token|follow|scratch|backups|backup-(ca|encryption|keys|token)|holdfast-.*)$'))"
                   type: "object"
+                  x-kubernetes-validations:
+                    - message: "podTemplate.volumeMounts names a volume that is not in podTemplate.volumes: add it there"
+                      rule: "!has(self.volumeMounts) || self.volumeMounts.all(mount, has(self.volumes) && self.volumes.exists(volume, volume.name == mount.name))"
+                    - message: "a sidecar mounts a volume that is not in podTemplate.volumes, and the operator's volumes are only for Holdfast: add a volume of your own"
+                      rule: "!has(self.sidecars) || self.sidecars.all(sidecar, !has(sidecar.volumeMounts) || sidecar.volumeMounts.all(mount, has(self.volumes) && self.volumes.exists(volume, volume.name == mount.name)))"
                 progressDeadlineSeconds:
                   default: 600
                   description: "Seconds after which an unfinished operation is reported as stalled."
@@ -1269,6 +2810,136 @@ spec:
                       x-kubernetes-validations:
                         - message: "restore.cluster and restore.namespace are names of a RaftCluster and its namespace: correct them"
                           rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')"
+                    repository:
+                      description: "Repository to read, instead of that of `spec.backup`. Nothing is written to it, and the members never get its credentials."
+                      properties:
+                        auth:
+                          description: "How to log in to the storage service. The rights to list and to read are enough."
+                          properties:
+                            aws:
+                              description: "A role of AWS, without long-lived keys."
+                              properties:
+                                roleARN:
+                                  description: "ARN of the role, such as `arn:aws:iam::111122223333:role/backups`."
+                                  maxLength: 2048
+                                  type: "string"
+                                  x-kubernetes-validations:
+                                    - message: "roleARN is not the ARN of a role: write it like arn:aws:iam::111122223333:role/backups"
+                                      rule: "self.matches('^arn:[-a-z]+:iam::[0-9]{12}:role/[-A-Za-z0-9+=,.@_/]+$')"
+                              required:
+                                - "roleARN"
+                              type: "object"
+                            azure:
+                              description: "An application of Azure, without long-lived keys."
+                              properties:
+                                clientID:
+                                  description: "Client ID of the application."
+                                  maxLength: 64
+                                  type: "string"
+                                  x-kubernetes-validations:
+                                    - message: "clientID and tenantID are IDs of 36 hexadecimal digits and hyphens: copy them from Azure"
+                                      rule: "self.matches('^[-0-9a-fA-F]{36}$')"
+                                tenantID:
+                                  description: "ID of its tenant."
+                                  maxLength: 64
+                                  type: "string"
+                                  x-kubernetes-validations:
+                                    - message: "clientID and tenantID are IDs of 36 hexadecimal digits and hyphens: copy them from Azure"
+                                      rule: "self.matches('^[-0-9a-fA-F]{36}$')"
+                              required:
+                                - "clientID"
+                                - "tenantID"
+                              type: "object"
+                            platform:
+                              description: "The cloud identity of the pods' ServiceAccount or of their nodes."
+                              type: "object"
+                            secretRef:
+                              description: "A Secret with access keys."
+                              properties:
+                                name:
+                                  description: "Name of a Secret in the namespace of the cluster. Its keys are named like the variables of the cloud's own tools: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, `GOOGLE_SERVICE_ACCOUNT_KEY`, `AZURE_STORAGE_ACCOUNT_KEY` or `AZURE_STORAGE_SAS_TOKEN`."
+                                  maxLength: 253
+                                  type: "string"
+                                  x-kubernetes-validations:
+                                    - message: "secretRef.name is not a valid name of a Secret: use a Secret in the cluster's namespace with access keys for the storage service"
+                                      rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')"
+                              required:
+                                - "name"
+                              type: "object"
+                          type: "object"
+                          x-kubernetes-validations:
+                            - message: "backup.auth sets none or several of secretRef, aws, azure and platform: keep one of them"
+                              rule: "[has(self.secretRef), has(self.aws), has(self.azure), has(self.platform)].filter(given, given).size() == 1"
+                        bucketLookup:
+                          description: "Where requests to S3 name the bucket."
+                          enum:
+                            - "Auto"
+                            - "Host"
+                            - "Path"
+                          type: "string"
+                        caRef:
+                          description: "Certificate authority of the storage service, if it is not a public one."
+                          properties:
+                            name:
+                              description: "Name of a ConfigMap in the namespace of the cluster, with the key `ca.crt`."
+                              maxLength: 253
+                              type: "string"
+                              x-kubernetes-validations:
+                                - message: "caRef.name is not a valid name of a ConfigMap: use a ConfigMap in the cluster's namespace with the key ca.crt"
+                                  rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')"
+                          required:
+                            - "name"
+                          type: "object"
+                        encryptionKeyRef:
+                          description: "Key with which the other cluster encrypts its backups."
+                          properties:
+                            key:
+                              default: "key"
+                              description: "Key of the Secret's entry."
+                              maxLength: 253
+                              type: "string"
+                              x-kubernetes-validations:
+                                - message: "encryptionKeyRef.key is not a valid key of a Secret: use letters, digits, dots, hyphens and underscores"
+                                  rule: "self.matches('^[-._a-zA-Z0-9]+$')"
+                            name:
+                              description: "Name of a Secret in the namespace of the cluster with a key of 32 bytes, in hexadecimal or base64."
+                              maxLength: 253
+                              type: "string"
+                              x-kubernetes-validations:
+                                - message: "encryptionKeyRef.name is not a valid name of a Secret: use a Secret in the cluster's namespace with the key that encrypts the backups"
+                                  rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')"
+                          required:
+                            - "name"
+                          type: "object"
+                        endpoint:
+                          description: "Address of the storage service, if it is not that of the cloud."
+                          maxLength: 512
+                          type: "string"
+                          x-kubernetes-validations:
+                            - message: "backup.endpoint is not the address of a storage service: write it like https://s3.example.com:9000"
+                              rule: "self.matches('^https?://([-a-zA-Z0-9._]+|[[][0-9a-fA-F:.]+[]])(:[0-9]{1,5})?/?$')"
+                        region:
+                          description: "Region of the bucket. Only for `s3://`."
+                          maxLength: 64
+                          type: "string"
+                          x-kubernetes-validations:
+                            - message: "backup.region is not the name of a region: write it like eu-central-1"
+                              rule: "self.matches('^[a-z0-9][-a-z0-9]*$')"
+                        url:
+                          description: "`spec.backup.url` of the other cluster."
+                          maxLength: 1024
+                          type: "string"
+                          x-kubernetes-validations:
+                            - message: "backup.url is not a repository URL: write s3://BUCKET/PATH, gs://BUCKET/PATH, az://ACCOUNT/CONTAINER/PATH or pvc://CLAIM/PATH"
+                              rule: "self.matches('^(s3|gs|pvc)://[a-z0-9]([-a-z0-9._]*[a-z0-9])?(/[-A-Za-z0-9._=]+)*/?$') || self.matches('^az://[a-z0-9]{3,24}/[a-z0-9]([-a-z0-9]*[a-z0-9])?(/[-A-Za-z0-9._=]+)*/?$')"
+                      required:
+                        - "url"
+                      type: "object"
+                      x-kubernetes-validations:
+                        - message: "restore.repository needs auth for s3://, gs:// and az://, and takes no auth, endpoint or caRef for pvc://: add or remove them"
+                          rule: "self.url.startsWith('pvc://') ? !(has(self.auth) || has(self.endpoint) || has(self.caRef)) : has(self.auth)"
+                        - message: "restore.repository has a field of another object store (region, bucketLookup and auth.aws are for s3://, auth.azure for az://): remove it"
+                          rule: "(self.url.startsWith('s3://') || !(has(self.region) || has(self.bucketLookup) || (has(self.auth) && has(self.auth.aws)))) && (self.url.startsWith('az://') || !(has(self.auth) && has(self.auth.azure)))"
                     revision:
                       description: "Revision to restore, instead of a moment."
                       maxLength: 19
@@ -1276,6 +2947,13 @@ spec:
                       x-kubernetes-validations:
                         - message: "restore.revision is not a number: write a revision of the other cluster, in quotes"
                           rule: "self.matches('^[1-9][0-9]{0,18}$')"
+                    snapshot:
+                      description: "Snapshot file of etcd or Holdfast to begin with, instead of backups: `pvc://CLAIM/PATH`."
+                      maxLength: 1024
+                      type: "string"
+                      x-kubernetes-validations:
+                        - message: "restore.snapshot is not a file on a volume: write pvc://CLAIM/PATH, without $ and .."
+                          rule: "self.matches('^pvc://[a-z0-9]([-a-z0-9.]*[a-z0-9])?(/[^/$]+)+$') && !self.contains('/../')"
                     time:
                       description: "Moment to restore. Default: the latest."
                       format: "date-time"
@@ -1288,6 +2966,8 @@ spec:
                       rule: "!has(self.backup) || (!has(self.time) && !has(self.revision))"
                     - message: "restore sets both history and clusterID: keep one of them"
                       rule: "!has(self.history) || !has(self.clusterID)"
+                    - message: "restore sets snapshot and a field for backups, but a snapshot file is one state: remove the other fields"
+                      rule: "!has(self.snapshot) || !(has(self.repository) || has(self.cluster) || has(self.__namespace__) || has(self.history) || has(self.clusterID) || has(self.time) || has(self.revision) || has(self.backup) || (has(self.acceptLoss) && self.acceptLoss))"
                 revert:
                   description: "A moment to which this cluster, or a part of it, is put back by ordinary writes."
                   properties:
@@ -1581,7 +3261,21 @@ spec:
                       properties:
                         auto:
                           description: "The operator issues the certificates, and renews them before they expire."
+                          properties:
+                            authorityDays:
+                              description: "Lifetime of the authority in days, 730 by default. A change applies to the next authority."
+                              maximum: 7300.0
+                              minimum: 30.0
+                              type: "integer"
+                            certificateDays:
+                              description: "Lifetime of certificates in days, 90 by default. A change renews them, and restarts nothing."
+                              maximum: 3650.0
+                              minimum: 30.0
+                              type: "integer"
                           type: "object"
+                          x-kubernetes-validations:
+                            - message: "certificateDays (default 90) exceeds authorityDays (default 730), and a certificate ends with its authority: raise authorityDays, or lower certificateDays"
+                              rule: "(has(self.certificateDays) ? self.certificateDays : 90) <= (has(self.authorityDays) ? self.authorityDays : 730)"
                         certManager:
                           description: "cert-manager issues and renews the certificates."
                           properties:
@@ -1629,7 +3323,21 @@ spec:
                       properties:
                         auto:
                           description: "The operator issues the certificates, and renews them before they expire."
+                          properties:
+                            authorityDays:
+                              description: "Lifetime of the authority in days, 730 by default. A change applies to the next authority."
+                              maximum: 7300.0
+                              minimum: 30.0
+                              type: "integer"
+                            certificateDays:
+                              description: "Lifetime of certificates in days, 90 by default. A change renews them, and restarts nothing."
+                              maximum: 3650.0
+                              minimum: 30.0
+                              type: "integer"
                           type: "object"
+                          x-kubernetes-validations:
+                            - message: "certificateDays (default 90) exceeds authorityDays (default 730), and a certificate ends with its authority: raise authorityDays, or lower certificateDays"
+                              rule: "(has(self.certificateDays) ? self.certificateDays : 90) <= (has(self.authorityDays) ? self.authorityDays : 730)"
                         certManager:
                           description: "cert-manager issues and renews the certificates."
                           properties:
@@ -1729,8 +3437,10 @@ spec:
                   rule: "!has(self.auth) || !self.auth.enabled || has(self.auth.rootPasswordSecretRef) || !has(self.tls.client.disabled)"
                 - message: "backup is set, and server.extraArgs contains flags for backups: keep the fields of backup"
                   rule: "!has(self.backup) || self.server.extraArgs.all(flag, !flag.startsWith('--backup-'))"
+                - message: "podTemplate.env sets a variable that the operator sets for auth.aws or auth.azure: remove it, or use auth.platform"
+                  rule: "!has(self.podTemplate.env) || !((has(self.backup) && has(self.backup.auth) && (has(self.backup.auth.aws) || has(self.backup.auth.azure))) || (has(self.restore) && has(self.restore.repository) && has(self.restore.repository.auth) && (has(self.restore.repository.auth.aws) || has(self.restore.repository.auth.azure)))) || self.podTemplate.env.all(variable, !variable.name.matches('^(AWS_(ROLE_ARN|WEB_IDENTITY_TOKEN_FILE)|AZURE_(CLIENT_ID|TENANT_ID|FEDERATED_TOKEN_FILE))$'))"
                 - message: "restore is set without backup, which says where the backups are: add backup"
-                  rule: "!has(self.restore) || has(self.backup)"
+                  rule: "!has(self.restore) || has(self.backup) || has(self.restore.repository) || has(self.restore.snapshot)"
                 - message: "revert is set without backup, which says where the earlier state is: add backup"
                   rule: "!has(self.revert) || has(self.backup)"
                 - message: "restore and follow are both set, and each fills the new cluster: keep one of them"
@@ -2236,6 +3946,9 @@ spec:
                     phase:
                       description: "`Waiting`, `Restoring`, `Applied`, `VolumesKept` or `NotNeeded`."
                       type: "string"
+                    source:
+                      description: "URL of the snapshot file or of the other repository, if the cluster begins with one."
+                      type: "string"
                   required:
                     - "phase"
                   type: "object"
@@ -2299,6 +4012,22 @@ spec:
                 token:
                   description: "Input for the cluster ID and the IDs of the first members. Once set, it does not change."
                   type: "string"
+                users:
+                  description: "The last comparison of the store's users with the RaftUsers."
+                  properties:
+                    clusterID:
+                      description: "ID of the cluster at that time. A restore or a recovery needs a new comparison."
+                      type: "string"
+                    foreign:
+                      default: 0
+                      description: "Number of roles of RaftUsers of another namespace or cluster, as in a restored copy. They and their users stay valid until you delete them."
+                      minimum: 0.0
+                      type: "integer"
+                    managed:
+                      default: false
+                      description: "Whether the cluster has or had RaftUsers. Only then does the operator keep comparing."
+                      type: "boolean"
+                  type: "object"
                 versions:
                   default: {}
                   description: "Versions of the members."
@@ -2406,10 +4135,13 @@ spec:
               rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterID) || !has(oldSelf.spec.follow) || has(self.spec.follow) || (has(oldSelf.status.follow) && (oldSelf.status.follow.state == 'Promoted' || oldSelf.status.follow.state == 'NotFollowing'))"
             - fieldPath: ".spec.restore"
               message: "restore is added to a cluster that has data, or changes: only a new cluster begins with a backup; create another RaftCluster with restore, use revert, or write restore: {}"
-              rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterID) || !has(self.spec.restore) || (has(oldSelf.spec.restore) && self.spec.restore == oldSelf.spec.restore) || !(has(self.spec.restore.time) || has(self.spec.restore.revision) || has(self.spec.restore.backup) || has(self.spec.restore.history) || has(self.spec.restore.clusterID) || has(self.spec.restore.cluster) || has(self.spec.restore.__namespace__))"
+              rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterID) || !has(self.spec.restore) || (has(oldSelf.spec.restore) && self.spec.restore == oldSelf.spec.restore) || !(has(self.spec.restore.time) || has(self.spec.restore.revision) || has(self.spec.restore.backup) || has(self.spec.restore.history) || has(self.spec.restore.clusterID) || has(self.spec.restore.cluster) || has(self.spec.restore.__namespace__) || has(self.spec.restore.repository) || has(self.spec.restore.snapshot))"
             - fieldPath: ".spec.follow.promote"
               message: "follow.promote is true in a new cluster: create the cluster without it, wait for the condition Following, and set it then; if this cluster was promoted before, remove follow"
               rule: "has(self.status) || !has(self.spec.follow) || !self.spec.follow.promote"
+            - fieldPath: ".spec.podTemplate"
+              message: "podTemplate.volumes names the volume claim of a member, which only that member may use: remove it"
+              rule: "!has(self.spec.podTemplate.volumes) || self.spec.podTemplate.volumes.all(volume, !has(volume.persistentVolumeClaim) || !volume.persistentVolumeClaim.claimName.matches('^data-.+-[0-8]$') || volume.persistentVolumeClaim.claimName.substring(5, volume.persistentVolumeClaim.claimName.size() - 2) != self.metadata.name)"
       selectableFields:
         - jsonPath: ".spec.version"
       served: true

@@ -1,5 +1,5 @@
 # What we would run: five members on different nodes and, if possible, in different zones, of which two may fail;
-# backups that are restored on trial; users; and a certificate for each application. Before you apply it, name
+# backups that are restored on trial; and a user for each application. Before you apply it, name
 # your StorageClass and your bucket, and create two Secrets:
 #
 #   kubectl create secret generic production-root --from-literal=password=CHANGE-ME
@@ -49,9 +49,6 @@ spec:
   auth:
     rootPasswordSecretRef:
       name: production-root
-  # The Secret production-client-shop gets a certificate for the user shop, whom root adds with `etcdctl user add`.
-  clients:
-    - name: shop
   backup:
     url: s3://company-backups/holdfast
     region: eu-central-1
@@ -67,3 +64,14 @@ spec:
     stabilizationSeconds: 60
   repair:
     replaceAfterSeconds: 1800
+---
+# The Secret production-user-shop gets the endpoints, a password and a certificate.
+apiVersion: raft.holdfast.dev/v1alpha1
+kind: RaftUser
+metadata:
+  name: shop
+spec:
+  cluster: production
+  permissions:
+    - prefix: /shop/
+      access: ReadWrite

@@ -5,7 +5,7 @@
 {{- end }}
 {{- $labels := include "holdfast.labels" . | indent 4 }}
 {{- $metadata = concat $metadata (list "  labels:" $labels "  name:") }}
-{{- range list "raftclusters" "raftbackups" }}
+{{- range list "raftclusters" "raftbackups" "raftusers" }}
 ---
 {{ $.Files.Get (printf "files/%s.raft.holdfast.dev.yaml" .) | replace "metadata:\n  name:" (join "\n" $metadata) }}
 {{- end }}

@@ -252,13 +252,7 @@ impl Executor<'_> {
     /// existing cluster is read again first.
     async fn form(&self, ordinal: Ordinal, pod: &Uid, token: &str, content: Content) -> Result<()> {
         let site = self.site;
-        let now = self.api::<RaftCluster>().get(&site.name).await?;
-        let is_same = now.uid().as_deref() == Some(&site.uid);
-        ensure!(is_same, StaleObservation("the RaftCluster was replaced"));
-        let is_wanted = now.spec.restore == self.cluster.spec.restore;
-        ensure!(is_wanted, StaleObservation("spec.restore was changed"));
-        let latched = now.status.and_then(|status| status.cluster_id);
-        ensure!(latched.is_none(), StaleObservation("a cluster was written into the status"));
+        self.ensure_new().await?;
         self.ensure_not_formed(Some(ordinal)).await?;
         let name = ordinal.pod_name(&site.name);
         let found = self.api::<Pod>().get_metadata(&name).await?;
@@ -269,6 +263,18 @@ impl Executor<'_> {
         let url = self.peer_url(ordinal);
         let restore = self.restored_moment(content).await?;
         self.member(ordinal)?.form(token.to_owned(), (name, url), restore).await
+    }
+
+    /// Fails unless the cluster is still to be created, with the same `spec.restore`.
+    async fn ensure_new(&self) -> Result<()> {
+        let now = self.api::<RaftCluster>().get(&self.site.name).await?;
+        let is_same = now.uid().as_deref() == Some(&self.site.uid);
+        ensure!(is_same, StaleObservation("the RaftCluster was replaced"));
+        let is_wanted = now.spec.restore == self.cluster.spec.restore;
+        ensure!(is_wanted, StaleObservation("spec.restore was changed"));
+        let latched = now.status.and_then(|status| status.cluster_id);
+        ensure!(latched.is_none(), StaleObservation("a cluster was written into the status"));
+        Ok(())
     }
 
     async fn remove_member(&self, ordinal: Ordinal, id: MemberId) -> Result<()> {
@@ -299,15 +305,9 @@ impl Executor<'_> {
         found.ok_or_else(|| anyhow!("{} does not answer", ordinal.pod_name(&self.site.name)))
     }
 
-    /// Returns the leader, or another voter, which forwards requests.
     fn any(&self) -> Result<&Member> {
-        let observed = &self.view.observed;
-        let leader_report = observed.leader_report.as_ref().context("no leader answers")?;
-        let ordinals = leader_report.voters_from_leader(&observed.auth.distrusting);
-        ordinals
-            .iter()
-            .find_map(|ordinal| self.view.members.get(ordinal))
-            .context("no member answers")
+        self.view.observed.leader_report.as_ref().context("no leader answers")?;
+        self.view.any_member().context("no member answers")
     }
 }
 

@@ -54,8 +54,7 @@ pub(crate) fn applied(text: &str) -> AppliedPassword {
 pub(crate) fn token_secret(site: &Site, found: Option<&Secret>) -> Result<Value, rcgen::Error> {
     let token = match found.and_then(token) {
         Some(token) => token,
-        // A hash of a new private key is as random as the key.
-        None => hex(&Sha256::digest(KeyPair::generate()?.serialize_der())),
+        None => hex(&random()?),
     };
     let mut made = secret(site, &site.token_secret(), "Opaque", &[(TOKEN, token)], &[]);
     // Members read the token only when they start, so a new token needs a new Secret.
@@ -109,7 +108,12 @@ pub(crate) fn digest(token: &str, password: &str) -> String {
     hex(&hash.finalize())
 }
 
-fn hex(bytes: &[u8]) -> String {
+/// Returns random bytes: the hash of a new private key is as random as the key.
+pub(crate) fn random() -> Result<[u8; 32], rcgen::Error> {
+    Ok(Sha256::digest(KeyPair::generate()?.serialize_der()).into())
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 

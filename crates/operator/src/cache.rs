@@ -20,6 +20,7 @@ mod row;
 mod storage;
 mod table;
 mod usage;
+mod users;
 
 use std::fmt::Debug;
 use std::sync::{Arc, OnceLock};
@@ -94,6 +95,8 @@ pub(crate) struct Caches {
     pub(crate) secrets: Arc<Table<SecretSummary>>,
     /// NetworkPolicies of clusters. Roles of version 0.1.0 do not allow reading them.
     pub(crate) policies: Arc<Table<ObservedChild>>,
+    /// `RaftUser`s. The kind may not be installed.
+    pub(crate) users: Arc<Table<users::UserRow>>,
     /// All nodes.
     pub(crate) nodes: Arc<Table<NodeRow>>,
     /// All volumes.
@@ -136,6 +139,7 @@ impl Caches {
             budgets: scope.follow::<PodDisruptionBudget, _>(),
             secrets: scope.follow::<Secret, _>(),
             policies: scope.follow::<PartialObjectMeta<NetworkPolicy>, _>(),
+            users: users::watch(&scope),
             nodes: follow_all::<PartialObjectMeta<Node>, _>(&scope.client),
             volumes: follow_all::<PersistentVolume, _>(&scope.client),
             classes: follow_all::<StorageClass, _>(&scope.client),
@@ -150,6 +154,11 @@ impl Caches {
             jobs: OnceLock::new(),
             scope,
         }
+    }
+
+    /// Has a cluster reconciled, as a change of one of its objects does.
+    pub(crate) fn trigger(&self, namespace: &str, cluster: &str) {
+        self.scope.notifier()(&format!("{namespace}/{cluster}/"));
     }
 
     /// Returns the cache of cert-manager's Certificates. The watch starts with the first call:
@@ -233,18 +242,26 @@ impl Scope {
             + 'static,
         R: Row<K>,
     {
-        let api: Api<K> = match &self.namespace {
+        let config = watcher::Config::default().labels(&ours("cluster"));
+        follow(self.api::<K>(), config, table::key, self.notifier())
+    }
+
+    fn api<K: Resource<DynamicType = (), Scope = NamespaceResourceScope>>(&self) -> Api<K> {
+        match &self.namespace {
             Some(namespace) => Api::namespaced(self.client.clone(), namespace),
             None => Api::all(self.client.clone()),
-        };
-        let config = watcher::Config::default().labels(&ours("cluster"));
+        }
+    }
+
+    /// Returns a function that has the cluster in a key reconciled.
+    fn notifier(&self) -> impl Fn(&str) + Send + use<> {
         let triggers = self.triggers.clone();
-        follow(api, config, table::key, move |key| {
+        move |key| {
             if let Some((namespace, cluster)) = table::cluster_of(key) {
                 // If the receiver is gone, the process is about to end.
                 let _is_heard = triggers.send(ObjectRef::new(cluster).within(namespace));
             }
-        })
+        }
     }
 }
 

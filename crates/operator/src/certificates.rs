@@ -7,6 +7,7 @@
 
 pub(crate) mod clients;
 mod given;
+pub(crate) mod users;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
@@ -30,12 +31,6 @@ use crate::children::{inherited, is_owned, metadata, signed};
 use crate::names::{Site, ours};
 
 pub(crate) use given::{flaw, missing_extra_name};
-
-/// Lifetime of an authority.
-const AUTHORITY_LIFE: Duration = Duration::from_hours(2 * 365 * 24);
-
-/// Lifetime of a certificate.
-const LEAF_LIFE: Duration = Duration::from_hours(90 * 24);
 
 /// Maximum time that the clocks of nodes may be behind the operator's.
 const CLOCK_SKEW: Duration = Duration::from_secs(60);
@@ -191,7 +186,8 @@ pub(crate) fn observed(
         Some(ObservedLeaf {
             validity: leaf.leaf?,
             is_by_newest: leaf.signer.as_ref() == newest,
-            is_complete: leaf.hosts.as_ref() == Some(&hosts_digest(site, audience)),
+            is_complete: leaf.hosts.as_ref() == Some(&hosts_digest(site, audience))
+                && leaf.leaf?.lasts(site.lifetimes(audience).certificate()),
             // Writing the Secret also restores a missing owner reference.
             is_bundle_shared: is_whole(leaf)
                 && leaf.bundle.is_some()
@@ -284,7 +280,7 @@ fn make_authority(site: &Site, audience: Audience, now: SystemTime) -> Result<(S
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     params.not_before = (now - CLOCK_SKEW).into();
-    params.not_after = (now + AUTHORITY_LIFE).into();
+    params.not_after = (now + site.lifetimes(audience).authority()).into();
     let key = KeyPair::generate()?;
     Ok((params.self_signed(&key)?.pem(), key.serialize_pem()))
 }
@@ -301,7 +297,7 @@ fn make_leaf(
     // Members accept connections and open them.
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    let (certificate, key) = issue(params, authority, now)?;
+    let (certificate, key) = issue(params, authority, now, site.lifetimes(audience).certificate())?;
     let data = leaf_data(audience, [bundle.to_owned(), certificate, key]);
     let (signer, hosts) = (fingerprint(authority.0), hosts_digest(site, audience));
     let notes = [("authority", &*signer), ("hosts", &*hosts)];
@@ -313,11 +309,12 @@ fn issue(
     mut params: CertificateParams,
     (authority, authority_key): (&str, &str),
     now: SystemTime,
+    life: Duration,
 ) -> Result<(String, String)> {
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment];
     params.use_authority_key_identifier_extension = true;
     params.not_before = (now - CLOCK_SKEW).into();
-    params.not_after = (now + LEAF_LIFE).into();
+    params.not_after = (now + life).into();
     let issuer = Issuer::from_ca_cert_pem(authority, KeyPair::from_pem(authority_key)?)?;
     let key = KeyPair::generate()?;
     Ok((params.signed_by(&key, &issuer)?.pem(), key.serialize_pem()))

@@ -4,6 +4,7 @@
 //! RaftCluster alone, so another operator of the same version changes nothing. If someone changes
 //! an object, the operator restores it.
 
+mod additions;
 pub(crate) mod backup;
 mod follow;
 pub(crate) mod inherited;
@@ -11,6 +12,7 @@ mod job;
 mod network_policy;
 mod pod;
 mod rehearsal;
+pub(crate) mod restore;
 pub(crate) mod revert;
 mod signature;
 mod stateful_set;

@@ -6,6 +6,7 @@
 //!  members ──────────────┘                       └─► one step ─► events ─► look again
 //! ```
 
+mod comparisons;
 mod on_demand;
 mod ownership;
 
@@ -42,6 +43,7 @@ use crate::names::{MANAGER, Site};
 use crate::observe::{Answers, View, observe};
 use crate::preflight;
 use crate::recorder::Recorder;
+use comparisons::Comparisons;
 use ownership::Ownership;
 
 /// Pause after a step. Watch events about its result usually arrive within this time.
@@ -79,6 +81,7 @@ struct Context {
     recorder: Recorder,
     backoffs: Backoffs,
     calm: CalmClusters,
+    comparisons: Comparisons,
     ownership: Ownership,
     clusters: Store<RaftCluster>,
     metrics: Arc<Metrics>,
@@ -154,6 +157,7 @@ pub async fn run(client: Client, settings: Settings, metrics: Arc<Metrics>) {
         recorder: Recorder::new(client.clone(), settings.identity),
         backoffs: Backoffs::default(),
         calm: CalmClusters::default(),
+        comparisons: Comparisons::default(),
         ownership: Ownership::new(settings.installation),
         clusters: clusters.clone(),
         metrics,
@@ -181,7 +185,9 @@ pub async fn run(client: Client, settings: Settings, metrics: Arc<Metrics>) {
         .run(reconcile, |_, failure, _| match *failure {}, context)
         .for_each(|outcome| {
             if let Err(Error::ObjectNotFound(cluster)) = outcome {
-                gone.forget(cluster.namespace.as_deref().unwrap_or_default(), &cluster.name);
+                let namespace = cluster.namespace.as_deref().unwrap_or_default();
+                gone.forget(namespace, &cluster.name);
+                comparisons::on_missing_cluster(&gone, namespace, &cluster.name);
             }
             std::future::ready(())
         });
@@ -237,6 +243,7 @@ impl Context {
             assigns_users: self.assigns_users,
             inherited: cluster.spec.inherited_metadata.clone(),
             extra_names: cluster.spec.service.extra_names.clone(),
+            lifetimes: Site::lifetimes_in(&cluster.spec.tls),
         }
     }
 
@@ -269,6 +276,7 @@ impl Context {
         loop {
             let mut view = self.observe(cluster, site, earlier.take()).await?;
             view.observed.platform.operator = Some(self.ownership.name.clone());
+            view.observed.auth.comparison = self.comparisons.result(site);
             let kubernetes = (&self.client, &self.caches, site);
             let plan = preflight::plan(kubernetes, &cluster.spec, &mut view).await?;
             if plan.is_calm || !view.answers.as_ref().is_some_and(Answers::are_reused) {
@@ -280,6 +288,8 @@ impl Context {
     /// Returns the delay before this process observes a cluster for the first time.
     fn first_delay(&self, cluster: &RaftCluster, site: &Site) -> Option<Duration> {
         let status = cluster.status.as_ref().filter(|_| self.calm.is_new(site))?;
+        // A RaftUser may have been deleted while no operator ran.
+        let status = Some(status).filter(|it| !it.users.as_ref().is_some_and(|it| it.managed))?;
         let pods = self.caches.pods.of_cluster(site).into_iter().map(|(_, pod)| pod.observed);
         let ready: Vec<_> = pods.map(|pod| pod.ready_since.filter(|_| !pod.is_deleting)).collect();
         let delay = calm::first_delay(cluster, &ready, calm::pause(self.clusters.len()))?;
@@ -373,13 +383,16 @@ fn failed(failure: &Failure) -> Event {
     }
 }
 
-async fn reconcile_cluster(cluster: &RaftCluster, context: &Context) -> Result<Action, Failure> {
+async fn reconcile_cluster(
+    cluster: &RaftCluster,
+    context: &Arc<Context>,
+) -> Result<Action, Failure> {
     let site = context.site(cluster);
     if cluster.metadata.deletion_timestamp.is_some() {
         context.forget(&site.namespace, &site.name);
         return Ok(Action::await_change());
     }
-    let Context { client, backoffs, .. } = context;
+    let Context { client, backoffs, .. } = &**context;
     let Site { namespace, name, .. } = &site;
     let version = cluster.resource_version();
     if backoffs.is_replaced(namespace, name, version.as_deref()) {
@@ -400,6 +413,10 @@ async fn reconcile_cluster(cluster: &RaftCluster, context: &Context) -> Result<A
         }
     }
     publish(context, cluster, &plan.events, PublishAfter::Status).await;
+    // Steps for the members come first, but one that keeps failing must not keep a user valid.
+    if plan.step.is_none() || backoffs.retries(namespace, name) > 0 {
+        comparisons::maybe_start(context, cluster, &site, &view);
+    }
     let Some(step) = &plan.step else {
         context.metrics.succeeded(namespace, name);
         return Ok(Action::requeue(context.pause(&site, view, &plan)));

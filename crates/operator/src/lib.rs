@@ -10,11 +10,12 @@
 //!   controller                     runs this loop for each cluster, paced by backoff
 //!   preflight, placement           ask Kubernetes whether the result of a step can work
 //!   children, certificates, auth   build the objects that apply writes
+//!   users                          compares the store's users with the RaftUsers, beside the loop
 //! ```
 //!
 //! # Contract
 //!
-//! 1. Only [`planner::plan()`] makes decisions. Everything is observed again after each step, so
+//! 1. Only the [`planner`] makes decisions. Everything is observed again after each step, so
 //!    the operator may crash at any moment.
 //! 2. Kubernetes objects come from caches, and may be stale. A step that deletes something first
 //!    reads the relevant state again, without caches (`apply::recheck`).
@@ -78,6 +79,7 @@ mod recorder;
 #[cfg(test)]
 mod reference;
 mod trial;
+mod users;
 
 pub use controller::{Settings, run};
 pub use errors::describe;

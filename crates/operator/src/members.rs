@@ -4,6 +4,7 @@ mod auth;
 mod backup;
 mod follow;
 pub(crate) mod recover;
+mod users;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};

@@ -40,6 +40,8 @@ const REST_ROUNDS: u32 = 7;
 
 struct Run {
     rng: Rng,
+    /// Chooses among [`user::ADDITIONS`]. Seeds below 1,000 have none.
+    additions: Option<Rng>,
     world: Arc<Mutex<World>>,
     client: Client,
     feed: Feed,
@@ -64,7 +66,17 @@ impl Run {
             (api::client(world.clone()), Feed::default(), Dialer::default());
         dialer.modelled =
             Some(ORDINALS.map(|at| (Ordinal(at), rpc::connect(world.clone(), at))).collect());
-        Run { rng, world, caches: feed.caches(&client), client, feed, dialer, last_error: None }
+        let additions = (seed >= 1000).then(|| Rng::with_seed(!seed));
+        Run {
+            rng,
+            additions,
+            world,
+            caches: feed.caches(&client),
+            client,
+            feed,
+            dialer,
+            last_error: None,
+        }
     }
 
     /// Reconciles once. Returns whether there was a step or a new status.
@@ -76,7 +88,8 @@ impl Run {
         }
         let mut object = self.world.lock().cluster().clone();
         let cluster: RaftCluster = serde_json::from_value(object.clone()).unwrap();
-        let site = &Site { uid: cluster.uid().unwrap(), ..Site::demo() };
+        let lifetimes = Site::lifetimes_in(&cluster.spec.tls);
+        let site = &Site { uid: cluster.uid().unwrap(), lifetimes, ..Site::demo() };
         let (client, caches, known) = (&self.client, &self.caches, (self.last_error.take(), None));
         let given = (&cluster, site, &DefaultImage::default());
         let mut view = observe(client, caches, &self.dialer, given, known).await.unwrap();
@@ -167,7 +180,15 @@ impl Run {
 
     async fn disturb(&mut self) {
         let count = self.rng.usize(2..8);
-        let kinds = self.rng.choose_multiple(user::KINDS, count);
+        let mut kinds = self.rng.choose_multiple(user::KINDS, count);
+        if let Some(rng) = &mut self.additions {
+            let mut world = self.world.lock();
+            world.put("secrets", "proxy", json!({"data": {"url": "eA=="}}));
+            kinds.extend(user::ADDITIONS.into_iter().filter(|_| rng.u8(..4) == 0));
+            if kinds.contains(&"source") && rng.u8(..4) > 0 {
+                world.happen("source", rng);
+            }
+        }
         if self.rng.u8(..8) > 0 {
             self.settle().await;
         }
@@ -228,7 +249,7 @@ fn sampled_seeds() -> Range<u64> {
     }
     let sample: u64 = std::env::var("TESTS_SAMPLE").map_or(0, |sample| sample.parse().unwrap());
     let count = if std::env::var_os("TESTS_ALL_FAULTS").is_some() { 500 } else { 20 };
-    sample * count..(sample + 1) * count
+    1000 + sample * count..1000 + (sample + 1) * count
 }
 
 #[test]

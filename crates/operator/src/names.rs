@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use kube::ResourceExt as _;
-use planner::crd::{InheritedMetadata, RaftBackup, RaftCluster, TlsSource};
+use planner::crd::{
+    InheritedMetadata, OwnCertificates, RaftBackup, RaftCluster, TlsSource, TlsSpec,
+};
 use planner::observed::{Audience, Ordinal};
 
 pub(crate) use planner::crd::ours;
@@ -44,6 +46,8 @@ pub(crate) struct Site {
     pub(crate) inherited: InheritedMetadata,
     /// Further names and addresses by which clients reach the members.
     pub(crate) extra_names: Vec<String>,
+    /// Lifetimes of the operator's certificates for clients and for peers.
+    pub(crate) lifetimes: [OwnCertificates; 2],
 }
 
 #[cfg(test)]
@@ -58,6 +62,7 @@ impl Site {
             assigns_users: false,
             inherited: InheritedMetadata::default(),
             extra_names: Vec::new(),
+            lifetimes: Default::default(),
         }
     }
 }
@@ -121,6 +126,16 @@ pub(crate) fn snapshot_name(backup: &RaftBackup) -> String {
 }
 
 impl Site {
+    /// Returns the field `lifetimes` for a specification.
+    pub(crate) fn lifetimes_in(tls: &TlsSpec) -> [OwnCertificates; 2] {
+        [&tls.client, &tls.peer].map(|source| source.auto.unwrap_or_default())
+    }
+
+    /// Returns the lifetimes of the operator's certificates for an audience.
+    pub(crate) fn lifetimes(&self, audience: Audience) -> OwnCertificates {
+        self.lifetimes[usize::from(audience == Audience::Peer)]
+    }
+
     /// Returns the name of the headless Service that gives each pod a DNS name.
     #[must_use]
     pub(crate) fn peer_service(&self) -> String {

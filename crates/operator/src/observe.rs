@@ -58,6 +58,15 @@ pub(crate) struct View {
     pub(crate) answers: Option<Answers>,
 }
 
+impl View {
+    /// Returns the leader, or another voter, which forwards requests.
+    pub(crate) fn any_member(&self) -> Option<&Member> {
+        let report = self.observed.leader_report.as_ref()?;
+        let ordinals = report.voters_from_leader(&self.observed.auth.distrusting);
+        ordinals.iter().find_map(|ordinal| self.members.get(ordinal))
+    }
+}
+
 /// Observes a cluster. With `earlier` answers, only the leader is asked, unless something has
 /// changed.
 ///

@@ -5,7 +5,7 @@ use anyhow::{Context as _, Result};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::{Api, PostParams};
 use kube::{Client, ResourceExt as _};
-use planner::crd::{backup_definition, definition};
+use planner::crd::{backup_definition, definition, user_definition};
 use serde_json::Value;
 use tracing::warn;
 
@@ -30,13 +30,16 @@ pub async fn assigns_users(client: &Client) -> Result<bool> {
 ///
 /// # Errors
 ///
-/// If the API server refuses that of `RaftCluster`. Roles of version 0.1.0 may not allow the
-/// operator to install that of `RaftBackup`, and clusters work without it.
+/// If the API server refuses that of `RaftCluster`. Roles of earlier versions may not allow the
+/// operator to install the others, and clusters work without them.
 pub async fn install_kinds(client: &Client) -> Result<()> {
     install_kind(client, definition()).await?;
-    if let Err(error) = install_kind(client, backup_definition()).await {
-        let error = describe(&*error);
-        warn!(error, "cannot install the definition of RaftBackup: apply install.yaml again");
+    for (kind, definition) in [("RaftBackup", backup_definition()), ("RaftUser", user_definition())]
+    {
+        if let Err(error) = install_kind(client, definition).await {
+            let error = describe(&*error);
+            warn!(kind, error, "cannot install a definition: apply install.yaml again");
+        }
     }
     Ok(())
 }

@@ -12,9 +12,8 @@ use k8s_openapi::api::events::v1::{Event as Published, EventSeries};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{Api, Patch, PatchParams, PostParams};
-use kube::{Client, Resource as _};
+use kube::{Client, Resource};
 use parking_lot::Mutex;
-use planner::crd::RaftCluster;
 use planner::step::{Event, Severity};
 use serde_json::json;
 
@@ -29,7 +28,7 @@ const NOTE_BYTES_MAX: usize = 1024;
 /// UID of the object, reason and text.
 type Key = (String, String, String);
 
-/// Publishes events about clusters.
+/// Publishes events about clusters and users.
 pub(crate) struct Recorder {
     client: Client,
     /// Name of this operator.
@@ -57,8 +56,12 @@ impl Recorder {
     /// # Errors
     ///
     /// If the API server does not accept it.
-    pub(crate) async fn publish(&self, event: &Event, cluster: &RaftCluster) -> Result<()> {
-        let about = cluster.object_ref(&());
+    pub(crate) async fn publish(
+        &self,
+        event: &Event,
+        object: &impl Resource<DynamicType = ()>,
+    ) -> Result<()> {
+        let about = object.object_ref(&());
         let note = cut(&event.message).to_owned();
         let key = (about.uid.clone().unwrap_or_default(), event.reason.to_string(), note.clone());
         let published = {
@@ -141,7 +144,7 @@ mod tests {
     async fn each_message_is_an_event_of_its_own() {
         let api = FakeApi::default();
         let recorder = Recorder::new(api.client(), "operator-0".to_owned());
-        let mut cluster = RaftCluster::new("demo", RaftClusterSpec::default());
+        let mut cluster = planner::crd::RaftCluster::new("demo", RaftClusterSpec::default());
         cluster.metadata.namespace = Some("shop".to_owned());
         cluster.metadata.uid = Some("u".to_owned());
         for message in ["x is taken", "x-peers is taken", "x is taken"] {

@@ -13,7 +13,9 @@ mod definition;
 mod follow;
 mod image;
 mod platform;
+mod pod_template;
 mod raft_backup;
+mod raft_user;
 mod recover;
 mod restore;
 mod revert;
@@ -23,14 +25,11 @@ mod status;
 mod storage;
 mod tls;
 
-use k8s_openapi::api::core::v1::{
-    Affinity, PodSecurityContext, ResourceRequirements, Toleration, TopologySpreadConstraint,
-};
+use k8s_openapi::api::core::v1::ResourceRequirements;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 use rule::rules;
 
@@ -40,21 +39,28 @@ pub use backup::{
     Compression, EncryptionKeyRef, KeepSpec, KeysRef, OtherHistory, PlatformIdentity, Rehearsal,
     RestorableRange, ServerSideEncryption,
 };
+pub(crate) use clients::own_secrets;
 pub use clients::{ClientSecret, ClientSpec, client_secrets};
 pub use condition::{ConditionStatus, ConditionType, Reason};
 pub use definition::{
     DEFINITION_DIRECTORIES, backup_definition, definition, definition_yaml, definitions,
+    user_definition,
 };
 pub use follow::{
     FollowLogin, FollowSpec, FollowState, FollowStatus, FollowTls, SourcePasswordRef,
 };
 pub use image::{ImageSpec, ImageStatus, PullPolicy};
 pub use platform::{InheritedMetadata, NetworkPolicySpec, ServiceSpec, ServiceType};
+pub use pod_template::{PodMetadata, PodTemplateSpec};
 pub use raft_backup::{
     BackupCondition, BackupReason, KeepReason, RaftBackup, RaftBackupSpec, RaftBackupStatus,
 };
+pub use raft_user::{
+    Access, Permission, PreviousUser, REVOKE, RaftUser, RaftUserSpec, RaftUserStatus, RotationSpec,
+    UserCondition, UserReason, UserSecretSpec, UsersStatus,
+};
 pub use recover::{EmptyVolume, ObstacleReason, ObstacleStatus, ProposalStatus, RecoveryStatus};
-pub use restore::{OriginStatus, RestorePhase, RestoreSpec, RestoreStatus};
+pub use restore::{OriginStatus, RestorePhase, RestoreSpec, RestoreStatus, SourceRepository};
 pub use revert::{RevertPhase, RevertSpec, RevertStatus, RevertTask, RevertedChange};
 pub use serving::{AutoCompaction, CompactionMode, ServerSpec};
 pub use status::{
@@ -189,8 +195,9 @@ pub struct RaftClusterSpec {
     /// of the store in memory as fits into half of the limit.
     #[schemars(extend("x-kubernetes-validations" = rules(rule::RESOURCES)))]
     pub resources: ResourceRequirements,
-    /// Additions to the pods: labels, annotations and scheduling. The pods of rehearsals and
-    /// reverts get them too, except for `topologySpreadConstraints`.
+    /// Additions to the pods: metadata, scheduling, variables, volumes and sidecars. The pods of
+    /// rehearsals and reverts get them too, except for `topologySpreadConstraints`.
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::pods::TEMPLATE)))]
     pub pod_template: PodTemplateSpec,
     /// Labels and annotations for every object that the operator creates for this cluster, also for
     /// volume claims and pods. A change restarts the members, one at a time.
@@ -259,67 +266,6 @@ pub struct RaftClusterSpec {
     /// Seconds after which an unfinished operation is reported as stalled.
     #[schemars(range(min = 30, max = 86400))]
     pub progress_deadline_seconds: u32,
-}
-
-/// Additions to the pods: labels, annotations and scheduling.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
-#[serde(default, rename_all = "camelCase")]
-pub struct PodTemplateSpec {
-    /// Labels and annotations of the pods.
-    pub metadata: PodMetadata,
-    /// Labels that a node must have to run members.
-    #[schemars(extend("maxProperties" = 16))]
-    #[schemars(extend("x-kubernetes-validations" = rules(rule::NODE_SELECTOR)))]
-    pub node_selector: BTreeMap<String, String>,
-    /// Taints of nodes that the pods tolerate.
-    #[schemars(length(max = 32))]
-    pub tolerations: Vec<Toleration>,
-    /// Affinity rules of the pods. A `podAntiAffinity` replaces the one that
-    /// `scheduling.antiAffinity` generates.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub affinity: Option<Affinity>,
-    /// Topology spread constraints of the pods, instead of the default spread over zones.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 8))]
-    pub topology_spread_constraints: Option<Vec<TopologySpreadConstraint>>,
-    /// PriorityClass of the pods.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 253))]
-    #[schemars(extend("x-kubernetes-validations" = rules(rule::PRIORITY_CLASS)))]
-    pub priority_class_name: Option<String>,
-    /// ServiceAccount of the pods, instead of the one that the operator creates, which has no
-    /// rights.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 253))]
-    #[schemars(extend("x-kubernetes-validations" = rules(rule::SERVICE_ACCOUNT)))]
-    pub service_account_name: Option<String>,
-    /// Fields of the pods' security context that replace the defaults. `runAsGroup` and `fsGroup`
-    /// follow `runAsUser` unless they are set.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("x-kubernetes-validations" = rules(rule::SECURITY_CONTEXT)))]
-    pub security_context: Option<PodSecurityContext>,
-}
-
-impl PodTemplateSpec {
-    /// Returns whether the user has written the rule that keeps the members apart.
-    #[must_use]
-    pub fn has_anti_affinity(&self) -> bool {
-        self.affinity.as_ref().is_some_and(|affinity| affinity.pod_anti_affinity.is_some())
-    }
-}
-
-/// Labels and annotations of the pods.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
-#[serde(default, rename_all = "camelCase")]
-pub struct PodMetadata {
-    /// Labels, in addition to those of the operator.
-    #[schemars(extend("maxProperties" = 16))]
-    #[schemars(extend("x-kubernetes-validations" = rules(rule::LABELS)))]
-    pub labels: BTreeMap<String, String>,
-    /// Annotations, in addition to those of the operator.
-    #[schemars(extend("maxProperties" = 16))]
-    #[schemars(extend("x-kubernetes-validations" = rules(rule::ANNOTATIONS)))]
-    pub annotations: BTreeMap<String, String>,
 }
 
 /// How members are spread over nodes or zones.

@@ -404,6 +404,9 @@ fn form(view: &View<'_>) -> Next {
     if view.spec.replicas == 0 || view.observed.stateful_set.is_none() {
         return Next::Nothing;
     }
+    if view.pending_source().is_some() {
+        return Next::WaitFor(view.awaited(Ordinal(0)));
+    }
     match view.observed.volumes.iter().find(|(_, volume)| volume.mark.is_founder) {
         None => choose_founder(view),
         Some((ordinal, _)) => match view.pod(*ordinal) {

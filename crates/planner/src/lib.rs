@@ -8,10 +8,11 @@
 //! Each module imports only those above it:
 //!
 //! ```text
-//!   crd        RaftCluster and RaftBackup: specification, status, validation rules
+//!   crd        the custom resources: specification, status, validation rules
 //!   observed   the input: pods, volumes, the member list, …, and queries about them
 //!   step       the output: steps and events
 //!   decide     the order of the checks, and one file for each: roll, scale, repair, recover, …
+//!   users      RaftUsers: their own steps and status
 //!   status     conditions, the operation in progress, and events about their changes
 //!   plan       spec + Observed ─► decide ─► status ─► Plan
 //! ```
@@ -88,6 +89,7 @@ mod plan;
 pub mod replacement;
 mod status;
 pub mod step;
+pub mod users;
 
 pub use decide::certificate::step_for as certificate_step;
 pub use decide::on_demand::{BackupAnswer, BackupRequest, backup_request, backup_status};

@@ -53,14 +53,23 @@ impl NeededSecret<'_> {
     }
 }
 
-/// Returns the Secrets that the pods of a StatefulSet must mount.
+/// Returns the Secrets that the pods of a StatefulSet must mount, or take variables from.
 #[must_use]
 pub fn secrets(set: &Value) -> Vec<NeededSecret<'_>> {
     let sources = volumes(set).flat_map(|it| list(&it["projected"]["sources"]).chain([it]));
-    let required = sources.map(|it| &it["secret"]).filter(|secret| secret["optional"] != true);
+    let pod = &set["spec"]["template"]["spec"];
+    let variables = list(&pod["containers"]).chain(list(&pod["initContainers"])).flat_map(|it| {
+        let single = list(&it["env"]).map(|variable| &variable["valueFrom"]["secretKeyRef"]);
+        single.chain(list(&it["envFrom"]).map(|source| &source["secretRef"]))
+    });
+    let all = sources.map(|it| &it["secret"]).chain(variables);
+    let required = all.filter(|secret| secret["optional"] != true);
     let needed = required.filter_map(|secret| {
         let name = secret["name"].as_str().or(secret["secretName"].as_str())?;
-        let keys = list(&secret["items"]).filter_map(|item| item["key"].as_str()).collect();
+        let keys = list(&secret["items"])
+            .chain([secret])
+            .filter_map(|item| item["key"].as_str())
+            .collect();
         Some(NeededSecret { name, keys })
     });
     needed.collect()

@@ -71,6 +71,7 @@ pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus 
         operation: operation::operation(view, decision),
         follow: follow::status(view),
         backup: backup::status(view),
+        users: crate::users::cluster_status(view),
         restore: restore::status(view, decision),
         origin: restore::origin(view),
         revert: decide::revert::progress(view),

@@ -8,3 +8,4 @@ mod ownership;
 mod purity;
 mod reference;
 mod scripts;
+mod users;

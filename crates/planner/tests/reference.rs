@@ -5,7 +5,7 @@ mod fields;
 
 use std::path::Path;
 
-use planner::crd::{backup_definition, definition};
+use planner::crd::{backup_definition, definition, user_definition};
 
 /// Compares a page with its file. `UPDATE_GOLDENFILES=1` writes the file instead.
 fn compare(name: &str, page: &str) {
@@ -28,6 +28,11 @@ fn page_has_every_field_of_raft_cluster() {
 #[test]
 fn page_has_every_field_of_raft_backup() {
     compare("raftbackup", &fields::page(&backup_definition()));
+}
+
+#[test]
+fn page_has_every_field_of_raft_user() {
+    compare("raftuser", &fields::page(&user_definition()));
 }
 
 #[test]

@@ -8,6 +8,7 @@ mod complete;
 mod env;
 mod replace;
 mod report;
+mod rotate;
 mod status;
 mod steer;
 mod ui;
@@ -48,6 +49,7 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<ExitCode>
         Command::Wake(flags) => steer::wake(&connect().await?, &flags).await,
         Command::Pause(flags) => steer::pause(&connect().await?, &flags).await,
         Command::Resume(flags) => steer::resume(&connect().await?, &flags).await,
+        Command::Rotate(flags) => rotate::run(&connect().await?, &flags).await,
         Command::Backup(flags) => backup::take(&connect().await?, &flags).await,
         Command::Backups(flags) => backup::list(&connect().await?, &flags).await,
         Command::Restore(flags) => backup::restore(&connect().await?, &flags).await,

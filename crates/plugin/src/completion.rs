@@ -16,6 +16,7 @@ pub(crate) enum Wanted {
     /// These words, each with its description after a tab.
     Words(Vec<String>),
     Clusters,
+    Users,
     /// The members of this cluster.
     Members(String),
     /// The RaftBackups of this cluster.
@@ -85,6 +86,7 @@ fn values(argument: &Arg, positionals: &[String]) -> Wanted {
     let is_path = |name: &clap::builder::Str| ["FILE", "DIRECTORY"].contains(&name.as_str());
     match (argument.get_id().as_str(), positionals.first().cloned()) {
         ("name", None) => Wanted::Clusters,
+        ("raft_user", None) => Wanted::Users,
         ("member" | "lost", Some(cluster)) => Wanted::Members(cluster),
         ("backup", Some(cluster)) if !argument.is_positional() => Wanted::Backups(cluster),
         ("namespace", _) => Wanted::Namespaces,

@@ -1,6 +1,7 @@
 //! The command line.
 
 mod connection;
+mod rotate;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -11,6 +12,7 @@ use clap::{ArgAction, Args, Parser, Subcommand, ValueEnum};
 use crate::moment::{self, Moment};
 
 pub(crate) use connection::Connection;
+pub(crate) use rotate::Rotate;
 
 /// Shows and steers Holdfast clusters on Kubernetes
 #[derive(Debug, Parser)]
@@ -56,6 +58,8 @@ pub(crate) enum Command {
     Pause(Change),
     /// Let the operator change a paused cluster again
     Resume(Change),
+    /// Give a RaftUser new credentials
+    Rotate(Rotate),
     /// Store a full backup now, and keep it for some days
     Backup(Backup),
     /// Show the moments that can be restored, and the named backups

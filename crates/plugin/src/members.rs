@@ -69,6 +69,18 @@ async fn secret(kubernetes: &Kubernetes, name: &str) -> Result<Secret> {
     secret.map_err(explain).with_context(|| format!("cannot read Secret {name}"))
 }
 
+/// Reads name and password from a RaftUser's Secret that has no certificate.
+async fn login(
+    kubernetes: &Kubernetes,
+    cluster: &Cluster,
+    chosen: Option<&str>,
+) -> Result<Option<(String, String)>> {
+    let Some(chosen) = chosen else { return Ok(None) };
+    let secret = secret(kubernetes, &secrets::of_client(cluster, chosen)).await?;
+    let text = |key| String::from_utf8(secrets::value(&secret, key)?.to_vec()).ok();
+    Ok(text("username").zip(text("password")).filter(|_| text(CERTIFICATE).is_none()))
+}
+
 /// Reads the client certificate in the Secret `chosen`, or that of the cluster. `None` without TLS.
 pub(crate) async fn certificate(
     kubernetes: &Kubernetes,
@@ -108,7 +120,7 @@ pub(crate) async fn in_time<T>(call: impl Future<Output = Result<T>>) -> Result<
 
 impl Members {
     /// Prepares connections to all members, or to one. With a `secret`, the caller is the user of
-    /// its certificate; otherwise it has the operator's rights.
+    /// its certificate or password; otherwise it has the operator's rights.
     pub(crate) async fn open(
         kubernetes: &Kubernetes,
         cluster: &Cluster,
@@ -139,9 +151,10 @@ impl Members {
                 forwards.push(Forward::open(kubernetes, cluster, &pod.name_any()).await?);
             }
         }
-        let tls = certificate(kubernetes, cluster, secret).await?;
+        let login = login(kubernetes, cluster, secret).await?;
+        let tls = certificate(kubernetes, cluster, secret.filter(|_| login.is_none())).await?;
         let token = if secret.is_some() { None } else { token(kubernetes, cluster).await? };
-        Ok(Members { forwards, credentials: Preset { tls, token, ..Preset::default() } })
+        Ok(Members { forwards, credentials: Preset { tls, token, login, ..Preset::default() } })
     }
 
     /// Connects to a member, and asks for its status. `None` if the caller may not ask.

@@ -54,6 +54,8 @@ pub enum Capability {
     CompressedBackups,
     /// Reverts of a namespace of Kubernetes, or of some kinds of changes.
     SelectiveReverts,
+    /// Beginning a `RaftCluster` with a snapshot file, or with another repository.
+    OutsideSources,
 }
 
 impl Capability {
@@ -80,7 +82,8 @@ impl Capability {
             Self::Comparison
             | Self::MemoryPlan
             | Self::CompressedBackups
-            | Self::SelectiveReverts => (6, [0, 3, 0]),
+            | Self::SelectiveReverts
+            | Self::OutsideSources => (6, [0, 3, 0]),
         }
     }
 

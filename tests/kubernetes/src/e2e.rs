@@ -11,6 +11,7 @@ mod behaviour;
 mod certificates;
 mod certified;
 mod divergence;
+mod from_git;
 mod helm;
 mod installed;
 mod local_cluster;

@@ -41,7 +41,10 @@ rules:
     verbs: [create]
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
-    resourceNames: [raftclusters.raft.holdfast.dev, raftbackups.raft.holdfast.dev]
+    resourceNames:
+      - raftclusters.raft.holdfast.dev
+      - raftbackups.raft.holdfast.dev
+      - raftusers.raft.holdfast.dev
     verbs: [get, update]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -64,6 +67,8 @@ const MAY: &[&str] = &[
     "patch raftclusters.raft.holdfast.dev --subresource=status",
     "watch raftbackups.raft.holdfast.dev",
     "patch raftbackups.raft.holdfast.dev --subresource=status",
+    "watch raftusers.raft.holdfast.dev",
+    "update raftusers.raft.holdfast.dev --subresource=status",
     "create statefulsets.apps",
     "patch poddisruptionbudgets.policy",
     "create secrets",
@@ -85,6 +90,7 @@ const MAY_NOT: &[&str] = &[
     "update raftclusters.raft.holdfast.dev",
     "delete raftclusters.raft.holdfast.dev",
     "delete raftbackups.raft.holdfast.dev",
+    "patch raftusers.raft.holdfast.dev",
     "create pods --subresource=exec",
     "get configmaps",
     "create deployments.apps",

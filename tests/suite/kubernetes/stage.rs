@@ -72,6 +72,9 @@ impl Stage<'_> {
         match command.name.as_str() {
             // Would a cluster with this specification be created?
             "create" => self.try_apply(&cluster(&name, next().as_deref())),
+            // The same for a RaftUser.
+            "user" => self
+                .try_apply(&cluster(&name, next().as_deref()).replace("RaftCluster", "RaftUser")),
             // Could an existing cluster with the first specification be changed to the second?
             // `change` gives it data before, or the status in a third text. `correct` does not.
             "change" | "correct" => {
@@ -97,7 +100,8 @@ impl Stage<'_> {
                 self.ask(&words.iter().map(String::as_str).collect::<Vec<_>>(), "")
             }
             other => anyhow::bail!(
-                "unknown command `{other}`; use apply, change, correct, create, kubectl or status"
+                "unknown command `{other}`; use apply, change, correct, create, kubectl, status \
+                 or user"
             ),
         }
     }

@@ -23,6 +23,8 @@ pub struct Preset {
     pub tls: Option<Pem>,
     /// Token to send, unless the user gives credentials.
     pub token: Option<String>,
+    /// Name and password of a user, instead of a token.
+    pub login: Option<(String, String)>,
     /// Texts in errors and their replacements, where the caller's users have other commands.
     pub wording: Vec<(String, String)>,
 }
@@ -104,6 +106,11 @@ impl Access {
         }
         let token = self.preset.as_ref().and_then(|preset| preset.token.clone());
         let found = credentials(&self.flags, token, || password::ask("Password: "))?;
+        let login = self.preset.as_ref().and_then(|preset| preset.login.clone());
+        let found = match login.filter(|_| matches!(found, Credentials::None)) {
+            Some((name, password)) => Credentials::User { name, password },
+            None => found,
+        };
         Ok(self.credentials.get_or_init(|| found))
     }
 

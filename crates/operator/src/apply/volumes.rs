@@ -77,6 +77,9 @@ impl Executor<'_> {
         if before.is_some_and(|before| replicas < before.replicas) {
             self.ensure_current().await?;
         }
+        if crate::children::restore::pending(self.cluster).is_some() {
+            self.ensure_new().await?;
+        }
         let mut set = self.view.wanted_pods.clone();
         set["spec"]["replicas"] = json!(replicas);
         let annotations = &mut set["metadata"]["annotations"];

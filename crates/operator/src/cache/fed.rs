@@ -26,6 +26,7 @@ impl Feed {
             budgets: self.table::<PodDisruptionBudget, _>(),
             secrets: self.table::<Secret, _>(),
             policies: self.table::<PartialObjectMeta<NetworkPolicy>, _>(),
+            users: self.table::<planner::crd::RaftUser, _>(),
             nodes: self.table::<PartialObjectMeta<Node>, _>(),
             volumes: self.table::<PersistentVolume, _>(),
             classes: self.table::<StorageClass, _>(),

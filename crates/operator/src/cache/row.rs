@@ -347,6 +347,10 @@ pub(super) fn problem(pod: &Pod) -> Option<String> {
         return Some(ended);
     }
     let others = status.init_container_statuses.iter().flatten();
+    let named = |it: &ContainerStatus| Some(format!("container {}: {}", it.name, last_end(it)?));
+    if let Some(ended) = others.clone().find_map(named) {
+        return Some(ended);
+    }
     let mut waits = own.into_iter().chain(others).filter_map(|container| {
         let waits = container.state.as_ref()?.waiting.as_ref()?;
         explanation(waits.reason.as_deref(), waits.message.as_deref())

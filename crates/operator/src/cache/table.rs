@@ -104,7 +104,13 @@ impl<R: Clone> Table<R> {
     /// Returns names and rows of all objects of a cluster.
     #[must_use]
     pub(crate) fn of_cluster(&self, site: &Site) -> Vec<(String, R)> {
-        let prefix = format!("{}/{}/", site.namespace, site.name);
+        self.below(&site.namespace, &site.name)
+    }
+
+    /// The same for a cluster that may not exist.
+    #[must_use]
+    pub(crate) fn below(&self, namespace: &str, cluster: &str) -> Vec<(String, R)> {
+        let prefix = format!("{namespace}/{cluster}/");
         let rows = self.rows.read();
         let from =
             rows.range::<str, _>((std::ops::Bound::Included(&*prefix), std::ops::Bound::Unbounded));

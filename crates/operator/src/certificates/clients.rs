@@ -17,6 +17,7 @@ use crate::names::Site;
 
 /// Returns the observed state of a Secret. `None` if it was not created for a client.
 pub(crate) fn observed(
+    site: &Site,
     found: &SecretSummary,
     wanted: Option<&ClientSecret<'_>>,
     authority: Option<&SecretSummary>,
@@ -27,6 +28,7 @@ pub(crate) fn observed(
         validity,
         is_by_newest: authority.is_some_and(|authority| authority.newest == found.signer),
         is_complete: found.lacks.is_none()
+            && validity.lasts(site.lifetimes(Audience::Client).certificate())
             && found.hosts == wanted.map(|wanted| fingerprint(&wanted.client.name)),
         is_bundle_shared: has_bundle,
     });
@@ -62,10 +64,8 @@ pub(crate) fn make(
             }
             None => {
                 let signer = newest(&bundle).context("the bundle contains no authority")?;
-                let mut params = CertificateParams::default();
-                params.distinguished_name = named(&wanted.client.name);
-                params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-                let pair = issue(params, (&signer, &read(authority, AUTHORITY_KEY)?), now)?;
+                let key = read(authority, AUTHORITY_KEY)?;
+                let pair = issue_for(site, &wanted.client.name, (&signer, &key), now)?;
                 (pair, [fingerprint(&signer), fingerprint(&wanted.client.name)])
             }
         };
@@ -80,4 +80,17 @@ pub(crate) fn make(
         made["metadata"]["labels"][name] = json!(value);
     }
     Ok(made)
+}
+
+/// Returns a new certificate for a client, and its key.
+pub(super) fn issue_for(
+    site: &Site,
+    name: &str,
+    authority: (&str, &str),
+    now: SystemTime,
+) -> Result<(String, String)> {
+    let mut params = CertificateParams::default();
+    params.distinguished_name = named(name);
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    issue(params, authority, now, site.lifetimes(Audience::Client).certificate())
 }

@@ -66,7 +66,7 @@ fn a_step_that_was_done_is_not_planned_again_by_what_is_there_then() {
         let now = Timestamp::try_from(now).expect("a time of today");
         certificate_step(audience, &secrets.observed(&site, audience), now)
     };
-    let long_ago = now - AUTHORITY_LIFE + Duration::from_hours(24);
+    let long_ago = now - site.lifetimes(audience).authority() + Duration::from_hours(24);
     let old = make(&site, CertificateStep::AddAuthority(audience), Secrets::default(), long_ago);
     let old = secret(old.expect("made"));
     let alone = Secrets { authority: Some(&old), leaf: None };
@@ -155,7 +155,7 @@ fn clients_get_their_name_and_never_the_key_of_the_authority() {
         assert_eq!(made.labels()["b"], "c");
         assert_ne!(text(&made, KEY), text(&authority, AUTHORITY_KEY));
         let [found, authorities] = [&made, &authority].map(|it| SecretSummary::of(it).unwrap());
-        let observed = clients::observed(&found, Some(&wanted), Some(&authorities));
+        let observed = clients::observed(&site, &found, Some(&wanted), Some(&authorities));
         let Some(Own { is_current: true, leaf, .. }) = observed else { panic!("{observed:?}") };
         assert_eq!(
             leaf.is_some_and(|it| it.is_complete && it.is_by_newest),

@@ -10,7 +10,7 @@ use planner::crd::{InheritedMetadata, RaftCluster, RaftClusterStatus};
 use planner::observed::JOB_DEADLINE_SECONDS;
 use serde_json::{Value, json};
 
-use super::{backup, network_policy, pod};
+use super::{additions, backup, network_policy, pod};
 use crate::names::{Site, ours};
 
 /// What the pod has in common with that of a member.
@@ -105,6 +105,7 @@ fn pod(cluster: &RaftCluster, site: &Site, access: Access) -> Value {
     container["env"] = json!(cluster.spec.backup.as_ref().map(backup::environment));
     container["terminationMessagePolicy"] = json!("FallbackToLogsOnError");
     pod["containers"] = json!([container]);
+    additions::add_to_pod(&cluster.spec.pod_template, &mut pod);
     pod
 }
 

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use k8s_openapi::api::core::v1::EnvVar;
 use planner::crd::{BackupSpec, RaftCluster};
 use planner::observed::Child;
 use serde_json::{Value, json};
 
-use super::{child_name, object};
+use super::{child_name, object, restore};
 use crate::names::{CLIENT_PORT, METRICS_PORT, PEER_PORT, Site, ours};
 
 /// Ports of DNS. OpenShift's pods listen on the second.
@@ -41,6 +42,7 @@ pub(super) fn policies(cluster: &RaftCluster, site: &Site) -> Vec<(Child, Value)
     };
     let mut outside: BTreeSet<u16> = spec.backup.iter().flat_map(backup_ports).collect();
     outside.extend(DNS_PORTS);
+    outside.extend(spec.pod_template.env.iter().filter_map(proxy_port));
     let mut policies = Vec::new();
     if spec.backup.is_some() {
         let (jobs, egress) =
@@ -48,6 +50,8 @@ pub(super) fn policies(cluster: &RaftCluster, site: &Site) -> Vec<(Child, Value)
         policies.push(policy(Child::JobNetworkPolicy, jobs, Value::Null, egress));
     }
     outside.extend(spec.follow.iter().flat_map(|follow| &follow.endpoints).map(|url| port(url)));
+    let source = restore::pending(cluster).and_then(|it| Some(it.repository.as_ref()?.as_backup()));
+    outside.extend(source.iter().flat_map(backup_ports));
     let ingress = json!([
         {"ports": tcp([CLIENT_PORT, METRICS_PORT])},
         {"from": members, "ports": tcp([PEER_PORT])},
@@ -78,6 +82,14 @@ fn backup_ports(backup: &BackupSpec) -> Vec<u16> {
     ports
 }
 
+/// Returns the port of a proxy, if a variable names one.
+fn proxy_port(variable: &EnvVar) -> Option<u16> {
+    let is_proxy =
+        ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"].contains(&&*variable.name.to_uppercase());
+    let url = variable.value.as_deref().filter(|url| is_proxy && !url.is_empty())?;
+    Some(if url.contains("://") { port(url) } else { port(&format!("http://{url}")) })
+}
+
 /// Returns the port of a URL without a path.
 fn port(url: &str) -> u16 {
     let written = url.trim_end_matches('/').rsplit(':').next().and_then(|port| port.parse().ok());
@@ -91,6 +103,7 @@ mod tests {
     #[test]
     fn ports_follow_backups_and_the_source() {
         let spec = json!({"networkPolicy": {"enabled": true},
+            "podTemplate": {"env": [{"name": "https_proxy", "value": "a:b@proxy:3128"}]},
             "follow": {"endpoints": ["https://[::1]:32379"]},
             "backup": {"url": "s3://b", "endpoint": "https://s3:9000/",
                 "auth": {"secretRef": {"name": "keys"}}}});
@@ -101,9 +114,9 @@ mod tests {
             ports.iter().filter(|it| it["protocol"] == "TCP").map(|it| it["port"].clone()).collect()
         };
         assert_eq!(ports(0, "/spec/egress/0/ports"), [2379]);
-        assert_eq!(ports(0, "/spec/egress/1/ports"), [53, 5353, 9000]);
+        assert_eq!(ports(0, "/spec/egress/1/ports"), [53, 3128, 5353, 9000]);
         assert_eq!(ports(1, "/spec/egress/0/ports"), [2380]);
-        assert_eq!(ports(1, "/spec/egress/1/ports"), [53, 5353, 9000, 32379]);
+        assert_eq!(ports(1, "/spec/egress/1/ports"), [53, 3128, 5353, 9000, 32379]);
         assert_eq!(ports(1, "/spec/ingress/0/ports"), [2379, 2381]);
         assert_eq!((port("http://s3"), port("https://[::1]")), (80, 443));
     }

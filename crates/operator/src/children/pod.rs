@@ -25,7 +25,7 @@ use planner::crd::{
 use planner::observed::Audience;
 use serde_json::{Value, json};
 
-use super::{backup, follow};
+use super::{additions, backup, follow, restore};
 use crate::image::LOADED;
 use crate::names::{CLIENT_PORT, CertificateSource, METRICS_PORT, PEER_PORT, Site, ours, source};
 
@@ -53,10 +53,10 @@ pub(super) fn template(cluster: &RaftCluster, site: &Site, token: &str) -> Value
         // Members read the token only when they start.
         annotations.insert(ours("operator-token"), uid.to_owned());
     }
-    json!({
-        "metadata": {"labels": labels, "annotations": annotations},
-        "spec": pod(cluster, site, token),
-    })
+    let mut pod = pod(cluster, site, token);
+    additions::add_to_pod(given, &mut pod);
+    restore::add_to_pod(cluster, site, &mut pod);
+    json!({"metadata": {"labels": labels, "annotations": annotations}, "spec": pod})
 }
 
 /// Returns the template's generation for a cluster.
@@ -86,7 +86,7 @@ pub(super) fn outside_the_mesh(generation: u32) -> (Names, Names) {
     (labels.map(pair).into(), [("linkerd.io/inject", "disabled")].map(pair).into())
 }
 
-/// Returns the specification of a member's pod.
+/// Returns the specification of a member's pod, without the user's additions.
 pub(super) fn pod(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
     let given = &cluster.spec.pod_template;
     let generation = generation(cluster);

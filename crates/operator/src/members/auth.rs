@@ -18,11 +18,11 @@ use super::{ASK_LIMIT, CHANGE_LIMIT, Member, TooEarly, is_denial, within};
 const ROOT: &str = "root";
 
 /// etcd's text if a user without password logs in.
-const NO_PASSWORD_USER: &str =
+pub(super) const NO_PASSWORD_USER: &str =
     "auth: authentication failed, password was given for no password user";
 
 impl Member {
-    fn auth(&self) -> AuthClient<Channel> {
+    pub(super) fn auth(&self) -> AuthClient<Channel> {
         AuthClient::new(self.channel.clone())
     }
 
@@ -34,13 +34,14 @@ impl Member {
     pub(crate) async fn auth_report(&self) -> Result<AuthReport> {
         let mut client = self.auth();
         let status = client.auth_status(self.request(AuthStatusRequest {}));
-        let is_enabled = within(ASK_LIMIT, status).await?.enabled;
+        let status = within(ASK_LIMIT, status).await?;
+        let (is_enabled, revision) = (status.enabled, status.auth_revision);
         let root = async {
             let request = self.request(AuthUserGetRequest { name: ROOT.to_owned() });
             let found = self.auth().user_get(request).await;
             root_user(is_enabled, found.map(|found| found.into_inner().roles)).map(Response::new)
         };
-        Ok(AuthReport { is_enabled, root: within(ASK_LIMIT, root).await? })
+        Ok(AuthReport { is_enabled, revision, root: within(ASK_LIMIT, root).await? })
     }
 
     /// Adds the user `root`. Without a password, it needs a client certificate.
@@ -140,7 +141,9 @@ fn root_user(is_enabled: bool, roles: Result<Vec<String>, Status>) -> Result<Roo
 }
 
 /// Waits for the answer to a change.
-async fn change<T>(answer: impl Future<Output = Result<Response<T>, Status>>) -> Result<()> {
+pub(super) async fn change<T>(
+    answer: impl Future<Output = Result<Response<T>, Status>>,
+) -> Result<()> {
     let answer = async {
         match answer.await {
             Ok(_) => Ok(Response::new(Ok(()))),

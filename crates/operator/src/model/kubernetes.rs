@@ -130,8 +130,12 @@ impl World {
         nodes.find(|node| node.starts_with(pool) && tie.is_none_or(|tie| tie == *node))
     }
 
-    pub(super) fn can_mount_backups(&self, pod: &Value) -> bool {
-        backup_claim(pod).is_none_or(|it| self.get(CLAIMS, it).is_some_and(|it| !is_deleting(it)))
+    /// Returns whether the claim and the Secrets of a pod exist.
+    pub(super) fn can_mount(&self, pod: &Value) -> bool {
+        let users = [&pod["spec"]["volumes"], &pod["spec"]["containers"][0]["env"]];
+        !users.iter().any(|it| it.to_string().contains("typo"))
+            && backup_claim(pod)
+                .is_none_or(|it| self.get(CLAIMS, it).is_some_and(|it| !is_deleting(it)))
     }
 
     pub(super) fn can_provision(&self, claim: &Value) -> bool {
@@ -143,7 +147,7 @@ impl World {
         if self.has_node(ordinal)
             || self.faults.unschedulable.contains(&ordinal)
             || !self.can_provision(claim)
-            || !self.can_mount_backups(pod)
+            || !self.can_mount(pod)
         {
             return;
         }

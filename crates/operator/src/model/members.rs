@@ -15,7 +15,10 @@ impl World {
     /// Returns the status of a container that has a node and does not run.
     pub(super) fn failure(&self, ordinal: u32) -> Option<Value> {
         let (pod, disk) = (self.pod(ordinal)?, self.disks.get(&ordinal)?);
-        if pod["spec"]["containers"][0]["image"].as_str()?.starts_with("typo") {
+        let has_typo = |list: &str| {
+            pod["spec"][list][0]["image"].as_str().is_some_and(|it| it.starts_with("typo"))
+        };
+        if has_typo("containers") || has_typo("initContainers") {
             return Some(
                 json!({"state": {"waiting": {"reason": "ErrImagePull", "message": "no"}}}),
             );
@@ -94,10 +97,29 @@ impl World {
         }
     }
 
+    fn restores(&self, ordinal: u32) -> bool {
+        let first = self.pod(ordinal).and_then(|pod| pod["spec"]["initContainers"].as_array());
+        first.into_iter().flatten().any(|container| container["name"] == "restore")
+    }
+
+    /// Begins a cluster. The user may have deleted both the RaftCluster and all data before.
+    pub(super) fn found(&mut self, ordinal: u32) {
+        let is_known = self.cluster()["status"]["clusterID"].is_string();
+        assert!(!is_known && self.copies().is_empty(), "a second cluster is founded");
+        self.members.clear();
+        self.members.insert(1, Listed { ordinal, is_learner: false, has_started: true });
+        self.disks.get_mut(&ordinal).unwrap().member = Some(1);
+    }
+
     pub(super) fn run_members(&mut self) {
         self.elect();
         for ordinal in ORDINALS {
             let is_empty = self.disks.get(&ordinal).is_some_and(|disk| disk.member.is_none());
+            if is_empty && self.runs(ordinal) && self.restores(ordinal) {
+                self.found(ordinal);
+                self.elect();
+                continue;
+            }
             let is_free = |it: &Listed| it.ordinal == ordinal && !it.has_started;
             if is_empty
                 && self.has_leader(ordinal)

@@ -66,7 +66,7 @@ impl World {
     fn assert_replaceable(&self, ordinal: u32, keeps_volume: bool) {
         let set = &self.get(SETS, "demo").expect("nothing creates the new pod")["spec"];
         let pod = &set["template"];
-        assert!(self.admits(pod) && self.can_mount_backups(pod), "the new pod is refused");
+        assert!(self.admits(pod) && self.can_mount(pod), "the new pod is refused");
         let has_volume = keeps_volume || self.can_provision(&set["volumeClaimTemplates"][0]);
         assert!(has_volume, "the new claim gets no volume");
         // One of several members may wait for an autoscaler.

@@ -57,12 +57,7 @@ impl World {
                     .encode_to_vec()
             }
             ("Form", None) => {
-                // The user may have deleted both the RaftCluster and all data.
-                let is_known = self.cluster()["status"]["clusterID"].is_string();
-                assert!(!is_known && self.copies().is_empty(), "a second cluster is founded");
-                self.members.clear();
-                self.members.insert(1, Listed { ordinal, is_learner: false, has_started: true });
-                self.disks.get_mut(&ordinal)?.member = Some(1);
+                self.found(ordinal);
                 Vec::new()
             }
             (_, None) => return None,

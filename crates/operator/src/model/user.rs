@@ -36,6 +36,9 @@ pub(super) const KINDS: [&str; 24] = [
     "return",
 ];
 
+/// More kinds, with their own random numbers, so that the known seeds stay what they are.
+pub(super) const ADDITIONS: [&str; 5] = ["env", "volumes", "sidecars", "lifetimes", "source"];
+
 impl World {
     pub(super) fn create(&mut self, spec: &Value) {
         let object = json!({"apiVersion": "raft.holdfast.dev/v1alpha1", "kind": "RaftCluster",
@@ -74,6 +77,7 @@ impl World {
             (rng.bool().then_some("typo"), self.cluster()["spec"]["replicas"] == 1);
         let pods = |template: Value| json!({"podTemplate": template});
         let kept = rng.choice(["Retain", "Delete"]);
+        let secret = typo.unwrap_or("proxy");
         let spec = match kind {
             "replicas" => json!({"replicas": rng.choice([1, 3, 5])}),
             "sleep" => json!({"replicas": rng.choice([0, 0, 1, 3])}),
@@ -94,6 +98,25 @@ impl World {
             "repair" => json!({"repair": {"enabled": rng.bool()}}),
             "strategy" => json!({"update": {"strategy": rng.choice(["Automatic", "Supervised"])}}),
             "version" => json!({"version": rng.choice(["0.2.0", "0.3.0"])}),
+            "env" => {
+                let from = json!({"secretKeyRef": {"name": secret, "key": "url"}});
+                pods(json!({"env": [{"name": "HTTPS_PROXY", "valueFrom": from}]}))
+            }
+            "volumes" => {
+                pods(json!({"volumes": [{"name": "own", "secret": {"secretName": secret}}],
+                "volumeMounts": [{"name": "own", "mountPath": "/mnt"}]}))
+            }
+            "sidecars" => pods(json!({"sidecars": [{"name": "proxy", "image": secret}]})),
+            "lifetimes" => {
+                let auto = json!({"certificateDays": rng.u8(30..), "authorityDays": 365});
+                json!({"tls": {"client": {"auto": auto}}})
+            }
+            "source" if self.cluster()["status"]["clusterID"].is_string() => return,
+            "source" => {
+                let file = json!({"snapshot": "pvc://spare/etcd.db", "repository": null});
+                let other = json!({"snapshot": null, "repository": {"url": "pvc://spare"}});
+                json!({"version": "0.3.0", "restore": rng.choice([file, other])})
+            }
             fault => return self.suffer(fault, rng),
         };
         self.edit(&spec);
@@ -135,6 +158,14 @@ impl World {
         let spec = self.cluster()["spec"].clone();
         let pods = json!({"priorityClassName": null, "metadata": {"labels": null}});
         self.edit(&json!({"paused": false, "image": null, "podTemplate": pods}));
+        for field in ["env", "volumes", "sidecars"] {
+            if spec["podTemplate"][field].to_string().contains("typo") {
+                self.edit(&json!({"podTemplate": {field: null, "volumeMounts": null}}));
+            }
+        }
+        if !spec["restore"].is_null() {
+            self.edit(&json!({"version": "0.3.0"}));
+        }
         if spec["replicas"] == 0 {
             self.edit(&json!({"replicas": 3}));
         }

@@ -36,7 +36,8 @@ pub(super) async fn observe(
         }
         (Some(_), None) | (None, _) => None,
     };
-    Ok(ObservedAuth { token, password, ..ObservedAuth::default() })
+    let has_raft_users = !caches.users.of_cluster(site).is_empty();
+    Ok(ObservedAuth { token, password, has_raft_users, ..ObservedAuth::default() })
 }
 
 /// Asks about the users: the leader if possible, and first members that know the operator's token.

@@ -25,7 +25,9 @@ pub(super) async fn observe(
     let mut observed = BTreeMap::new();
     for (name, found) in caches.secrets.of_cluster(site) {
         let secret = wanted.iter().find(|secret| secret.name == name);
-        observed.extend(clients::observed(&found, secret, authority.as_ref()).map(|it| (name, it)));
+        observed.extend(
+            clients::observed(site, &found, secret, authority.as_ref()).map(|it| (name, it)),
+        );
     }
     let api: Api<Secret> = Api::namespaced(client.clone(), &site.namespace);
     for name in wanted.into_iter().map(|secret| secret.name) {

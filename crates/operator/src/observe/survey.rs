@@ -149,7 +149,7 @@ mod tests {
             leader: Ordinal(0),
             summary,
             leader_report,
-            auth: AuthReport { is_enabled: false, root: RootUser::Absent },
+            auth: AuthReport { is_enabled: false, revision: 0, root: RootUser::Absent },
             data: BTreeMap::new(),
             uses,
         };

@@ -49,11 +49,15 @@ pub struct ClientSecret<'a> {
     pub is_duplicate: bool,
 }
 
+/// Returns the names of the Secrets that the operator may create for the cluster itself.
+pub(crate) fn own_secrets(cluster: &str) -> impl Iterator<Item = String> {
+    RESERVED.iter().map(move |ending| format!("{cluster}-{ending}"))
+}
+
 /// Returns the Secrets for the clients of the cluster `cluster`.
 #[must_use]
 pub fn client_secrets<'a>(cluster: &str, clients: &'a [ClientSpec]) -> Vec<ClientSecret<'a>> {
-    let mut used: BTreeSet<String> =
-        RESERVED.iter().map(|ending| format!("{cluster}-{ending}")).collect();
+    let mut used: BTreeSet<String> = own_secrets(cluster).collect();
     let mut secrets = Vec::new();
     for client in clients {
         let default = || format!("{cluster}-client-{}", client.name);

@@ -1,9 +1,9 @@
-//! Generates the CustomResourceDefinitions of `RaftCluster` and `RaftBackup`.
+//! Generates the CustomResourceDefinitions.
 
 use kube::CustomResourceExt as _;
 use serde_json::{Value, json};
 
-use super::{RaftBackup, RaftCluster, rule};
+use super::{RaftBackup, RaftCluster, RaftUser, rule};
 
 /// Directories with the generated definitions, relative to the root of the workspace: one for
 /// `kubectl apply`, and a copy in the chart, because a chart cannot read files outside of itself.
@@ -39,19 +39,29 @@ const NAME_MAX: u32 = 253;
 
 /// Returns all definitions.
 #[must_use]
-pub fn definitions() -> [Value; 2] {
-    [definition(), backup_definition()]
+pub fn definitions() -> [Value; 3] {
+    [definition(), backup_definition(), user_definition()]
 }
 
 /// Returns the definition of `RaftBackup` as JSON.
-///
-/// # Panics
-///
-/// If the types cannot be serialized as JSON. Tests exclude this.
 #[must_use]
 pub fn backup_definition() -> Value {
-    let mut definition =
-        serde_json::to_value(RaftBackup::crd()).expect("a definition consists of plain values");
+    small_definition(json!(RaftBackup::crd()))
+}
+
+/// Returns the definition of `RaftUser` as JSON.
+#[must_use]
+pub fn user_definition() -> Value {
+    let mut definition = small_definition(json!(RaftUser::crd()));
+    for spec in specifications(&mut definition) {
+        let labels = &mut spec["secret"]["properties"]["labels"];
+        labels["additionalProperties"]["maxLength"] = LABEL_MAX.into();
+    }
+    definition
+}
+
+/// Finishes the definition of a kind without types of Kubernetes.
+fn small_definition(mut definition: Value) -> Value {
     strip(&mut definition, false);
     schemas(&mut definition).for_each(|schema| {
         schema["description"] = schema["properties"]["spec"]["description"].take();
@@ -124,7 +134,8 @@ fn strip(value: &mut Value, is_embedded: bool) {
                 fields.remove("nullable");
             }
             for (name, value) in fields {
-                let own = (name == "securityContext").then(|| value["description"].clone());
+                let own = (name == "securityContext" && !is_embedded)
+                    .then(|| value["description"].clone());
                 strip(value, is_embedded || EMBEDDED.contains(&name.as_str()));
                 if let Some(Value::String(own)) = own {
                     value["description"] = own.replace('\n', " ").into();
@@ -175,6 +186,7 @@ fn bound(definition: &mut Value) {
             spec["storage"]["properties"][size]["maxLength"] = AMOUNT_CHARACTERS_MAX.into();
         }
         let template = &mut spec["podTemplate"]["properties"];
+        bound_additions(template);
         template["nodeSelector"]["additionalProperties"]["maxLength"] = LABEL_MAX.into();
         let metadata = &mut template["metadata"]["properties"];
         metadata["labels"]["additionalProperties"]["maxLength"] = LABEL_MAX.into();
@@ -184,6 +196,22 @@ fn bound(definition: &mut Value) {
         }
         let secret = &mut spec["image"]["properties"]["pullSecrets"]["items"]["properties"];
         secret["name"]["maxLength"] = NAME_MAX.into();
+    }
+}
+
+/// Does the same for variables, volumes and sidecars, and removes Kubernetes' descriptions.
+fn bound_additions(template: &mut Value) {
+    for list in ["env", "volumes", "volumeMounts", "sidecars"] {
+        strip(&mut template[list]["items"], true);
+        template[list]["items"]["properties"]["name"]["maxLength"] = NAME_MAX.into();
+    }
+    template["volumeMounts"]["items"]["properties"]["mountPath"]["maxLength"] = NAME_MAX.into();
+    let claim = &mut template["volumes"]["items"]["properties"]["persistentVolumeClaim"];
+    claim["properties"]["claimName"]["maxLength"] = NAME_MAX.into();
+    for list in ["ports", "volumeMounts"] {
+        let list = &mut template["sidecars"]["items"]["properties"][list];
+        list["maxItems"] = 16.into();
+        list["items"]["properties"]["name"]["maxLength"] = NAME_MAX.into();
     }
 }
 

@@ -4,9 +4,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::backup::{BackupAuth, BackupSpec, BucketLookup, CaRef, EncryptionKeyRef};
 use super::rule::{self, rules};
 
-/// The state with which a new cluster begins: a moment in the repository of `spec.backup`.
+/// The state with which a new cluster begins: a moment in the backups, or a snapshot file.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = rules(rule::RESTORE)))]
@@ -52,6 +53,68 @@ pub struct RestoreSpec {
     /// moment.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accept_loss: bool,
+    /// Repository to read, instead of that of `spec.backup`. Nothing is written to it, and the
+    /// members never get its credentials.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub repository: Option<SourceRepository>,
+    /// Snapshot file of etcd or Holdfast to begin with, instead of backups: `pvc://CLAIM/PATH`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::RESTORE_SNAPSHOT)))]
+    pub snapshot: Option<String>,
+}
+
+impl RestoreSpec {
+    /// Returns the URL of the source, if that is not the cluster's own repository.
+    #[must_use]
+    pub fn outside_source(&self) -> Option<&str> {
+        self.snapshot.as_deref().or(self.repository.as_ref().map(|it| it.url.as_str()))
+    }
+}
+
+/// The repository of another cluster's backups.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+#[schemars(extend("x-kubernetes-validations" = rules(rule::SOURCE_REPOSITORY)))]
+pub struct SourceRepository {
+    /// `spec.backup.url` of the other cluster.
+    #[schemars(length(max = 1024))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::BACKUP_URL)))]
+    pub url: String,
+    /// Region of the bucket. Only for `s3://`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::BACKUP_REGION)))]
+    pub region: Option<String>,
+    /// Address of the storage service, if it is not that of the cloud.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 512))]
+    #[schemars(extend("x-kubernetes-validations" = rules(rule::BACKUP_ENDPOINT)))]
+    pub endpoint: Option<String>,
+    /// Certificate authority of the storage service, if it is not a public one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ca_ref: Option<CaRef>,
+    /// Where requests name the bucket. Only for `s3://`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bucket_lookup: Option<BucketLookup>,
+    /// How to log in to the storage service. The rights to list and to read are enough.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub auth: Option<BackupAuth>,
+    /// Key with which the other cluster encrypts its backups.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub encryption_key_ref: Option<EncryptionKeyRef>,
+}
+
+impl SourceRepository {
+    /// Returns the `spec.backup` that reaches the same repository.
+    ///
+    /// # Panics
+    ///
+    /// If a field here is not one of `spec.backup`. Tests exclude this.
+    #[must_use]
+    pub fn as_backup(&self) -> BackupSpec {
+        serde_json::from_value(serde_json::json!(self)).expect("all other fields have defaults")
+    }
 }
 
 /// Progress of `spec.restore`.
@@ -63,6 +126,9 @@ pub struct RestoreStatus {
     /// Why the last attempt failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// URL of the snapshot file or of the other repository, if the cluster begins with one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source: Option<String>,
 }
 
 /// Phase of `spec.restore`.

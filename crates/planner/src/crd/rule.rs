@@ -9,14 +9,17 @@
 
 mod backup;
 mod changes;
+pub(super) mod pods;
 mod server;
 mod storage;
+pub(super) mod users;
 
 use serde_json::{Value, json};
 
 pub(super) use backup::{
     BACKUP, KMS_KEY, RAFT_BACKUP, RESTORE, RESTORE_BACKUP, RESTORE_HISTORY, RESTORE_ID,
-    RESTORE_NAME, RESTORE_REVISION, REVERT, REVERT_NAMESPACE, REVERT_PREFIX, REVERT_REVISION,
+    RESTORE_NAME, RESTORE_REVISION, RESTORE_SNAPSHOT, REVERT, REVERT_NAMESPACE, REVERT_PREFIX,
+    REVERT_REVISION, SOURCE_REPOSITORY,
 };
 pub(super) use changes::changes;
 pub(super) use platform::{
@@ -121,8 +124,10 @@ pub(super) const SPEC: &[Rule] = &[
         "!has(self.backup) || self.server.extraArgs.all(flag, !flag.startsWith('--backup-'))",
         "backup is set, and server.extraArgs contains flags for backups: keep the fields of backup",
     ),
+    pods::IDENTITY,
     (
-        "!has(self.restore) || has(self.backup)",
+        "!has(self.restore) || has(self.backup) || has(self.restore.repository) || \
+         has(self.restore.snapshot)",
         "restore is set without backup, which says where the backups are: add backup",
     ),
     (
@@ -272,6 +277,14 @@ pub(super) const TLS_SOURCE: &[Rule] = &[(
     "[has(self.auto), has(self.secretRef), has(self.certManager), \
      has(self.disabled)].filter(given, given).size() <= 1",
     "tls sets more than one of auto, secretRef, certManager and disabled: keep one of them",
+)];
+
+/// `spec.tls.*.auto`.
+pub(super) const LIFETIMES: &[Rule] = &[(
+    "(has(self.certificateDays) ? self.certificateDays : 90) <= \
+     (has(self.authorityDays) ? self.authorityDays : 730)",
+    "certificateDays (default 90) exceeds authorityDays (default 730), and a certificate ends with \
+     its authority: raise authorityDays, or lower certificateDays",
 )];
 
 /// `spec.tls.*.secretRef.name`.

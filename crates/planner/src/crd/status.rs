@@ -12,6 +12,7 @@ use super::backup::BackupStatus;
 use super::condition::{ConditionStatus, ConditionType, Reason};
 use super::follow::FollowStatus;
 use super::image::ImageStatus;
+use super::raft_user::UsersStatus;
 use super::recover::{ObstacleStatus, ProposalStatus, RecoveryStatus};
 use super::restore::{OriginStatus, RestoreStatus};
 use super::revert::RevertStatus;
@@ -74,6 +75,9 @@ pub struct RaftClusterStatus {
     /// The moments that can be restored, and the newest snapshot. Absent without `spec.backup`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub backup: Option<BackupStatus>,
+    /// The last comparison of the store's users with the RaftUsers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub users: Option<UsersStatus>,
     /// Progress of `spec.restore`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub restore: Option<RestoreStatus>,

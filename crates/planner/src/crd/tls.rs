@@ -1,5 +1,7 @@
 //! TLS: where certificates come from.
 
+use std::time::Duration;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -39,9 +41,35 @@ pub struct TlsSource {
     pub disabled: Option<Plaintext>,
 }
 
-/// The operator issues the certificates. There are no options.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
-pub struct OwnCertificates {}
+/// The operator issues the certificates, and renews them when a third of their lifetime is left.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+#[schemars(extend("x-kubernetes-validations" = rules(rule::LIFETIMES)))]
+pub struct OwnCertificates {
+    /// Lifetime of certificates in days, 90 by default. A change renews them, and restarts nothing.
+    // With less than 30, the alerts about expiry would come before the renewal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 30, max = 3650))]
+    pub certificate_days: Option<u32>,
+    /// Lifetime of the authority in days, 730 by default. A change applies to the next authority.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 30, max = 7300))]
+    pub authority_days: Option<u32>,
+}
+
+impl OwnCertificates {
+    /// Returns the lifetime of a certificate.
+    #[must_use]
+    pub fn certificate(self) -> Duration {
+        Duration::from_hours(24) * self.certificate_days.unwrap_or(90)
+    }
+
+    /// Returns the lifetime of an authority.
+    #[must_use]
+    pub fn authority(self) -> Duration {
+        Duration::from_hours(24) * self.authority_days.unwrap_or(730)
+    }
+}
 
 /// TLS is disabled. There are no options.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
@@ -80,7 +108,7 @@ fn issuer_kind() -> String {
 impl Default for TlsSource {
     fn default() -> TlsSource {
         TlsSource {
-            auto: Some(OwnCertificates {}),
+            auto: Some(OwnCertificates::default()),
             secret_ref: None,
             cert_manager: None,
             disabled: None,
@@ -94,7 +122,7 @@ fn auto_if_none<'de, D: Deserializer<'de>>(deserializer: D) -> Result<TlsSource,
     let is_given =
         source.secret_ref.is_some() || source.cert_manager.is_some() || source.disabled.is_some();
     if !is_given {
-        source.auto = Some(OwnCertificates {});
+        source.auto.get_or_insert_default();
     }
     Ok(source)
 }

@@ -19,6 +19,7 @@ pub(crate) fn names_other(view: &View<'_>) -> bool {
     let own = &view.observed.cluster;
     restore.cluster.as_ref().is_some_and(|name| *name != own.name)
         || restore.namespace.as_ref().is_some_and(|name| *name != own.namespace)
+        || restore.outside_source().is_some()
 }
 
 /// Returns the given fields of `spec.restore` that older members ignore. They would restore another
@@ -30,6 +31,8 @@ fn new_fields(view: &View<'_>) -> impl Iterator<Item = (&'static str, Capability
             (restore.backup.is_some(), "backup", Capability::RestoreByName),
             (restore.history.is_some(), "history", Capability::Histories),
             (restore.accept_loss, "acceptLoss", Capability::AcceptLoss),
+            (restore.repository.is_some(), "repository", Capability::OutsideSources),
+            (restore.snapshot.is_some(), "snapshot", Capability::OutsideSources),
         ]
     });
     fields.filter_map(|(is_set, field, needed)| is_set.then_some((field, needed)))

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::hash::Hash;
 
 use super::id::{Ordinal, Uid};
+use crate::crd::UsersStatus;
 
 /// Observed state of authentication.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -17,6 +18,10 @@ pub struct ObservedAuth {
     pub report: Option<AuthReport>,
     /// Members that do not know the operator's token, although authentication is on.
     pub distrusting: BTreeSet<Ordinal>,
+    /// Whether a `RaftUser` names the cluster.
+    pub has_raft_users: bool,
+    /// This operator's last comparison of the users with the `RaftUser`s.
+    pub comparison: Option<UsersStatus>,
 }
 
 /// The Secret with the operator's token.
@@ -53,6 +58,8 @@ pub enum Password {
 pub struct AuthReport {
     /// Whether clients must authenticate.
     pub is_enabled: bool,
+    /// A number that rises with each change of a user or a role.
+    pub revision: u64,
     /// The user `root`.
     pub root: RootUser,
 }

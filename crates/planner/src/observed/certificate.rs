@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::Hash;
+use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 
@@ -58,7 +59,7 @@ pub struct ObservedLeaf {
     pub validity: Validity,
     /// Whether the newest authority signed it.
     pub is_by_newest: bool,
-    /// Whether it contains all names under which members are reached.
+    /// Whether it contains all names under which members are reached, and has the wanted lifetime.
     pub is_complete: bool,
     /// Whether its Secret contains the current bundle, which clients read there.
     pub is_bundle_shared: bool,
@@ -102,8 +103,16 @@ pub(crate) fn first_to_expire(observed: &ObservedCertificates) -> Option<Timesta
 }
 
 impl Validity {
+    /// Returns whether the certificate was issued for this time, apart from a margin for clocks.
+    #[must_use]
+    pub fn lasts(self, life: Duration) -> bool {
+        let own = self.not_after.duration_since(self.not_before).unsigned_abs();
+        own.abs_diff(life) < Duration::from_hours(2)
+    }
+
     /// Returns whether the certificate is due for renewal.
-    pub(crate) fn is_due(self, now: Timestamp) -> bool {
+    #[must_use]
+    pub fn is_due(self, now: Timestamp) -> bool {
         let life = self.not_after.duration_since(self.not_before);
         self.not_after.duration_since(now) <= life / RENEWAL_PART
     }

@@ -192,6 +192,15 @@ impl<'a> View<'a> {
         })
     }
 
+    /// Returns the snapshot file or other repository that the first pod restores before it starts.
+    pub(crate) fn pending_source(&self) -> Option<&'a str> {
+        self.spec
+            .restore
+            .as_ref()?
+            .outside_source()
+            .filter(|_| self.identity == Identity::NotFormed)
+    }
+
     /// Returns what the process at an ordinal says about its data.
     pub(crate) fn data(&self, ordinal: Ordinal) -> Option<&'a super::DataReport> {
         self.pod(ordinal)?.data.as_ref()
@@ -317,6 +326,10 @@ impl<'a> View<'a> {
     /// Returns the wanted number of pods.
     pub(crate) fn pods_wanted(&self) -> u32 {
         let asked = self.spec.replicas;
+        // Each pod would restore the source, and begin a cluster of its own.
+        if self.pending_source().is_some() {
+            return asked.min(1);
+        }
         if asked == 0 || self.identity == Identity::NotFormed {
             return asked;
         }

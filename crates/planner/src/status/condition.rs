@@ -297,8 +297,10 @@ fn without_leader(view: &View<'_>, voters: usize) -> State {
 /// of the others are no loss then.
 fn is_first_alone(view: &View<'_>) -> bool {
     let mut founders = view.observed.volumes.iter().filter(|(_, volume)| volume.mark.is_founder);
-    view.observed.cluster.status.quorum.is_none()
-        && founders.any(|(ordinal, _)| !view.can_join(*ordinal))
+    let status = &view.observed.cluster.status;
+    let is_restored = status.restore.as_ref().is_some_and(|restore| restore.source.is_some());
+    status.quorum.is_none()
+        && (is_restored || founders.any(|(ordinal, _)| !view.can_join(*ordinal)))
 }
 
 fn progressing(view: &View<'_>, decision: &Decision, status: &RaftClusterStatus) -> State {

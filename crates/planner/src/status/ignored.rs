@@ -7,7 +7,7 @@ use crate::crd::{
     AntiAffinity, RaftClusterSpec, RaftClusterStatus, SchedulingSpec, UpdateSpec, UpdateStrategy,
 };
 use crate::decide::{ACCESS, format};
-use crate::observed::{Ordinal, View};
+use crate::observed::{Audience, Ordinal, View};
 use crate::step::Step;
 
 /// Annotation of pods that the operator sets itself.
@@ -18,6 +18,7 @@ pub(super) fn message(view: &View<'_>, status: &RaftClusterStatus) -> Option<Str
     let mut found: Vec<String> = overridden(view.spec).map(str::to_owned).collect();
     found.extend(view.observed.platform.without_effect.iter().cloned());
     found.extend(format::small_volumes(view));
+    found.extend(older_authorities(view));
     let given = &view.spec.pod_template;
     if given.affinity.is_some()
         && !given.has_anti_affinity()
@@ -52,6 +53,24 @@ pub(super) fn message(view: &View<'_>, status: &RaftClusterStatus) -> Option<Str
         }
     }
     (!found.is_empty()).then(|| found.join("; "))
+}
+
+/// Names the authorities that were issued before `authorityDays` got its value.
+fn older_authorities(view: &View<'_>) -> Vec<String> {
+    let sources =
+        [(Audience::Client, &view.spec.tls.client), (Audience::Peer, &view.spec.tls.peer)];
+    let older = sources.into_iter().filter_map(|(audience, source)| {
+        let wanted = source.auto.filter(|auto| auto.authority_days.is_some())?.authority();
+        let found = view.observed.certificates.get(&audience)?.authorities.last()?;
+        (!found.lasts(wanted)).then(|| {
+            format!(
+                "spec.tls.{audience}.auto.authorityDays applies to the next authority: to get that \
+                 now, delete Secret {}-{audience}-ca",
+                view.observed.cluster.name
+            )
+        })
+    });
+    older.collect()
 }
 
 /// Describes the fields that other fields make useless.

@@ -5,7 +5,7 @@ use crate::crd::{
     RestoreStatus,
 };
 use crate::decide::{Decision, recover, restore};
-use crate::observed::{Identity, Membership, View};
+use crate::observed::{Identity, Membership, Ordinal, View};
 use crate::step::{Content, Event, EventReason, PublishAfter, Severity, Step};
 
 /// Maximum number of other histories that one message names.
@@ -18,15 +18,25 @@ pub(super) fn status(view: &View<'_>, decision: &Decision) -> Option<RestoreStat
     view.spec.restore.as_ref()?;
     let cluster = &view.observed.cluster;
     let before = cluster.status.restore.as_ref();
-    let only = |phase| RestoreStatus { phase, error: None };
+    let only = |phase| RestoreStatus { phase, error: None, source: None };
     if cluster.status.cluster_id.is_some() {
         return Some(before.cloned().unwrap_or(only(RestorePhase::NotNeeded)));
+    }
+    if let Some(source) = view.pending_source() {
+        let problem = view
+            .pod(Ordinal(0))
+            .filter(|pod| pod.node.is_some())
+            .and_then(|pod| pod.problem.as_deref());
+        let (error, source) = (problem.map(str::to_owned), Some(source.to_owned()));
+        return Some(RestoreStatus { phase: RestorePhase::Restoring, error, source });
     }
     // The first member's volume keeps this record until the cluster ID is in the status.
     let founder = view.observed.volumes.iter().find(|(_, volume)| volume.mark.is_founder);
     if let Identity::Known(_) = view.identity {
-        let is_new = founder.is_some();
-        return Some(only(if is_new { RestorePhase::Applied } else { RestorePhase::VolumesKept }));
+        let source = before.and_then(|before| before.source.clone());
+        let is_new = founder.is_some() || source.is_some();
+        let phase = if is_new { RestorePhase::Applied } else { RestorePhase::VolumesKept };
+        return Some(RestoreStatus { phase, error: None, source });
     }
     let pod = founder.and_then(|(ordinal, _)| view.pod(*ordinal));
     let was_restoring = before.is_some_and(|before| before.phase == RestorePhase::Restoring);
@@ -41,7 +51,7 @@ pub(super) fn status(view: &View<'_>, decision: &Decision) -> Option<RestoreStat
     let is_same_spec = cluster.status.observed_generation == cluster.generation;
     let error = error.or_else(|| before?.error.as_deref()).filter(|_| is_same_spec);
     let phase = if is_restoring { RestorePhase::Restoring } else { RestorePhase::Waiting };
-    Some(RestoreStatus { phase, error: error.map(str::to_owned) })
+    Some(RestoreStatus { phase, error: error.map(str::to_owned), source: None })
 }
 
 /// Returns the new `status.origin`.
@@ -54,12 +64,25 @@ pub(super) fn origin(view: &View<'_>) -> Option<OriginStatus> {
 
 /// Returns status, reason and message of the condition `Restored`, if there is something to say.
 pub(super) fn condition(view: &View<'_>, status: &RaftClusterStatus) -> Option<State> {
+    let state = outcome(view, status)?;
+    if state.0 == ConditionStatus::True && crate::users::awaits_comparison(view, status) {
+        let text = "waiting until the restored users have been compared with the RaftUsers";
+        return Some((ConditionStatus::False, Reason::Restoring, text.to_owned()));
+    }
+    Some(state)
+}
+
+fn outcome(view: &View<'_>, status: &RaftClusterStatus) -> Option<State> {
+    let source = status.restore.as_ref().and_then(|restore| restore.source.as_ref());
     let no = |reason, text: &str| Some((ConditionStatus::False, reason, text.to_owned()));
     let others = status.backup.as_ref().map_or(&[][..], |backup| &backup.others);
     match (status.restore.as_ref().map(|restore| (restore.phase, &restore.error)), &status.origin) {
         (Some((_, Some(error))), _) => no(Reason::RestoreFailed, error),
         (Some((RestorePhase::Waiting, None)), _) => {
             no(Reason::Restoring, "waiting for the first member to read the backups")
+        }
+        (Some((RestorePhase::Restoring, None)), _) if let Some(source) = source => {
+            no(Reason::Restoring, &format!("waiting for the first pod to restore {source}"))
         }
         (Some((RestorePhase::Restoring, None)), _) => {
             no(Reason::Restoring, "the first member reads the backups")
@@ -74,6 +97,11 @@ pub(super) fn condition(view: &View<'_>, status: &RaftClusterStatus) -> Option<S
             no(Reason::VolumesKept, &text)
         }
         (_, Some(origin)) => Some((ConditionStatus::True, Reason::Restored, began_with(origin))),
+        (_, None) if let Some(source) = source => Some((
+            ConditionStatus::True,
+            Reason::Restored,
+            format!("the cluster began with {source}"),
+        )),
         (_, None) if !others.is_empty() => no(Reason::OtherBackups, &beside(status, others)),
         (Some((RestorePhase::Applied, None)), None) => Some(without_origin(view, status)),
         (Some((RestorePhase::NotNeeded, None)), None) => no(
@@ -99,8 +127,9 @@ pub(super) fn newer_backups(view: &View<'_>, status: &RaftClusterStatus) -> Opti
     let is_explicit = restore::content(view) == Content::Backup
         && status.restore.as_ref()?.phase == RestorePhase::Applied
         && status.former_cluster_ids.is_empty();
-    let (origin, backup) =
-        status.origin.as_ref().zip(status.backup.as_ref()).filter(|_| is_explicit)?;
+    let origin = status.origin.as_ref();
+    let is_restored = origin.is_some() || status.restore.as_ref()?.source.is_some();
+    let backup = status.backup.as_ref().filter(|_| is_explicit && is_restored)?;
     // An earlier restore of the same state counts as a predecessor, and is among the ranges.
     let related = backup
         .ranges
@@ -108,9 +137,12 @@ pub(super) fn newer_backups(view: &View<'_>, status: &RaftClusterStatus) -> Opti
         .filter(|it| it.first_revision != it.last_revision)
         .map(|it| (it.until.0, &it.history));
     let others = backup.others.iter().filter_map(|it| Some((it.until.as_ref()?.0, &it.history)));
-    let is_left_out = |id: &String| *id != origin.history && Some(id) != backup.history.as_ref();
+    let is_left_out = |id: &String| {
+        origin.is_none_or(|origin| *id != origin.history) && Some(id) != backup.history.as_ref()
+    };
     let (until, history) = related.chain(others).filter(|(_, id)| is_left_out(id)).max()?;
-    let is_newer = origin.time.as_ref().is_some_and(|time| time.0 < until);
+    let is_newer =
+        origin.and_then(|origin| origin.time.as_ref()).is_some_and(|time| time.0 < until);
     (is_newer || restore::names_other(view)).then(|| {
         format!(
             "the cluster began as spec.restore asks, and lacks the writes in its own backups, \

@@ -113,6 +113,14 @@ pub enum EventReason {
     PasswordMissing,
     /// Authentication is on, and the members refuse the operator.
     OperatorDenied,
+    /// The Secret of a RaftUser has new credentials.
+    CredentialsIssued,
+    /// The Secret of a RaftUser was deleted, and is back with new credentials.
+    SecretLost,
+    /// The operator has undone a change to the user or the role of a RaftUser.
+    UserRepaired,
+    /// A user was deleted, because its overlap has ended, or its RaftUser is gone.
+    UserDeleted,
     /// The followed cluster has another history, so this one follows it no more.
     FollowingParted,
     /// The cluster followed another one, and takes writes now.
@@ -192,6 +200,10 @@ impl EventReason {
             EventReason::RootUserChanged => "RootUserChanged",
             EventReason::PasswordMissing => "PasswordMissing",
             EventReason::OperatorDenied => "OperatorDenied",
+            EventReason::CredentialsIssued => "CredentialsIssued",
+            EventReason::SecretLost => "SecretLost",
+            EventReason::UserRepaired => "UserRepaired",
+            EventReason::UserDeleted => "UserDeleted",
             EventReason::FollowingParted => "FollowingParted",
             EventReason::ClusterPromoted => "ClusterPromoted",
             EventReason::BackupFailing => "BackupFailing",

@@ -108,6 +108,7 @@ impl World {
             None => Password::Missing("waiting for Secret demo-root".to_owned()),
         });
         let report = self.users().map(|users| AuthReport {
+            revision: 0,
             is_enabled: users.is_enabled,
             root: match &users.root {
                 _ if !self.has_rights() => RootUser::Hidden,
@@ -117,7 +118,13 @@ impl World {
             },
         });
         let distrusting = self.distrusting();
-        ObservedAuth { token: cache.token.clone(), password, report, distrusting }
+        ObservedAuth {
+            token: cache.token.clone(),
+            password,
+            report,
+            distrusting,
+            ..ObservedAuth::default()
+        }
     }
 
     /// Executes a step that changes authentication, with the refusals of the server.

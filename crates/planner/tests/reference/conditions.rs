@@ -10,6 +10,7 @@ use planner::crd::{ConditionStatus, ConditionType, RaftClusterStatus, Reason};
 
 const CONDITIONS: &str = include_str!("../../src/crd/condition.rs");
 const BACKUPS: &str = include_str!("../../src/crd/raft_backup.rs");
+const USERS: &str = include_str!("../../src/crd/raft_user.rs");
 const EVENTS: &str = include_str!("../../src/step/event.rs");
 
 const STATES: [ConditionStatus; 3] =
@@ -33,9 +34,9 @@ const BACKUP_CONDITIONS: [(&str, &str, &str, &str); 2] = [
 
 const HEAD: &str = "# Conditions and events
 
-The operator reports the state of a [RaftCluster](raftcluster.md) and a [RaftBackup](raftbackup.md)
-in `status.conditions`, and changes as events. Programs may match on types and reasons. Messages
-name the cause and the remedy, and may change.
+The operator reports the state of a [RaftCluster](raftcluster.md), a [RaftBackup](raftbackup.md)
+and a [RaftUser](raftuser.md) in `status.conditions`, and changes as events. Programs may match on
+types and reasons. Messages name the cause and the remedy, and may change.
 
 ```sh
 kubectl describe raftcluster demo                           # conditions and recent events
@@ -173,7 +174,13 @@ pub(super) fn page() -> String {
         }
     }
 
-    text.push_str("\n## Events of a RaftCluster\n\n| reason | meaning |\n| --- | --- |\n");
+    writeln!(text, "\n## The condition Ready of a RaftUser\n\n{table}").unwrap();
+    for (name, meaning) in variants(USERS, "UserReason") {
+        let state = if name == "Applied" { ConditionStatus::True } else { ConditionStatus::False };
+        writeln!(text, "| {state:?} | `{name}` | {meaning} |").unwrap();
+    }
+
+    text.push_str("\n## Events\n\n| reason | meaning |\n| --- | --- |\n");
     for (name, meaning) in variants(EVENTS, "EventReason") {
         writeln!(text, "| `{name}` | {meaning} |").unwrap();
     }

@@ -47,7 +47,7 @@ pub(super) const CLUSTER: ClusterId = ClusterId(0xc1);
 const VERSION: &str = "0.1.0";
 
 /// The report about the users of a new cluster.
-const OFF: AuthReport = AuthReport { is_enabled: false, root: RootUser::Absent };
+const OFF: AuthReport = AuthReport { is_enabled: false, revision: 0, root: RootUser::Absent };
 
 /// Specification and observed state.
 pub(super) struct ScriptRunner {

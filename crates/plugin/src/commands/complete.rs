@@ -75,6 +75,10 @@ async fn candidates(wanted: Wanted, connection: &Connection) -> Result<Vec<Strin
             let api = connect().await?.untyped::<RaftCluster>();
             api::list(&api, "").await?.iter().map(|cluster| cluster.name_any()).collect()
         }
+        Wanted::Users => {
+            let api = connect().await?.untyped::<planner::crd::RaftUser>();
+            api::list(&api, "").await?.iter().map(|user| user.name_any()).collect()
+        }
         Wanted::Members(name) => {
             let members = connect().await?.cluster(&name).await?.status.members.into_iter();
             members.map(|member| format!("{}\t{}", member.name, member.role)).collect()

@@ -30,6 +30,9 @@ pub(super) struct Restore {
     /// Take a snapshot whose hash at the end is wrong or missing.
     #[arg(long)]
     skip_hash_check: bool,
+    /// Do nothing if --data-dir holds a member already. For start scripts.
+    #[arg(long, hide_short_help = true)]
+    if_no_data: bool,
     #[command(flatten)]
     cluster: NewCluster,
 }
@@ -115,6 +118,9 @@ impl NewCluster {
 impl Restore {
     pub(super) fn run(self, out: &mut Printer<'_>) -> Result<()> {
         let restoration = self.cluster.restoration(self.bump_revision, self.past.history())?;
+        if self.if_no_data && restoration.has_member()? {
+            return print_kept(&restoration, out);
+        }
         let check = if self.skip_hash_check { HashCheck::Skipped } else { HashCheck::Done };
         let begun = restoration.begin()?;
         let remedy = "a snapshot of this format needs twice its size on the volume of --data-dir";
@@ -122,6 +128,13 @@ impl Restore {
         let restored = restoration.carry_out(begun, read_snapshot(&self.file, check, spill)?)?;
         print(&restoration, &restored, (String::new(), json!({})), out)
     }
+}
+
+/// Says that `--if-no-data` has found a member.
+pub(super) fn print_kept(restoration: &Restoration, out: &mut Printer<'_>) -> Result<()> {
+    let dir = escaped_path(&restoration.data_dir);
+    let why = format!("{dir} holds a member, so nothing is restored");
+    Ok(out.either(&why, json!({ "restored": false, "reason": why }))?)
 }
 
 /// Describes a restored member, after the lines or with the fields that describe its source.

@@ -83,9 +83,11 @@ impl Restoration {
         Ok(Begun { dir, cleanup, _lock: lock })
     }
 
-    /// Returns whether the directory holds a member.
+    /// Returns whether the directory holds a member. Removes the empty directory of one that was
+    /// started, and never admitted.
     pub(crate) fn has_member(&self) -> Result<bool> {
         let dir = layout::member_dir(&self.data_dir);
+        drop(fs::remove_dir(&dir));
         Ok(dir.exists() && Replica::exists(&RealDisk::new(), &dir)?)
     }
 

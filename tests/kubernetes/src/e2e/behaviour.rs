@@ -275,6 +275,18 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
         Cost::Minutes,
         Stage::Own(upgraded::upgraded),
     ),
+    of(
+        "chart-upgraded",
+        "the last release's operator is upgraded, and a RaftUser works without a restart",
+        Cost::Minutes,
+        Stage::Own(upgraded::chart_upgraded),
+    ),
+    of(
+        "from-git",
+        "RaftUsers are rotated, deleted and restored; clusters begin with outside sources",
+        Cost::Minutes,
+        Stage::Own(super::from_git::from_git),
+    ),
     // It takes the images from the nodes, so this comes last.
     of(
         "installed",

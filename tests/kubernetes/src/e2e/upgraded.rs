@@ -11,7 +11,7 @@ use crate::e2e::behaviour::{LIMIT, ROLL_LIMIT};
 use crate::e2e::certified::{Certified, TestRun};
 use crate::e2e::plugin;
 use crate::e2e::probe_client::Seen;
-use crate::e2e::target::{NAME, Target};
+use crate::e2e::target::{NAME, NAMESPACE, Target};
 
 const OLDER: Release = Release { commit: "b0c9229", version: "0.1.0" };
 /// What the names of its images begin with. The nodes get them from archives, and pull nothing.
@@ -33,10 +33,7 @@ pub(super) fn prepare(workspace: &Workspace) -> Result<()> {
 pub(super) fn upgraded(run: &TestRun<'_>) -> Result<Seen> {
     let helm = &run.target.helm;
     for (release, registry, name) in IMAGES {
-        let image = format!("{registry}/{name}:{}", release.version);
-        let path = release.directory()?.join(format!("{name}.tar"));
-        let archive = image::write_program(&release.program(name)?, &image, &[Arch::HOST], path)?;
-        run.cluster.load(&[archive])?;
+        load(run, release, registry, name)?;
     }
     helm.uninstall()?;
     helm.install_from(&OLDER.directory()?.join("sources/charts/holdfast-operator"))?;
@@ -70,6 +67,41 @@ pub(super) fn upgraded(run: &TestRun<'_>) -> Result<Seen> {
     let end = certified.end()?;
     (seen.lost, seen.disordered) = (seen.lost + end.lost, seen.disordered + end.disordered);
     Ok(seen)
+}
+
+/// `helm upgrade` from the last release installs the new kinds, and restarts no member.
+pub(super) fn chart_upgraded(run: &TestRun<'_>) -> Result<Seen> {
+    for name in ["holdfast", "holdfast-operator"] {
+        PREVIOUS.build(run.workspace, name)?;
+        load(run, PREVIOUS, NO_REGISTRY, name)?;
+    }
+    let target = run.target("{client: {auto: {}}, peer: {auto: {}}}".to_owned());
+    target.helm.uninstall()?;
+    target.kubectl.must(&["delete", "crd", "raftusers.raft.holdfast.dev", "--ignore-not-found"])?;
+    target.helm.install_from(&PREVIOUS.directory()?.join("sources/charts/holdfast-operator"))?;
+    target.create()?;
+    target.patch(r#"{"spec":{"auth":{"enabled":false}}}"#)?;
+    let [client, peer] = ["client", "peer"].map(|audience| format!("{NAME}-{audience}-tls"));
+    let certified = Certified::begin(run, &target, &client, &peer)?;
+    target.helm.install()?;
+    target.kubectl.apply(&format!(
+        "---\n{{apiVersion: raft.holdfast.dev/v1alpha1, kind: RaftUser, metadata: {{name: app, \
+         namespace: {NAMESPACE}}}, spec: {{cluster: {NAME}, permissions: []}}}}"
+    ))?;
+    let reason = "--for=jsonpath={.status.conditions[0].reason}=NotEnforced";
+    target.ask(&["wait", "raftuser/app", reason, "--timeout=2m"])?;
+    ensure_it_works(&target, 6)?;
+    certified.ensure_not_restarted()?;
+    ensure_runs(&target, &format!("{NO_REGISTRY}/holdfast:{}", PREVIOUS.version))?;
+    certified.end()
+}
+
+/// Gives the nodes an image of a release.
+fn load(run: &TestRun<'_>, release: Release, registry: &str, name: &str) -> Result<()> {
+    let image = format!("{registry}/{name}:{}", release.version);
+    let path = release.directory()?.join(format!("{name}.tar"));
+    let archive = image::write_program(&release.program(name)?, &image, &[Arch::HOST], path)?;
+    run.cluster.load(&[archive])
 }
 
 /// Checks that the operator reacts to a change of the RaftCluster.

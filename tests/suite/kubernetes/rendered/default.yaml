@@ -52,10 +52,10 @@ metadata:
 rules:
   # The operator never changes a specification.
   - apiGroups: [raft.holdfast.dev]
-    resources: [raftclusters, raftbackups]
+    resources: [raftclusters, raftbackups, raftusers]
     verbs: [get, list, watch]
   - apiGroups: [raft.holdfast.dev]
-    resources: [raftclusters/status, raftbackups/status]
+    resources: [raftclusters/status, raftbackups/status, raftusers/status]
     verbs: [get, patch, update]
   # Required to set owner references with blockOwnerDeletion.
   - apiGroups: [raft.holdfast.dev]
@@ -120,7 +120,7 @@ rules:
     verbs: [get, list, watch]
 ---
 # Source: holdfast-operator/templates/rbac.yaml
-# Extends the default roles view, edit and admin to RaftClusters and RaftBackups.
+# Extends the default roles view, edit and admin to RaftClusters, RaftBackups and RaftUsers.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -137,7 +137,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [raft.holdfast.dev]
-    resources: [raftclusters, raftclusters/status, raftbackups, raftbackups/status]
+    resources: [raftclusters, raftclusters/status, raftbackups, raftbackups/status, raftusers, raftusers/status]
     verbs: [get, list, watch]
 ---
 # Source: holdfast-operator/templates/rbac.yaml
@@ -156,7 +156,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [raft.holdfast.dev]
-    resources: [raftclusters, raftbackups]
+    resources: [raftclusters, raftbackups, raftusers]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [raft.holdfast.dev]
     resources: [raftclusters/scale]

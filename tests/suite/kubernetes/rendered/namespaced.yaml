@@ -31,10 +31,10 @@ metadata:
 rules:
   # The operator never changes a specification.
   - apiGroups: [raft.holdfast.dev]
-    resources: [raftclusters, raftbackups]
+    resources: [raftclusters, raftbackups, raftusers]
     verbs: [get, list, watch]
   - apiGroups: [raft.holdfast.dev]
-    resources: [raftclusters/status, raftbackups/status]
+    resources: [raftclusters/status, raftbackups/status, raftusers/status]
     verbs: [get, patch, update]
   # Required to set owner references with blockOwnerDeletion.
   - apiGroups: [raft.holdfast.dev]

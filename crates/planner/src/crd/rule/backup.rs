@@ -89,6 +89,36 @@ pub(in crate::crd) const RESTORE: &[Rule] = &[
         "!has(self.history) || !has(self.clusterID)",
         "restore sets both history and clusterID: keep one of them",
     ),
+    (
+        "!has(self.snapshot) || !(has(self.repository) || has(self.cluster) || \
+         has(self.__namespace__) || has(self.history) || has(self.clusterID) || has(self.time) || \
+         has(self.revision) || has(self.backup) || (has(self.acceptLoss) && self.acceptLoss))",
+        "restore sets snapshot and a field for backups, but a snapshot file is one state: remove \
+         the other fields",
+    ),
+];
+
+/// `spec.restore.snapshot`.
+pub(in crate::crd) const RESTORE_SNAPSHOT: &[Rule] = &[(
+    "self.matches('^pvc://[a-z0-9]([-a-z0-9.]*[a-z0-9])?(/[^/$]+)+$') && !self.contains('/../')",
+    "restore.snapshot is not a file on a volume: write pvc://CLAIM/PATH, without $ and ..",
+)];
+
+/// `spec.restore.repository`.
+pub(in crate::crd) const SOURCE_REPOSITORY: &[Rule] = &[
+    (
+        "self.url.startsWith('pvc://') ? !(has(self.auth) || has(self.endpoint) || \
+         has(self.caRef)) : has(self.auth)",
+        "restore.repository needs auth for s3://, gs:// and az://, and takes no auth, endpoint or \
+         caRef for pvc://: add or remove them",
+    ),
+    (
+        "(self.url.startsWith('s3://') || !(has(self.region) || has(self.bucketLookup) || \
+         (has(self.auth) && has(self.auth.aws)))) && \
+         (self.url.startsWith('az://') || !(has(self.auth) && has(self.auth.azure)))",
+        "restore.repository has a field of another object store (region, bucketLookup and \
+         auth.aws are for s3://, auth.azure for az://): remove it",
+    ),
 ];
 
 /// `spec.restore.history`.

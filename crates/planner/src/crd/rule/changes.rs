@@ -109,7 +109,8 @@ const CHANGES: &[(&str, &str, &str)] = &[
         "!has(new.restore) || (has(old.restore) && new.restore == old.restore) || \
          !(has(new.restore.time) || has(new.restore.revision) || has(new.restore.backup) || \
          has(new.restore.history) || has(new.restore.clusterID) || has(new.restore.cluster) || \
-         has(new.restore.__namespace__))",
+         has(new.restore.__namespace__) || has(new.restore.repository) || \
+         has(new.restore.snapshot))",
         "restore is added to a cluster that has data, or changes: only a new cluster begins with a \
          backup; create another RaftCluster with restore, use revert, or write restore: {}",
     ),
@@ -136,7 +137,8 @@ pub(in crate::crd) fn changes() -> impl Iterator<Item = Value> {
             "fieldPath": field,
         })
     });
-    let (field, rule, message) = CREATION;
-    let creation = json!({ "rule": rule, "message": message, "fieldPath": field });
-    changes.chain([creation])
+    let others = [CREATION, super::pods::DATA_CLAIMS].map(
+        |(field, rule, message)| json!({ "rule": rule, "message": message, "fieldPath": field }),
+    );
+    changes.chain(others)
 }

@@ -14,11 +14,10 @@ use ctl::arguments::number;
 use ctl::{Printer, block_on};
 use mvcc::Spill;
 use serde_json::json;
-use settings::escaped_path;
 use store::HistoryId;
 use tokio::time::sleep;
 
-use super::super::restore::{NewCluster, Past, print};
+use super::super::restore::{NewCluster, Past, print, print_kept};
 use super::{Moment, Source, TEMP_REMEDY, is_empty, restored, selector, warn};
 use crate::bootstrap::{restored_cluster_id, restored_hash};
 use crate::import::Snapshot;
@@ -53,11 +52,10 @@ pub(super) fn run(flags: &Restore, out: &mut Printer<'_>) -> Result<()> {
     let (selector, moment) = (selector(&source.history)?, Moment::of(&source.moment)?);
     source.repository.config()?;
     let mut restoration = flags.cluster.restoration(flags.bump_revision, flags.past.history())?;
-    let mut skip = |why: &str| Ok(out.either(why, json!({ "restored": false, "reason": why }))?);
     if flags.if_no_data && restoration.has_member()? {
-        let dir = escaped_path(&restoration.data_dir);
-        return skip(&format!("{dir} holds a member, so nothing is restored"));
+        return print_kept(&restoration, out);
     }
+    let mut skip = |why: &str| Ok(out.either(why, json!({ "restored": false, "reason": why }))?);
     let begun = restoration.begin()?;
     let is_fixed = matches!(moment, Moment::Kept(_));
     let spill = source.spill(TemporaryFiles::beside(&restoration.data_dir, TEMP_REMEDY))?;

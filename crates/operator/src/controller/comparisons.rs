@@ -1,0 +1,181 @@
+//! Starts comparisons of users. Each runs in a task of its own, so that it delays no step for the
+//! members, and only if something has changed or its time has come.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use kube::runtime::reflector::ObjectRef;
+use parking_lot::Mutex;
+use planner::crd::{RaftCluster, UserReason, UsersStatus};
+use planner::step::PublishAfter;
+use planner::users::{Gate, Scope, Verdict, gate};
+use tokio::task::AbortHandle;
+use tracing::warn;
+
+use super::{Context, Failure, failed, publish};
+use crate::errors::describe;
+use crate::members::Member;
+use crate::names::{CertificateSource, Site};
+use crate::observe::View;
+use crate::users::{Comparison, Notes, RETRY, report_to_all};
+
+/// Shortest time between two comparisons of a cluster. The writes of one start the next.
+const SPACING: Duration = Duration::from_millis(500);
+
+/// The comparisons of all clusters that need any, by namespace and name.
+#[derive(Default)]
+pub(super) struct Comparisons(Mutex<BTreeMap<(String, String), Entry>>);
+
+#[derive(Default)]
+struct Entry {
+    is_running: bool,
+    /// Hash of all that the last comparison depended on.
+    inputs: u64,
+    /// When the next one is due with the same inputs.
+    due: Option<Instant>,
+    /// The task of the last one, which waits for `due`.
+    task: Option<AbortHandle>,
+    notes: Notes,
+    /// UID of the `RaftCluster`, and the result of its last complete comparison.
+    result: Option<(String, UsersStatus)>,
+}
+
+enum Work {
+    /// Tell all `RaftUser`s why nothing happens.
+    Report(Verdict),
+    /// Count or compare, as the gate says.
+    Compare { gate: Gate, cluster: Box<RaftCluster>, member: Member, is_enforced: bool },
+}
+
+impl Comparisons {
+    /// Returns the result of the last complete comparison.
+    pub(super) fn result(&self, site: &Site) -> Option<UsersStatus> {
+        let all = self.0.lock();
+        let (uid, result) =
+            all.get(&(site.namespace.clone(), site.name.clone()))?.result.as_ref()?;
+        (*uid == site.uid).then(|| result.clone())
+    }
+
+    fn forget(&self, namespace: &str, name: &str) {
+        let entry = self.0.lock().remove(&(namespace.to_owned(), name.to_owned()));
+        entry.and_then(|entry| entry.task).iter().for_each(AbortHandle::abort);
+    }
+}
+
+/// Starts the comparison of an observed cluster, if one is due.
+pub(super) fn maybe_start(context: &Arc<Context>, cluster: &RaftCluster, site: &Site, view: &View) {
+    let (Site { namespace, name, .. }, caches) = (site, &context.caches);
+    let scope = Scope { namespace: namespace.clone(), cluster: name.clone() };
+    let gate = match gate(&cluster.spec, &view.observed) {
+        Gate::Unused => return context.comparisons.forget(namespace, name),
+        Gate::Closed(verdict) => return report(context, scope, verdict),
+        gate @ (Gate::Count | Gate::Open) => gate,
+    };
+    let (Some(member), Some(auth)) = (view.any_member(), view.observed.auth.report) else { return };
+    let secrets = caches.secrets.of_cluster(site).into_iter().map(|(_, it)| it.version);
+    let given = match CertificateSource::of(&cluster.spec.tls.client) {
+        CertificateSource::Secret(name) => {
+            caches.given.get(site, name).map(|it| it.summary.version)
+        }
+        CertificateSource::Auto | CertificateSource::Issuer(_) | CertificateSource::Off => None,
+    };
+    let objects = (caches.users.of_cluster(site), Vec::from_iter(secrets.chain(given)));
+    let changing = (gate == Gate::Open).then_some((auth, cluster.metadata.generation, objects));
+    let inputs = (&site.uid, &view.observed.cluster.status.cluster_id, changing);
+    start(context, scope, inputs, || Work::Compare {
+        gate,
+        cluster: Box::new(cluster.clone()),
+        member: member.clone(),
+        is_enforced: auth.is_enabled,
+    });
+}
+
+/// Tells the `RaftUser`s of a cluster that it does not exist.
+pub(super) fn on_missing_cluster(context: &Arc<Context>, namespace: &str, name: &str) {
+    if context.caches.users.below(namespace, name).is_empty() {
+        return context.comparisons.forget(namespace, name);
+    }
+    let text = format!("waiting for RaftCluster {name}: create it in this namespace");
+    let scope = Scope { namespace: namespace.to_owned(), cluster: name.to_owned() };
+    report(context, scope, Verdict::new(UserReason::NoCluster, text));
+}
+
+fn report(context: &Arc<Context>, scope: Scope, verdict: Verdict) {
+    let users = context.caches.users.below(&scope.namespace, &scope.cluster);
+    start(context, scope, (users, verdict.message.clone()), || Work::Report(verdict));
+}
+
+fn start(context: &Arc<Context>, scope: Scope, inputs: impl Hash, work: impl FnOnce() -> Work) {
+    let inputs = BuildHasherDefault::<DefaultHasher>::default().hash_one(inputs);
+    let mut all = context.comparisons.0.lock();
+    let entry = all.entry((scope.namespace.clone(), scope.cluster.clone())).or_default();
+    let is_due = entry.due.is_some_and(|due| due <= Instant::now());
+    if entry.is_running || (entry.inputs == inputs && !is_due) {
+        return;
+    }
+    let mut notes = std::mem::take(&mut entry.notes);
+    if std::mem::replace(&mut entry.inputs, inputs) != inputs {
+        notes.due.clear();
+    }
+    entry.is_running = true;
+    let task = tokio::spawn(run(context.clone(), scope, work(), notes));
+    entry.task.replace(task.abort_handle()).iter().for_each(AbortHandle::abort);
+}
+
+/// Does the work, and has the cluster observed again: at once, and when more work is due.
+async fn run(context: Arc<Context>, scope: Scope, work: Work, mut notes: Notes) {
+    let Scope { namespace, cluster: name } = &scope;
+    let result = Box::pin(execute(&context, &scope, &work, &mut notes)).await;
+    let retry = result.is_err().then(|| Instant::now() + RETRY);
+    let due = retry.or_else(|| notes.due.values().copied().min());
+    let result = match result {
+        Ok(result) => result,
+        Err(error) => {
+            warn!(namespace, name, error = describe(&*error), "users not compared");
+            let failure = Failure::Step("compare users".to_owned(), error);
+            if let (Work::Compare { cluster, .. }, None) = (&work, failure.transient()) {
+                publish(&context, cluster, &[failed(&failure)], PublishAfter::Status).await;
+            }
+            None
+        }
+    };
+    // It holds a connection.
+    drop(work);
+    tokio::time::sleep(SPACING).await;
+    if let Some(entry) = context.comparisons.0.lock().get_mut(&(namespace.clone(), name.clone())) {
+        (entry.is_running, entry.due, entry.notes) = (false, due, notes);
+        entry.result = result.or(entry.result.take());
+    }
+    context.caches.trigger(namespace, name);
+    if let Some(due) = due {
+        tokio::time::sleep_until(due.into()).await;
+        context.caches.trigger(namespace, name);
+    }
+}
+
+async fn execute(
+    context: &Context,
+    scope: &Scope,
+    work: &Work,
+    notes: &mut Notes,
+) -> Result<Option<(String, UsersStatus)>> {
+    let Context { client, recorder, .. } = context;
+    match work {
+        Work::Report(verdict) => report_to_all(client, scope, verdict).await.map(|()| None),
+        Work::Compare { gate, cluster, member, is_enforced } => {
+            let version = |it: &RaftCluster| (it.metadata.uid.clone(), it.metadata.generation);
+            let is_current = &|| {
+                let now = context.clusters.get(&ObjectRef::from_obj(&**cluster));
+                now.is_some_and(|now| version(&now) == version(cluster))
+            };
+            let (site, is_enforced) = (&context.site(cluster), *is_enforced);
+            let it =
+                Comparison { client, recorder, cluster, site, member, is_enforced, is_current };
+            let result = if *gate == Gate::Open { it.run(notes).await } else { it.count().await };
+            Ok(Some((site.uid.clone(), result?)))
+        }
+    }
+}
