@@ -26,18 +26,18 @@ eventually() {
 # Copies the Secret of a RaftUser into a directory.
 save() {
   mkdir "$2"
-  for key in username password ca.crt tls.crt tls.key; do
+  for key in username password tls.crt tls.key; do
     k get secret "shop-user-$1" -o "go-template={{index .data \"$key\" | base64decode}}" > "$2/$key"
   done
 }
-forward() {
-  : > forwarded
-  kubectl -n "$namespace" port-forward pod/shop-0 :2379 > forwarded &
-  eventually grep -q 127.0.0.1 forwarded
-  ETCDCTL_ENDPOINTS=https://$(grep -om1 '127.0.0.1:[0-9]*' forwarded)
-  export ETCDCTL_ENDPOINTS
+connect() {
+  local address
+  address=$(k get pod shop-0 -o 'jsonpath={.status.podIP}')
+  [[ $address != *:* ]] || address="[$address]"
+  export ETCDCTL_ENDPOINTS=https://$address:2379
 }
-by_certificate() { etcdctl --cacert "$1/ca.crt" --cert "$1/tls.crt" --key "$1/tls.key" "${@:2}"; }
+# The members' certificate has no addresses. The application of the example verifies it.
+by_certificate() { etcdctl --insecure-skip-tls-verify --cert "$1/tls.crt" --key "$1/tls.key" "${@:2}"; }
 by_password() { by_certificate "$1" --user "$(< "$1/username"):$(< "$1/password")" "${@:2}"; }
 is_refused() { [[ $("$@" 2>&1 || true) =~ "permission denied"|"authentication failed" ]]; }
 is_locked_out() {
@@ -61,7 +61,7 @@ becomes raftuser/reports Ready
 k get raftusers
 save orders first
 save reports reports
-forward
+connect
 is_refused by_password first put /other x
 raft backup shop early
 
@@ -115,7 +115,7 @@ becomes raftcluster/shop Ready
 becomes raftuser/orders Ready
 save orders restored
 cmp third/password restored/password
-forward
+connect
 by_password restored get /orders/1
 becomes raftcluster/shop BackupReady
 
