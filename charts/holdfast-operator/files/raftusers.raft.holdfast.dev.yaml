@@ -88,7 +88,7 @@ spec:
                   properties:
                     generation:
                       default: 1
-                      description: "Any change gives the Secret new credentials, after the end of an earlier overlap."
+                      description: "Raising it gives the Secret new credentials, after the end of an earlier overlap."
                       maximum: 2147483647.0
                       minimum: 0.0
                       type: "integer"

@@ -10,12 +10,14 @@ use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{Api, ListParams, PostParams};
 use kube::{Client, ResourceExt as _};
-use planner::crd::{RaftCluster, RaftUser, UsersStatus};
+use planner::crd::{RaftCluster, RaftUser, UserReason, UsersStatus};
 use planner::observed::Audience;
 use planner::users::{self, Scope, Verdict, owner_of};
 
 use crate::apply::StaleObservation;
+use crate::cache::one_line;
 use crate::certificates::users::{Trust, USER_LABEL};
+use crate::errors::describe;
 use crate::members::Member;
 use crate::names::{CertificateSource, MANAGER, Site, ours, source};
 use crate::recorder::Recorder;
@@ -43,7 +45,7 @@ pub(crate) struct Comparison<'a> {
     pub(crate) member: &'a Member,
     /// Whether authentication is on.
     pub(crate) is_enforced: bool,
-    /// Returns whether the `RaftCluster` is still as it was. It may have been paused since.
+    /// Returns whether to go on. A pause of the cluster, or a deleted `RaftUser`, comes first.
     pub(crate) is_current: &'a (dyn Fn() -> bool + Sync),
 }
 
@@ -89,15 +91,21 @@ impl Comparison<'_> {
         accounts.sort_by_key(Account::urgency);
         let (trust, mut failure) = (self.trust().await?, None);
         for mut account in accounts {
-            ensure!((self.is_current)(), StaleObservation("the RaftCluster was changed"));
+            ensure!((self.is_current)(), StaleObservation("the objects were changed"));
             account.candidate = notes.candidates.remove(&account.name);
             let settled = account.settle(self, &scope, &trust).await;
-            notes.candidates.extend(account.candidate.map(|it| (account.name.clone(), it)));
+            notes.candidates.extend(account.candidate.take().map(|it| (account.name.clone(), it)));
             match settled {
                 Ok(pause) => drop(notes.due.insert(account.name, Instant::now() + pause)),
                 Err(error) => {
                     // If the leader is gone, every other name would wait for a timeout too.
                     self.member.roles().await?;
+                    if let Some(user) = account.user() {
+                        let verdict =
+                            Verdict::new(UserReason::Failing, one_line(&describe(&*error)));
+                        // The name is looked at again anyway.
+                        drop(report(self.client, user, &verdict).await);
+                    }
                     failure = Some(error.context(format!("RaftUser {}", account.name)));
                 }
             }

@@ -212,7 +212,7 @@ impl World {
         if let Some(user) = &self.objects.user {
             let record = self.objects.secret.as_ref().unwrap();
             assert_eq!(self.store.rights(&record.username), Some(self.wanted()));
-            assert!(record.generation == user.spec.rotation.generation || self.published.len() > 1);
+            assert!(record.generation >= user.spec.rotation.generation || self.published.len() > 1);
         }
         // A settled cluster gets no writes, also not from the next operator.
         self.candidate = None;
@@ -274,4 +274,18 @@ fn second_rotation_waits_for_the_overlap_and_says_so() {
     }
     world.now += OVERLAP;
     assert_eq!(world.settle().record.unwrap().generation, 3);
+}
+
+#[test]
+fn return_of_older_objects_changes_no_user() {
+    let mut world = settled();
+    let before = world.objects.clone();
+    world.objects.user.as_mut().unwrap().spec.rotation.generation = 2;
+    world.settle();
+    world.now += OVERLAP;
+    let rotated = world.settle();
+    world.objects.user.as_mut().unwrap().spec = before.user.unwrap().spec;
+    assert_eq!(world.settle(), rotated);
+    let outcome = world.decide(&Objects { secret: before.secret, ..world.objects.clone() }, |_| ());
+    assert!(matches!(outcome, Outcome::Rest(it) if it.reason == UserReason::InvalidSecret));
 }

@@ -84,8 +84,7 @@ fn backup_ports(backup: &BackupSpec) -> Vec<u16> {
 
 /// Returns the port of a proxy, if a variable names one.
 fn proxy_port(variable: &EnvVar) -> Option<u16> {
-    let is_proxy =
-        ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"].contains(&&*variable.name.to_uppercase());
+    let is_proxy = ["HTTP_PROXY", "HTTPS_PROXY"].contains(&&*variable.name.to_uppercase());
     let url = variable.value.as_deref().filter(|url| is_proxy && !url.is_empty())?;
     Some(if url.contains("://") { port(url) } else { port(&format!("http://{url}")) })
 }

@@ -16,7 +16,6 @@ use tokio::task::AbortHandle;
 use tracing::warn;
 
 use super::{Context, Failure, failed, publish};
-use crate::errors::describe;
 use crate::members::Member;
 use crate::names::{CertificateSource, Site};
 use crate::observe::View;
@@ -105,7 +104,9 @@ pub(super) fn on_missing_cluster(context: &Arc<Context>, namespace: &str, name: 
 
 fn report(context: &Arc<Context>, scope: Scope, verdict: Verdict) {
     let users = context.caches.users.below(&scope.namespace, &scope.cluster);
-    start(context, scope, (users, verdict.message.clone()), || Work::Report(verdict));
+    start(context, scope, (users, verdict.reason, verdict.message.clone()), || {
+        Work::Report(verdict)
+    });
 }
 
 fn start(context: &Arc<Context>, scope: Scope, inputs: impl Hash, work: impl FnOnce() -> Work) {
@@ -134,8 +135,10 @@ async fn run(context: Arc<Context>, scope: Scope, work: Work, mut notes: Notes) 
     let result = match result {
         Ok(result) => result,
         Err(error) => {
-            warn!(namespace, name, error = describe(&*error), "users not compared");
             let failure = Failure::Step("compare users".to_owned(), error);
+            if failure.transient().is_none() {
+                warn!(namespace, name, error = %failure, "users not compared");
+            }
             if let (Work::Compare { cluster, .. }, None) = (&work, failure.transient()) {
                 publish(&context, cluster, &[failed(&failure)], PublishAfter::Status).await;
             }
@@ -167,9 +170,11 @@ async fn execute(
         Work::Report(verdict) => report_to_all(client, scope, verdict).await.map(|()| None),
         Work::Compare { gate, cluster, member, is_enforced } => {
             let version = |it: &RaftCluster| (it.metadata.uid.clone(), it.metadata.generation);
+            let count = || context.caches.users.below(&scope.namespace, &scope.cluster).len();
+            let before = count();
             let is_current = &|| {
                 let now = context.clusters.get(&ObjectRef::from_obj(&**cluster));
-                now.is_some_and(|now| version(&now) == version(cluster))
+                now.is_some_and(|now| version(&now) == version(cluster)) && before <= count()
             };
             let (site, is_enforced) = (&context.site(cluster), *is_enforced);
             let it =

@@ -53,7 +53,7 @@ impl Account {
         self.user().map(|user| (user.ready().is_some(), self.usernames.is_empty()))
     }
 
-    fn user(&self) -> Option<&RaftUser> {
+    pub(super) fn user(&self) -> Option<&RaftUser> {
         self.user.as_ref().ok()?.as_ref()
     }
 
@@ -140,7 +140,7 @@ impl Account {
             Outcome::Step(step) => {
                 match self.execute(with, trust, &step).await {
                     Ok(()) => announce(with, &facts, &step).await,
-                    Err(error) if matches!(step, UserStep::DeleteUser(_)) => return Err(error),
+                    Err(error) if may_leave_access(&step) => return Err(error),
                     Err(error) => return failing(describe(&*error)),
                 }
                 if let UserStep::AddUser(username) = &step {
@@ -234,6 +234,12 @@ impl Account {
         };
         written.map(drop).with_context(|| format!("cannot write Secret {name}"))
     }
+}
+
+/// Returns whether somebody may have too much access if a step fails.
+fn may_leave_access(step: &UserStep) -> bool {
+    use UserStep::{DeleteUser, Grant, Revoke, RevokeRole};
+    matches!(step, DeleteUser(_) | Grant(_) | Revoke(_) | RevokeRole(..))
 }
 
 /// Returns whether a step comes too often, as when a webhook changes every Secret.

@@ -124,7 +124,7 @@ pub struct UserSecretSpec {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RotationSpec {
-    /// Any change gives the Secret new credentials, after the end of an earlier overlap.
+    /// Raising it gives the Secret new credentials, after the end of an earlier overlap.
     #[schemars(range(min = 0, max = 2_147_483_647))]
     pub generation: u32,
     /// Seconds for which replaced credentials keep working. A change also applies to an overlap
@@ -232,11 +232,13 @@ pub enum UserReason {
     Hibernated,
     /// The cluster follows another one, whose users it has until the promotion.
     Following,
+    /// The cluster has lost its leader before the change was applied.
+    NoLeader,
     /// The operator waits for the cluster. The message names the cause.
     Waiting,
     /// A Secret of this name has another owner or purpose.
     SecretConflict,
-    /// The Secret lacks a password, or names a user that does not belong to this RaftUser.
+    /// The Secret lacks a password, is from before a rotation, or names a user of something else.
     InvalidSecret,
     /// Kubernetes or the store has refused a change, and the operator retries.
     Failing,

@@ -64,9 +64,9 @@ fn older_authorities(view: &View<'_>) -> Vec<String> {
         let found = view.observed.certificates.get(&audience)?.authorities.last()?;
         (!found.lasts(wanted)).then(|| {
             format!(
-                "spec.tls.{audience}.auto.authorityDays applies to the next authority: to get that \
-                 now, delete Secret {}-{audience}-ca",
-                view.observed.cluster.name
+                "spec.tls.{audience}.auto.authorityDays applies when the present authority is \
+                 renewed, before {:.0}",
+                found.not_after
             )
         })
     });

@@ -4,7 +4,7 @@ use crate::crd::{
     ConditionStatus, OriginStatus, OtherHistory, RaftClusterStatus, Reason, RestorePhase,
     RestoreStatus,
 };
-use crate::decide::{Decision, recover, restore};
+use crate::decide::{Decision, recover, restore, versions};
 use crate::observed::{Identity, Membership, Ordinal, View};
 use crate::step::{Content, Event, EventReason, PublishAfter, Severity, Step};
 
@@ -23,6 +23,16 @@ pub(super) fn status(view: &View<'_>, decision: &Decision) -> Option<RestoreStat
         return Some(before.cloned().unwrap_or(only(RestorePhase::NotNeeded)));
     }
     if let Some(source) = view.pending_source() {
+        // Once the member has started, its volume has the data, whatever is asked for later.
+        let has_volume = view.volume(Ordinal(0)).is_some_and(|volume| !volume.is_deleting);
+        if before.is_some_and(|before| before.phase == RestorePhase::Applied) && has_volume {
+            return before.cloned();
+        }
+        let digest = view.observed.stateful_set.as_ref().map(|set| &set.digest);
+        if has_volume && digest == Some(&view.observed.wanted_pods) && versions::has_started(view) {
+            let source = Some(source.to_owned());
+            return Some(RestoreStatus { source, ..only(RestorePhase::Applied) });
+        }
         let problem = view
             .pod(Ordinal(0))
             .filter(|pod| pod.node.is_some())
@@ -81,8 +91,8 @@ fn outcome(view: &View<'_>, status: &RaftClusterStatus) -> Option<State> {
         (Some((RestorePhase::Waiting, None)), _) => {
             no(Reason::Restoring, "waiting for the first member to read the backups")
         }
-        (Some((RestorePhase::Restoring, None)), _) if let Some(source) = source => {
-            no(Reason::Restoring, &format!("waiting for the first pod to restore {source}"))
+        _ if let (Some(source), None) = (source, &status.cluster_id) => {
+            no(Reason::Restoring, &format!("waiting for the first member to begin with {source}"))
         }
         (Some((RestorePhase::Restoring, None)), _) => {
             no(Reason::Restoring, "the first member reads the backups")

@@ -74,7 +74,9 @@ fn keep(facts: &Facts<'_>, user: &RaftUser) -> Outcome {
         SecretState::Unreadable(why) => {
             return Outcome::Rest(Verdict::new(UserReason::Failing, why));
         }
-        SecretState::Own { record, .. } => Some(record).filter(|it| facts.accepts(&it.username)),
+        SecretState::Own { record, .. } => {
+            Some(record).filter(|it| facts.accepts(&it.username) && !is_older_copy(it, user))
+        }
         SecretState::Absent | SecretState::Foreign(_) | SecretState::Incomplete => None,
     };
     let is_revoked = |username: &str| user.revoked().any(|it| it == username);
@@ -87,7 +89,7 @@ fn keep(facts: &Facts<'_>, user: &RaftUser) -> Outcome {
     let previous = record.as_ref().map_or(&[][..], |it| &it.previous);
     let obstacle = obstacle(facts, user, in_secret.is_some());
     let is_due = in_secret.is_none_or(|it| {
-        current.is_none() || (it.generation != user.spec.rotation.generation && previous.is_empty())
+        current.is_none() || (it.generation < user.spec.rotation.generation && previous.is_empty())
     });
     let candidate = (is_due && obstacle.is_none() && facts.can_issue).then_some(facts.candidate);
 
@@ -98,7 +100,7 @@ fn keep(facts: &Facts<'_>, user: &RaftUser) -> Outcome {
     let step = store_step(facts, user, &valid.collect::<Vec<&str>>());
     let step = step.or_else(|| password_step(facts.login, with_password?.to_owned()));
     let step = step.or_else(|| match candidate {
-        Some(_) => Some(UserStep::WriteSecret(rotated(facts, user, previous, current))),
+        Some(_) => Some(UserStep::WriteSecret(rotated(facts, user, record.as_ref(), current))),
         None => {
             let record = record.clone().filter(|_| with_password.is_some())?;
             let wanted = SecretState::Own { record: record.clone(), is_current: true };
@@ -130,6 +132,11 @@ fn in_status(user: &RaftUser) -> Option<Record> {
     Some(Record { username: status.username?, generation, previous: status.previous })
 }
 
+/// Returns whether a Secret from before a rotation was put back. Its user must not return.
+fn is_older_copy(record: &Record, user: &RaftUser) -> bool {
+    in_status(user).is_some_and(|known| record.generation < known.generation)
+}
+
 /// Says why no credentials can be written. Access can still be taken away.
 fn obstacle(facts: &Facts<'_>, user: &RaftUser, is_usable: bool) -> Option<(UserReason, String)> {
     if !facts.has_auth {
@@ -144,10 +151,14 @@ fn obstacle(facts: &Facts<'_>, user: &RaftUser, is_usable: bool) -> Option<(User
             return Some((UserReason::SecretConflict, text));
         }
         SecretState::Incomplete => "lacks the username or the password",
+        SecretState::Own { record, .. } if is_older_copy(record, user) => {
+            "is from before a rotation"
+        }
         SecretState::Own { .. } if !is_usable => "names a user of something else",
         SecretState::Own { .. } | SecretState::Absent | SecretState::Unreadable(_) => return None,
     };
-    let text = format!("Secret {name} {flaw}: put it back, or delete it for new credentials");
+    let text =
+        format!("Secret {name} {flaw}: put the last one back, or delete it for new credentials");
     Some((UserReason::InvalidSecret, text))
 }
 
@@ -175,7 +186,7 @@ fn password_step(login: Login, username: String) -> Option<UserStep> {
 fn rotated(
     facts: &Facts<'_>,
     user: &RaftUser,
-    previous: &[PreviousUser],
+    before: Option<&Record>,
     current: Option<&str>,
 ) -> Record {
     // Kubernetes stores whole seconds. Rounding down would shorten the overlap.
@@ -184,7 +195,7 @@ fn rotated(
     let replaced = current.map(|it| PreviousUser { username: it.to_owned(), replaced_at });
     Record {
         username: facts.candidate.to_owned(),
-        generation: user.spec.rotation.generation,
-        previous: previous.iter().cloned().chain(replaced).collect(),
+        generation: user.spec.rotation.generation.max(before.map_or(0, |it| it.generation)),
+        previous: before.iter().flat_map(|it| it.previous.clone()).chain(replaced).collect(),
     }
 }

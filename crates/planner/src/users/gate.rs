@@ -54,7 +54,10 @@ fn closure(view: &View<'_>) -> Option<Verdict> {
     } else if root == Some(RootUser::Unsupported) {
         (UserReason::Waiting, format!("waiting until {name} runs version 0.2.0 or later"))
     } else if root.is_none() || id.is_none() || id != cluster.status.cluster_id {
-        (UserReason::Waiting, format!("waiting for a leader of RaftCluster {name}"))
+        let compared = cluster.status.users.as_ref().and_then(|users| users.cluster_id.as_ref());
+        let is_same = compared.is_some() && compared == cluster.status.cluster_id.as_ref();
+        let reason = if is_same { UserReason::NoLeader } else { UserReason::Waiting };
+        (reason, format!("waiting for a leader of RaftCluster {name}"))
     } else {
         return None;
     };

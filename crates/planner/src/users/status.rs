@@ -1,5 +1,7 @@
 //! The status and the events of a `RaftUser`.
 
+use std::cmp::Ordering;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 
@@ -12,7 +14,7 @@ use crate::step::{Event, EventReason, PublishAfter, Severity};
 pub fn status(user: &RaftUser, verdict: &Verdict, now: Timestamp) -> RaftUserStatus {
     let mut status = user.status.clone().unwrap_or_default();
     // An election changes no user, and would otherwise write every status twice.
-    if verdict.reason == UserReason::Waiting && verdict.record.is_none() && is_settled(user) {
+    if verdict.reason == UserReason::NoLeader && is_settled(user) {
         return status;
     }
     if let Some(record) = verdict.record.clone() {
@@ -44,8 +46,12 @@ fn remarks(user: &RaftUser, status: &RaftUserStatus) -> Vec<String> {
     let overlaps = status.previous.iter().map(|previous| {
         format!("{} works until {:.0}", previous.username, overlap_end(user, previous))
     });
-    let waits = (status.rotation_generation != Some(user.spec.rotation.generation))
-        .then(|| "the next rotation waits for that".to_owned());
+    let done = status.rotation_generation.unwrap_or_default();
+    let waits = match user.spec.rotation.generation.cmp(&done) {
+        Ordering::Greater => Some("the next rotation waits for that".to_owned()),
+        Ordering::Less => Some(format!("the next rotation needs a generation above {done}")),
+        Ordering::Equal => None,
+    };
     let mut prefixes = user.spec.permissions.iter().filter_map(|it| it.prefix.as_ref());
     let open = prefixes.find(|prefix| !prefix.ends_with('/')).map(|prefix| {
         let longer = format!("{prefix}2/");

@@ -84,7 +84,7 @@ fn obstacle(user: &RaftUser) -> String {
 
 fn outcome(user: &RaftUser) -> String {
     let status = user.status.clone().unwrap_or_default();
-    let is_rotated = status.rotation_generation == Some(user.spec.rotation.generation);
+    let is_rotated = status.rotation_generation >= Some(user.spec.rotation.generation);
     let username = status.username.unwrap_or_default();
     let new = format!("Secret {} has the new user {username}", user.secret_name());
     match status.previous.iter().map(|it| overlap_end(user, it)).max() {
