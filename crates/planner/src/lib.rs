@@ -18,6 +18,7 @@
 //! ```
 //!
 //! [`replacement`] stands apart: it prepares and reads the dry runs of the operator and the plugin.
+//! So does [`adopt`], which decides the steps of `kubectl raft adopt`.
 //!
 //! # Contract
 //!
@@ -81,6 +82,7 @@
 //! - **Rounded lag.** The status shows a negligible lag as zero, and others as a power of two.
 //!   Otherwise each write to the cluster would also change the status.
 
+pub mod adopt;
 pub mod crd;
 mod decide;
 pub mod observed;
