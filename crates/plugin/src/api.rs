@@ -24,7 +24,7 @@ use crate::text::paragraph;
 pub(crate) use config::{destination, kubeconfig};
 
 /// Name of the plugin as a field manager. Flux removes fields whose manager begins with `kubectl`.
-const MANAGER: &str = "raft-plugin";
+pub(crate) const MANAGER: &str = "raft-plugin";
 
 /// Pause between two looks at an object that is awaited.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);

@@ -1,5 +1,6 @@
 //! The commands. They read, ask and write; other modules decide.
 
+mod adopt;
 mod approve;
 mod backup;
 mod call;
@@ -55,6 +56,7 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<ExitCode>
         Command::Restore(flags) => backup::restore(&connect().await?, &flags).await,
         Command::Revert(flags) => approve::revert(&connect().await?, &flags).await,
         Command::Recover(flags) => approve::recover(&connect().await?, &flags).await,
+        Command::Adopt(flags) => adopt::run(&connect().await?, &flags).await,
         Command::Report(flags) => report::run(&connect().await?, &flags).await,
         Command::Completion(flags) => complete::install(flags),
         Command::Version(flags) => version::run(connection, &flags).await,

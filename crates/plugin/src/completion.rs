@@ -36,7 +36,7 @@ pub(crate) fn wanted(words: &[String], typed: &str) -> (Wanted, Connection) {
     while let Some(word) = words.next() {
         let (name, inline) = word.split_once('=').map_or((&**word, None), |(a, b)| (a, Some(b)));
         if word == "--" && command.get_name() == "ctl" {
-            command = ctl::command("holdfast");
+            command = crate::snapshot::commands("holdfast");
             command.build();
         } else if let Some(flag) = flag(&command, name).filter(|flag| takes_value(flag)) {
             let Some(value) = inline.or_else(|| words.next().map(String::as_str)) else {

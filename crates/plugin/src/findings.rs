@@ -1,5 +1,6 @@
 //! Judges what `check` has read, and names the remedies.
 
+mod adoption;
 mod clusters;
 mod installation;
 

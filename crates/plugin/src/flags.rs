@@ -1,5 +1,6 @@
 //! The command line.
 
+mod adopt;
 mod connection;
 mod rotate;
 
@@ -11,6 +12,7 @@ use clap::{ArgAction, Args, Parser, Subcommand, ValueEnum};
 
 use crate::moment::{self, Moment};
 
+pub(crate) use adopt::Adopt;
 pub(crate) use connection::Connection;
 pub(crate) use rotate::Rotate;
 
@@ -75,6 +77,11 @@ pub(crate) enum Command {
     ///
     /// Shows what would be lost, and asks.
     Recover(Recover),
+    /// Move the data and the clients of an etcd StatefulSet to a new cluster
+    ///
+    /// Checks etcd, copies it, and asks. Then it takes over the Services, and stops etcd. Clients
+    /// keep their addresses, passwords, revisions and leases. After an interruption, run it again.
+    Adopt(Adopt),
     /// Collect objects, events and logs in one archive, without the contents of Secrets
     Report(Report),
     /// Install the script with which kubectl completes these commands

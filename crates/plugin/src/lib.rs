@@ -9,6 +9,7 @@
 //!                 findings  what `check` finds
 //!                 change    sleep, wake, a rolling restart, the manifest of a copy
 //!                 approval  the steps of a revert and a recovery
+//!                 adoption  the refusals, the manifest and the Services of `adopt`
 //!                 quorum    whether a member may restart or lead
 //!                 gate      which requests of a browser reach the page
 //! ```
@@ -24,6 +25,7 @@
 //!   have confirmed a quorum without it; the PodDisruptionBudget guards against two such restarts.
 //! - Keys of certificates and tokens stay in memory, except for `env`.
 
+mod adoption;
 mod api;
 mod approval;
 mod change;
@@ -39,6 +41,7 @@ mod output;
 mod preflight;
 mod quorum;
 mod secrets;
+mod snapshot;
 mod summary;
 #[cfg(test)]
 mod tests;

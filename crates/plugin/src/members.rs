@@ -23,7 +23,8 @@ use tonic::Code;
 use crate::api::{self, Kubernetes, explain, valid_name};
 use crate::cluster::Cluster;
 use crate::secrets::{self, AUTHORITIES, CERTIFICATE, KEY};
-use forward::Forward;
+
+pub(crate) use forward::{CLIENT_PORT, Forward};
 
 /// Name of the server's container.
 pub(crate) const CONTAINER: &str = "holdfast";
@@ -92,12 +93,17 @@ pub(crate) async fn certificate(
         return Ok(None);
     };
     let name = &chosen.map_or(own, |chosen| secrets::of_client(cluster, chosen));
+    certificate_in(kubernetes, name).await.map(Some)
+}
+
+/// Reads the authorities, the certificate and its key from a Secret.
+pub(crate) async fn certificate_in(kubernetes: &Kubernetes, name: &str) -> Result<Pem> {
     let secret = secret(kubernetes, name).await?;
     let value = |key| {
         let value = secrets::value(&secret, key).map(<[u8]>::to_vec);
         value.with_context(|| format!("Secret {name} has no key {key}"))
     };
-    Ok(Some(Pem { ca: value(AUTHORITIES)?, identity: Some((value(CERTIFICATE)?, value(KEY)?)) }))
+    Ok(Pem { ca: value(AUTHORITIES)?, identity: Some((value(CERTIFICATE)?, value(KEY)?)) })
 }
 
 async fn token(kubernetes: &Kubernetes, cluster: &Cluster) -> Result<Option<String>> {
@@ -107,7 +113,7 @@ async fn token(kubernetes: &Kubernetes, cluster: &Cluster) -> Result<Option<Stri
     Ok(Some(token.with_context(|| format!("Secret {name} has no token"))?.trim().to_owned()))
 }
 
-async fn status((channel, origin): Link) -> Result<StatusResponse, tonic::Status> {
+pub(crate) async fn status((channel, origin): Link) -> Result<StatusResponse, tonic::Status> {
     let answer = MaintenanceClient::with_origin(channel, origin).status(StatusRequest {}).await;
     answer.map(tonic::Response::into_inner)
 }

@@ -46,13 +46,13 @@ fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests")
 }
 
-fn load<T: DeserializeOwned>(name: &str) -> Result<T> {
+pub(crate) fn load<T: DeserializeOwned>(name: &str) -> Result<T> {
     let text = fs::read_to_string(directory().join(format!("objects/{name}.yaml")))?;
     Ok(serde_yaml::from_str(&text)?)
 }
 
 /// Applies a merge patch (RFC 7386).
-fn merge(target: &mut Value, patch: &Value) {
+pub(crate) fn merge(target: &mut Value, patch: &Value) {
     let Some(patch) = patch.as_object() else { return *target = patch.clone() };
     let mut fields = target.as_object().cloned().unwrap_or_default();
     for (name, value) in patch {
@@ -97,6 +97,7 @@ fn check(command: &str, cluster: &Cluster, changes: &str) -> Result<String> {
     }
     let missing: Vec<String> = fact(&facts, "missing").unwrap_or_default();
     let own = ClusterFacts {
+        adopted: Ok(fact(&facts, "adopted").ok()),
         pods: fact(&facts, "pods"),
         claims: fact(&facts, "claims"),
         findings: Ok(Vec::from_iter(facts["members"].as_object().into_iter().flatten().map(

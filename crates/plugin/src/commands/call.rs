@@ -11,6 +11,7 @@ use serde_json::json;
 use crate::api::Kubernetes;
 use crate::flags::{Caller, Connection, Ctl, Top};
 use crate::members::Members;
+use crate::snapshot;
 
 /// A connection through the API server and a node takes longer than the default of `ctl` allows.
 const DIAL_TIMEOUT: &str = "--dial-timeout=8s";
@@ -22,7 +23,7 @@ const OUR_FLAGS: [&str; 7] =
 pub(super) async fn ctl(connection: &Connection, flags: Ctl) -> Result<ExitCode> {
     let program = format!("kubectl raft ctl {} --", flags.caller.name);
     let words = [OsString::from("ctl")].into_iter().chain(flags.arguments.iter().cloned());
-    if let Err(error) = ctl::command(&program).try_get_matches_from(words) {
+    if let Err(error) = snapshot::commands(&program).try_get_matches_from(words) {
         if error.kind() == ErrorKind::DisplayHelp {
             return run(program, flags.arguments, Preset::default()).await;
         }
@@ -73,6 +74,7 @@ async fn call(
 
 async fn run(program: String, arguments: Vec<OsString>, preset: Preset) -> Result<ExitCode> {
     // This thread keeps forwarding the ports meanwhile.
-    let command = tokio::task::spawn_blocking(move || ctl::run(&program, &arguments, preset));
+    let command =
+        tokio::task::spawn_blocking(move || snapshot::run_any(&program, &arguments, preset));
     Ok(ExitCode::from(command.await?))
 }

@@ -16,6 +16,7 @@ use kube::{Api, Resource, ResourceExt as _};
 use planner::crd::RaftCluster;
 use serde_json::json;
 
+use crate::adoption::Record;
 use crate::api::{self, Kubernetes, NotFound, UnknownKind, explain, has_code};
 use crate::cluster::Cluster;
 use crate::findings::{self, ClusterFacts, Findings, Operator, Platform, Read, Right};
@@ -140,7 +141,7 @@ pub(super) async fn operators(kubernetes: &Kubernetes) -> Read<Vec<Operator>> {
 }
 
 /// Returns the rights that a user lacks in a namespace. `None` is the caller.
-async fn denied(
+pub(super) async fn denied(
     kubernetes: &Kubernetes,
     user: Option<&str>,
     namespace: &str,
@@ -194,7 +195,12 @@ async fn facts(kubernetes: &Kubernetes, cluster: &Cluster) -> ClusterFacts {
     }
     let judged =
         async { Members::prepare(kubernetes, cluster, None, None).await?.findings().await };
+    let adopted = async {
+        let Some(record) = Record::of(cluster)? else { return Ok(None) };
+        super::adopt::routes(kubernetes, cluster.name(), &record).await.map(Some)
+    };
     ClusterFacts {
+        adopted: adopted.await.map_err(|error| format!("{error:#}")),
         pods: read(api::list(&kubernetes.api(), &api::selector(cluster.name())).await),
         claims: read(api::list(&kubernetes.api(), "").await),
         references,

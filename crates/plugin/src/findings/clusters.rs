@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::installation::{Platform, minor_version};
 use super::{Read, Section, Verdict, obstacle};
+use crate::adoption::Routes;
 use crate::cluster::Cluster;
 use crate::summary::Summary;
 
@@ -22,6 +23,8 @@ pub(crate) struct ClusterFacts {
     pub(crate) references: Vec<(String, Read<bool>)>,
     /// What the rules of `holdfast check` say.
     pub(crate) findings: Read<Vec<Finding>>,
+    /// The objects of the etcd that the cluster has adopted.
+    pub(crate) adopted: Read<Option<Routes>>,
 }
 
 pub(crate) fn cluster(cluster: &Cluster, facts: &ClusterFacts, platform: &Platform) -> Section {
@@ -49,6 +52,9 @@ pub(crate) fn cluster(cluster: &Cluster, facts: &ClusterFacts, platform: &Platfo
     }
     if let Some(pods) = section.known("pods", &facts.pods) {
         self::pods(&mut section, cluster, pods);
+    }
+    if let Some(Some(routes)) = section.known("the adopted etcd", &facts.adopted) {
+        super::adoption::check(&mut section, cluster, routes);
     }
     storage(&mut section, cluster, facts, platform);
     backups(&mut section, cluster, facts);

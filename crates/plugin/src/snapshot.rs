@@ -1,0 +1,113 @@
+//! `ctl NAME -- snapshot save`. The command of `holdfast` reads its file back with the server's
+//! storage code, which the plugin lacks. This one checks the hash at the end of the snapshot.
+
+use std::ffi::OsString;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use clap::{Args, Command, FromArgMatches as _};
+use ctl::{Calling, Client, Format, Preset, Printer, Progress, arguments, table};
+use etcd_api::etcdserverpb::SnapshotRequest;
+use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use ring::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
+use serde_json::json;
+use tempfile::NamedTempFile;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::timeout;
+
+use crate::output::note;
+use crate::text::printable;
+
+const NAME: &str = "snapshot";
+
+#[derive(Args)]
+struct Save {
+    /// The file to write on this machine, or `-` for the standard output
+    file: PathBuf,
+    #[command(flatten)]
+    calling: Calling,
+}
+
+/// Returns the commands of the crate `ctl`, and this one.
+pub(crate) fn commands(program: &str) -> Command {
+    let about = "Save a snapshot from the member with the newest data";
+    let save = Save::augment_args(Command::new("save")).arg(Format::flag()).about(about);
+    let group = Command::new(NAME).about(about).subcommand_required(true).subcommand(save);
+    ctl::command(program).subcommand(group)
+}
+
+/// Runs one of [`commands`], as [`ctl::run`] does.
+pub(crate) fn run_any(program: &str, words: &[OsString], preset: Preset) -> u8 {
+    let root = commands(program);
+    if arguments::locate(&root, words).path.first().is_some_and(|it| it.get_name() != NAME) {
+        return ctl::run(program, words, preset);
+    }
+    let report = |error| ctl::failure::report(program.trim_end_matches([' ', '-']), error);
+    run(root, words, preset).map_or_else(report, |()| 0)
+}
+
+fn run(root: Command, words: &[OsString], preset: Preset) -> Result<()> {
+    let mut environment = ctl::environment();
+    // These describe another cluster.
+    for name in ["ENDPOINTS", "CACERT", "CERT", "KEY", "DISCOVERY_SRV"] {
+        environment.remove(&format!("ETCDCTL_{name}"));
+    }
+    let mut stdout = io::stdout();
+    let out = &mut Printer::of_stdout(&mut stdout);
+    let Some(matches) = arguments::parse(root, words, &environment, |_| true, out)? else {
+        return Ok(());
+    };
+    let Save { file, calling } = Save::from_arg_matches(arguments::innermost(&matches))?;
+    out.chosen = Format::chosen(arguments::innermost(&matches));
+    let name = printable(&file.to_string_lossy());
+    let client = Client::new(calling, Some(preset))?;
+    client.prepare()?;
+    if name == "-" {
+        ensure!(!out.is_terminal(), "a snapshot is no text: redirect the output, or name a file");
+        let bytes = ctl::block_on(receive(&client, &mut io::stdout()))?;
+        note(&format!("Snapshot written: {}", table::size(bytes)));
+        return Ok(());
+    }
+    ensure!(!file.exists() || file.is_file(), "{name} is no regular file: name a file, or use -");
+    let bytes = ctl::block_on(save(&client, &file))?;
+    let text = format!("Snapshot saved at {name}: {}", table::size(bytes));
+    Ok(out.either(text, json!({"file": file.to_string_lossy(), "totalSize": bytes}))?)
+}
+
+/// The file is private, and gets its name only when it is complete and on disk.
+async fn save(client: &Client, path: &Path) -> Result<u64> {
+    let unwritable = || format!("{} cannot be written", path.display());
+    let (mut interrupt, mut end) =
+        (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut part = NamedTempFile::new_in(path.parent().unwrap_or(path)).with_context(unwritable)?;
+    let bytes = tokio::select! {
+        received = receive(client, &mut part) => received?,
+        _ = interrupt.recv() => bail!("interrupted: nothing was saved"),
+        _ = end.recv() => bail!("terminated: nothing was saved"),
+    };
+    part.as_file().sync_all().with_context(unwritable)?;
+    part.persist(path).with_context(unwritable)?;
+    Ok(bytes)
+}
+
+/// Writes a snapshot, and returns its size in bytes.
+async fn receive(client: &Client, to: &mut impl Write) -> Result<u64> {
+    let (channel, origin) = ctl::newest(client).await?.connect().await?;
+    let limit = client.command_timeout();
+    let mut service = MaintenanceClient::with_origin(channel.limited(limit), origin);
+    let mut parts = service.snapshot(SnapshotRequest {}).await?.into_inner();
+    let (mut hash, mut end, mut bytes) = (Context::new(&SHA256), Vec::new(), 0);
+    let progress = Progress::new("Saving", 0);
+    let late = "receiving the snapshot timed out: raise --command-timeout";
+    while let Some(part) = timeout(limit, parts.message()).await.context(late)?? {
+        to.write_all(&part.blob).and_then(|()| to.flush()).context("cannot write the snapshot")?;
+        end.extend_from_slice(&part.blob);
+        hash.update(end.drain(..end.len().saturating_sub(SHA256_OUTPUT_LEN)).as_slice());
+        bytes += part.blob.len() as u64;
+        progress.advance(part.blob.len() as u64);
+        progress.expect_more(part.remaining_bytes);
+    }
+    ensure!(hash.finish().as_ref() == end, "the snapshot arrived damaged: try again");
+    Ok(bytes)
+}
