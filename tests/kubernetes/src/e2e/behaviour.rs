@@ -7,6 +7,7 @@ use anyhow::{Context, Result, ensure};
 use xtask::run::wait_for;
 
 use crate::cluster::Cluster;
+use crate::e2e::adopted;
 use crate::e2e::backups;
 use crate::e2e::certificates;
 use crate::e2e::certified::TestRun;
@@ -263,6 +264,10 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
         Cost::Seconds,
         Stage::Own(platform::demanded),
     ),
+    of("adopted", "an etcd is adopted under load", Cost::Minutes, Stage::Own(adopted::plain)),
+    of("adopted-users", "the same with users", Cost::Minutes, Stage::Own(adopted::with_users)),
+    of("adopted-tls", "the same with TLS", Cost::Minutes, Stage::Own(adopted::with_tls)),
+    of("not-adopted", "an adoption is cancelled", Cost::Minutes, Stage::Own(adopted::cancelled)),
     of(
         "undone",
         "a deleted namespace returns, and runs",

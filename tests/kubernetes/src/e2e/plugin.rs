@@ -32,7 +32,7 @@ impl Plugin {
         Ok(Plugin { program, kubeconfig: state.kubeconfig() })
     }
 
-    fn command(&self, words: &[&str]) -> Command {
+    pub(super) fn command(&self, words: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command.env("KUBECONFIG", &self.kubeconfig).stdin(Stdio::null());
         command.args(["-n", NAMESPACE]).args(words);
@@ -40,7 +40,7 @@ impl Plugin {
     }
 
     /// Runs a command that must end with this exit status. Returns its output and its errors.
-    fn ends(&self, words: &[&str], code: i32) -> Result<(String, String)> {
+    pub(super) fn ends(&self, words: &[&str], code: i32) -> Result<(String, String)> {
         let Output { status, stdout, stderr } = self.command(words).output()?;
         let (out, errors) = (String::from_utf8(stdout)?, String::from_utf8(stderr)?);
         let line = words.join(" ");
@@ -53,7 +53,7 @@ impl Plugin {
     }
 
     /// Runs a command that must succeed and print `text`.
-    fn prints(&self, words: &[&str], text: &str) -> Result<()> {
+    pub(super) fn prints(&self, words: &[&str], text: &str) -> Result<()> {
         let out = self.must(words)?;
         ensure!(out.contains(text), "`{}` does not print {text:?}:\n{out}", words.join(" "));
         Ok(())
