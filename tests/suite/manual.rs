@@ -105,7 +105,7 @@ impl Page {
     /// Returns whether a flag without a program is meant to be one of `holdfast`.
     fn is_about_the_server(&self) -> bool {
         self.path.parent() == Some(Path::new("docs"))
-            && !["benchmarks.md", "CONTRIBUTING.md", "kubectl-raft.md"]
+            && !["adopt.md", "benchmarks.md", "CONTRIBUTING.md", "kubectl-raft.md"]
                 .iter()
                 .any(|name| self.path.ends_with(name))
     }
