@@ -45,6 +45,11 @@ pub(crate) enum Refusal {
     )]
     NoClientCertificates,
     #[error(
+        "etcd ignores the names in client certificates, and a RaftCluster would take them as \
+         users: make sure that none names another user, and set client-cert-auth"
+    )]
+    NamesBecomeUsers,
+    #[error(
         "etcd has TLS: add --tls-secret with a certificate from the same authority, for servers \
          and clients, with the names {0}"
     )]
@@ -221,6 +226,8 @@ pub(crate) fn of_members(source: &Source, answers: &Answers) -> Vec<Refusal> {
             all.push(Refusal::PeerService(service));
         }
     }
+    let ignores_names = answers.has_users && source.has_tls() && !source.is_on("client-cert-auth");
+    all.extend(ignores_names.then_some(Refusal::NamesBecomeUsers));
     all.extend(answers.stores_itself.then_some(Refusal::OwnStore));
     all
 }

@@ -43,8 +43,8 @@ pub(super) struct Driver<'a> {
     obstacle: String,
     taking_over_since: Option<Instant>,
     withdrawn_since: Option<Instant>,
-    /// Ctrl-C, from the first urgent step on, and how often it was pressed.
-    interrupts: Option<(Signal, u32)>,
+    /// The signals that end the command, from the first urgent step on, and how many have come.
+    interrupts: Option<(Vec<Signal>, u32)>,
 }
 
 impl<'a> Driver<'a> {
@@ -142,10 +142,11 @@ impl<'a> Driver<'a> {
     fn heed_interrupts(&mut self, next: Option<Next>) -> Result<()> {
         let is_urgent = next.is_some_and(is_urgent);
         if is_urgent && self.interrupts.is_none() && (self.run.is_approved || self.flags.cancel) {
-            self.interrupts = Some((signal(SignalKind::interrupt())?, 0));
+            let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
+            self.interrupts = Some((kinds.into_iter().map(signal).collect::<Result<_, _>>()?, 0));
         }
-        let Some((signal, count)) = &mut self.interrupts else { return Ok(()) };
-        if signal.recv().now_or_never().is_some() {
+        let Some((signals, count)) = &mut self.interrupts else { return Ok(()) };
+        if signals.iter_mut().any(|signal| signal.recv().now_or_never().is_some()) {
             *count += 1;
             if is_urgent && *count == 1 {
                 note("Ending as soon as clients have a store. Another Ctrl-C ends now.");
@@ -230,6 +231,11 @@ impl<'a> Driver<'a> {
             }
             Step::Ask => self.ask_user(&copy).await,
             Step::Record => change(record(Some(json!(routes.record).to_string()))).await,
+            // A Service that cannot be changed must not keep the source running.
+            Step::Redirect if self.is_promoted => {
+                let redirected = objects::redirect(kubernetes, routes).await;
+                objects::stop(kubernetes, routes).await.and(redirected)
+            }
             Step::Redirect => objects::redirect(kubernetes, routes).await,
             Step::Promote => {
                 change(json!({"spec": {"follow": {"promote": true, "sourceLost": false}}})).await
@@ -245,7 +251,16 @@ impl<'a> Driver<'a> {
             }
             Step::Withdraw => change(json!({"spec": {"follow": {"promote": false}}})).await,
             Step::CallOff => {
-                self.caller.call_off(&copy).await.map(|()| self.run.is_called_off = true)
+                let remedy = |cause| {
+                    anyhow::anyhow!(
+                        "{cause:#}; if {name} is lost for good, delete it, and use --cancel"
+                    )
+                };
+                self.caller
+                    .call_off(&copy)
+                    .await
+                    .map(|()| self.run.is_called_off = true)
+                    .map_err(remedy)
             }
             Step::Restore => objects::restore(kubernetes, routes).await,
             Step::Release => {

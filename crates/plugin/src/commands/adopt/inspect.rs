@@ -27,7 +27,7 @@ use crate::text::{BAD, WARNING, paragraph};
 
 /// Verbs, API group and resource of what the steps need.
 const RIGHTS: [(&str, &str, &str); 11] = [
-    ("get create patch", planner::crd::GROUP, "raftclusters"),
+    ("get create patch delete", planner::crd::GROUP, "raftclusters"),
     ("get list patch", "apps", "statefulsets"),
     ("get list patch", "", "services"),
     ("list delete", "", "pods"),

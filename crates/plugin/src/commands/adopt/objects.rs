@@ -90,7 +90,13 @@ pub(super) async fn stop(kubernetes: &Kubernetes, routes: &Routes) -> Result<()>
     // The pods come first, so that the kubelet never begins with their own, long grace period.
     let deleted = delete_pods(kubernetes, &routes.pods).await;
     if let Some(set) = &routes.set {
-        let patch = json!({"metadata": {"uid": set["metadata"]["uid"]}, "spec": {"replicas": 0}});
+        let mut patch =
+            json!({"metadata": {"uid": set["metadata"]["uid"]}, "spec": {"replicas": 0}});
+        // An upgrade of its chart may have brought back what the inspection has refused.
+        let policy = "persistentVolumeClaimRetentionPolicy";
+        if set["spec"][policy]["whenScaled"] == "Delete" {
+            patch["spec"][policy]["whenScaled"] = json!("Retain");
+        }
         merge::<StatefulSet>(kubernetes, name_of(set), &patch).await?;
     }
     deleted
