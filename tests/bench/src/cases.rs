@@ -2,6 +2,8 @@
 
 mod build;
 
+use std::time::Duration;
+
 use build::{
     backed_up, case, curve, few, follow, hard, large, named, quick, sweep, tells, tls, to_all,
     tool, users, watch,
@@ -84,6 +86,10 @@ pub(super) enum Work {
     SlowDisks { clients: u32 },
     /// Puts and reads while the disk of the leader stalls.
     Stall,
+    /// Puts, reads and catches up with this round trip between the members.
+    FarMembers(Duration),
+    /// Puts and reads with this round trip between the client and the members.
+    FarClient(Duration),
     /// Sends small requests during a flood.
     Flood(Flood),
     /// Does what a Kubernetes with this number of nodes does.
@@ -204,6 +210,12 @@ pub(super) const CASES: &[Case] = &[
     hard("deep-put", "TLS, put of 1 KiB, 1536 in flight", Work::Deep { op: "put" }),
     hard("deep-txn", "TLS, txn of 1 KiB, 1536 in flight", Work::Deep { op: "txn" }),
     hard("deep-lin", "TLS, linearizable range, 1536 in flight", Work::Deep { op: "range" }),
+    hard("far-1", "1 ms between members", Work::FarMembers(Duration::from_millis(1))),
+    hard("far-10", "10 ms between members", Work::FarMembers(Duration::from_millis(10))),
+    hard("far-100", "100 ms between members", Work::FarMembers(Duration::from_millis(100))),
+    hard("far-client-1", "1 ms to the client", Work::FarClient(Duration::from_millis(1))),
+    hard("far-client-10", "10 ms to the client", Work::FarClient(Duration::from_millis(10))),
+    hard("far-client-100", "100 ms to the client", Work::FarClient(Duration::from_millis(100))),
     hard("slow-100", "slow disks, 100 clients", Work::SlowDisks { clients: 100 }),
     hard("slow-1000", "slow disks, 1000 clients", Work::SlowDisks { clients: 1000 }),
     hard("stall", "the disk of the leader stalls", Work::Stall),

@@ -13,6 +13,7 @@ use launcher::member::{Flags, new_cluster};
 use launcher::process::Process;
 use launcher::wait;
 
+use crate::relay::Relay;
 use crate::side::Side;
 use crate::tls::Certificates;
 use crate::tuning;
@@ -63,6 +64,8 @@ pub(super) struct Setup {
     pub(super) tls: Option<Certificates>,
     /// Time that is added to every sync.
     pub(super) sync_delay: Option<Duration>,
+    /// Time that is added to every round trip between members.
+    pub(super) distance: Option<Duration>,
 }
 
 /// Returns the arguments with which strace delays every sync.
@@ -84,11 +87,19 @@ struct Member {
     name: String,
     client: SocketAddr,
     peer: SocketAddr,
+    relay: Option<Relay>,
     /// Address of `/health`, without TLS.
     metrics: SocketAddr,
     /// Address for HTTP requests of clients, if the side is tuned.
     http: SocketAddr,
     process: Option<Process>,
+}
+
+impl Member {
+    /// Returns the address that the other members call.
+    fn advertised(&self) -> SocketAddr {
+        self.relay.as_ref().map_or(self.peer, |relay| relay.address)
+    }
 }
 
 impl<'a> Cluster<'a> {
@@ -115,12 +126,18 @@ impl<'a> Cluster<'a> {
                 name: format!("m{number}"),
                 client: next(),
                 peer: next(),
+                relay: None,
                 metrics: next(),
                 http: next(),
                 process: None,
             })
             .collect();
         let mut cluster = Cluster { side, pin, directory: directory.to_owned(), setup, members };
+        if let Some(distance) = cluster.setup.distance {
+            for member in &mut cluster.members {
+                member.relay = Some(Relay::start(member.peer, distance)?);
+            }
+        }
         for at in 0..members_len {
             cluster.spawn(at)?;
         }
@@ -161,11 +178,11 @@ impl<'a> Cluster<'a> {
             data: &self.data(at),
             client_url: &url(member.client),
             peer_url: &url(member.peer),
-            advertised_peer_url: &url(member.peer),
+            advertised_peer_url: &url(member.advertised()),
             metrics_url: &format!("http://{}", member.metrics),
             token: "bench",
         };
-        let named = |member: &Member| format!("{}={}", member.name, url(member.peer));
+        let named = |member: &Member| format!("{}={}", member.name, url(member.advertised()));
         let mut words = flags.words();
         words.extend(new_cluster(&self.members.iter().map(named).collect::<Vec<_>>()));
         words.extend(FLAGS.iter().map(|flag| (*flag).to_owned()));

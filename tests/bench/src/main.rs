@@ -19,6 +19,7 @@ mod measure;
 mod metric;
 mod options;
 mod profile;
+mod relay;
 mod report;
 mod results;
 mod samples;

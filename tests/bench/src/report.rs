@@ -103,6 +103,9 @@ fn how(case: &Case) -> String {
             "`load run --op={op}` at the leader: 6 connections with 256 requests in flight each, \
              10,000 keys, values of 1 KiB\n"
         ),
+        Work::FarMembers(distance) | Work::FarClient(distance) => format!(
+            "a relay adds {distance:?} to each round trip; one client, then 1,536 puts in flight\n"
+        ),
         Work::Large { keys, .. } => format!(
             "{keys} keys of 32 bytes with values of 256 bytes, written with 500 in flight; then \
              one client reads\n"

@@ -3,6 +3,7 @@
 mod backups;
 mod deep;
 mod disks;
+mod distance;
 mod floods;
 mod follow;
 mod kubernetes;
@@ -112,7 +113,9 @@ impl Bench {
         let sync_delay = matches!(case.work, Work::SlowDisks { .. }).then_some(disks::DELAY);
         let has_budget = matches!(case.work, Work::Kubernetes { .. }) && side.is_holdfast();
         let flags = has_budget.then(|| kubernetes::BUDGET.to_owned()).into_iter().collect();
-        let setup = Setup { flags, sync_delay, ..Setup::default() };
+        let distance =
+            if let Work::FarMembers(distance) = case.work { Some(distance) } else { None };
+        let setup = Setup { flags, sync_delay, distance, ..Setup::default() };
         let mut cluster = self.start(side, &directory, case.members, setup)?;
         // Work that a member does after its start must not count as cost of requests.
         std::thread::sleep(SETTLE_TIME);
@@ -142,6 +145,8 @@ impl Bench {
             Work::BackedUp(tool) => self.backed_up(&cluster, tool),
             Work::Restore { changes } => self.restore(&cluster, changes),
             Work::SlowDisks { clients } => self.slow_disks(&cluster, clients),
+            Work::FarMembers(_) => self.far_members(&mut cluster),
+            Work::FarClient(distance) => self.far_client(&cluster, distance),
             Work::Stall => self.stall(&cluster),
             Work::Flood(flood) => self.flood(&cluster, flood),
             Work::Kubernetes { nodes, seconds } => self.kubernetes(&cluster, nodes, seconds),
