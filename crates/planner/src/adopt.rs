@@ -12,6 +12,8 @@
 //! - The source stops only after the copy has said that it is promoted.
 //! - Services return to the source only after the copy confirms that no promotion can complete.
 //! - The copy keeps `spec.follow` until the source has no pod: it mirrors the leases renewed there.
+//! - A copy that cannot forward writes gets the Services after its promotion. New connections would
+//!   otherwise wait for the checks of the promotion, which read the whole store.
 
 use serde::{Deserialize, Serialize};
 
@@ -111,6 +113,8 @@ pub struct Facts {
     pub copy: CopyState,
     /// What `spec.follow` asks for.
     pub request: Request,
+    /// Whether the copy forwards writes to the source. With users, it cannot.
+    pub forwards: bool,
     /// Whether the RaftCluster has the annotation of [`Step::Record`].
     pub is_recorded: bool,
     /// Whether the operator may still act on an earlier specification.
@@ -228,7 +232,7 @@ fn before_promotion(run: &Run, facts: &Facts) -> Next {
         Next::WaitFor(Awaited::Promotion)
     } else if !run.is_in_step {
         Next::WaitFor(Awaited::Copy)
-    } else if !facts.are_all_redirected() {
+    } else if facts.forwards && !facts.are_all_redirected() {
         Next::Step(Step::Redirect)
     } else if !facts.are_all_settled() {
         Next::WaitFor(Awaited::Endpoints)

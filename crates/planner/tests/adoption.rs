@@ -28,6 +28,7 @@ struct World {
     /// `None` without a RaftCluster.
     request: Option<Request>,
     follows_service: bool,
+    forwards: bool,
     is_recorded: bool,
     /// Whether the operator has read `promote: true`, and not yet called a member.
     will_promote: bool,
@@ -74,6 +75,7 @@ impl World {
             },
             request: self.request.unwrap_or(Request::Nothing),
             is_recorded: self.is_recorded,
+            forwards: self.forwards,
             is_operator_behind: self.will_promote,
             is_healthy: answer.is_some(),
             routes: self.routes.to_vec(),
@@ -112,8 +114,10 @@ impl World {
 
     fn allows(&self, step: Step) -> bool {
         match step {
-            Step::Redirect => self.run.is_approved,
-            Step::Promote => self.run.is_approved && self.routes == [AT_COPY; 2],
+            Step::Redirect => self.run.is_approved && (self.forwards || self.is_promoted()),
+            Step::Promote => {
+                self.run.is_approved && (self.routes == [AT_COPY; 2] || !self.forwards)
+            }
             Step::Stop | Step::KeepNames => self.run.is_approved && self.is_promoted(),
             // Otherwise the source renews leases that expire at the copy.
             Step::Finish => self.is_promoted() && self.pods == SourceState::Stopped,
@@ -211,6 +215,7 @@ fn adoption_is_repeated_or_cancelled_after_every_interruption() {
     let mut open = vec![World {
         request: None,
         follows_service: false,
+        forwards: true,
         is_recorded: false,
         will_promote: false,
         promotion: Promotion::None,
@@ -222,6 +227,7 @@ fn adoption_is_repeated_or_cancelled_after_every_interruption() {
         run: Run::default(),
         doing: None,
     }];
+    open.push(World { forwards: false, ..open[0] });
     let (mut seen, mut outcomes) = (HashSet::new(), HashSet::new());
     while let Some(world) = open.pop() {
         if !seen.insert(world) {

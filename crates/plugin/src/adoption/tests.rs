@@ -99,6 +99,15 @@ fn members_that_cannot_be_followed_or_stopped_are_refused() {
 }
 
 #[test]
+fn certificates_that_are_no_logins_do_not_become_logins() {
+    let source = source("variables: {ETCD_CERT_FILE: a, ETCD_TRUSTED_CA_FILE: b}");
+    for (has_users, expected) in [(false, "[]"), (true, "[NamesBecomeUsers]")] {
+        let found = of_members(&source, &Answers { has_users, ..Answers::default() });
+        assert_eq!(format!("{found:?}"), expected);
+    }
+}
+
+#[test]
 fn cluster_that_exists_must_follow_the_pods() {
     let is_refused = |change: &str| {
         let mut object = manifest(&source("{}"), &Answers::default(), "store", None);

@@ -187,6 +187,7 @@ impl<'a> Driver<'a> {
             },
             request,
             is_recorded,
+            forwards: copy.object["spec"]["follow"]["forwardWrites"] == true,
             is_operator_behind: !copy.is_observed() && !is_silent,
             is_healthy: is_healthy(&copy),
             routes: self.routes.services.iter().map(|it| self.routes.route(it)).collect(),
@@ -238,6 +239,7 @@ impl<'a> Driver<'a> {
             }
             Step::Redirect => objects::redirect(kubernetes, routes).await,
             Step::Promote => {
+                objects::try_redirect(kubernetes, routes).await?;
                 change(json!({"spec": {"follow": {"promote": true, "sourceLost": false}}})).await
             }
             Step::Stop => objects::stop(kubernetes, routes).await,
@@ -279,10 +281,7 @@ impl<'a> Driver<'a> {
             (_, None) => format!("{name} is in step. {}", self.caller.leases(copy).await),
         });
         let services = self.routes.record.names.services.iter();
-        let forwards = self.is_promoted || copy.object["spec"]["follow"]["forwardWrites"] == true;
-        let delay =
-            if forwards { "" } else { " New connections cannot write until the promotion." };
-        let steps = services.map(|it| format!("The Service {it} will lead to {name}.{delay}"));
+        let steps = services.map(|it| format!("The Service {it} will lead to {name}."));
         let ending = (!self.is_promoted).then(|| format!("Writes at {source} end for good."));
         let steps = steps.chain(ending).chain([
             format!("{source} is scaled to 0. Its volume claims stay."),

@@ -79,6 +79,16 @@ pub(super) async fn redirect(kubernetes: &Kubernetes, routes: &Routes) -> Result
     Ok(())
 }
 
+/// Fails if a policy would refuse a redirection that is still to come.
+pub(super) async fn try_redirect(kubernetes: &Kubernetes, routes: &Routes) -> Result<()> {
+    let (api, parameters) = (kubernetes.untyped::<Service>(), PatchParams::default().dry_run());
+    for service in routes.services.iter().filter(|it| !routes.route(it).is_redirected) {
+        let patch = Patch::Merge(routes.redirect(service));
+        api.patch(name_of(service), &parameters, &patch).await.map_err(explain)?;
+    }
+    Ok(())
+}
+
 pub(super) async fn restore(kubernetes: &Kubernetes, routes: &Routes) -> Result<()> {
     for service in routes.services.iter().filter(|it| routes.route(it).is_redirected) {
         merge::<Service>(kubernetes, name_of(service), &Routes::restore(service)?).await?;
