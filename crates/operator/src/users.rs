@@ -45,7 +45,7 @@ pub(crate) struct Comparison<'a> {
     pub(crate) member: &'a Member,
     /// Whether authentication is on.
     pub(crate) is_enforced: bool,
-    /// Returns whether to go on. A pause of the cluster, or a deleted `RaftUser`, comes first.
+    /// Returns whether to go on. A pause of the cluster, or a changed `RaftUser`, comes first.
     pub(crate) is_current: &'a (dyn Fn() -> bool + Sync),
 }
 

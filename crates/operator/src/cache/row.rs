@@ -347,7 +347,10 @@ pub(super) fn problem(pod: &Pod) -> Option<String> {
         return Some(ended);
     }
     let others = status.init_container_statuses.iter().flatten();
-    let named = |it: &ContainerStatus| Some(format!("container {}: {}", it.name, last_end(it)?));
+    let named = |it: &ContainerStatus| {
+        let field = if it.name == "restore" { "spec.restore" } else { "spec.podTemplate.sidecars" };
+        Some(format!("container {}: {}; check {field}", it.name, last_end(it)?))
+    };
     if let Some(ended) = others.clone().find_map(named) {
         return Some(ended);
     }
@@ -446,6 +449,13 @@ mod tests {
     fn status(name: &str, state: Value) -> Value {
         json!({"name": name, "image": "", "imageID": "", "ready": false, "restartCount": 0,
             "state": state})
+    }
+
+    #[test]
+    fn failing_sidecar_is_not_taken_for_the_member() {
+        let failed = status("proxy", json!({"terminated": {"exitCode": 1}}));
+        let problem = row(json!({"initContainerStatuses": [failed]})).problem.unwrap();
+        assert!(problem.starts_with("container proxy") && problem.ends_with(".sidecars"));
     }
 
     #[test]

@@ -24,6 +24,10 @@ use crate::users::{Comparison, Notes, RETRY, report_to_all};
 /// Shortest time between two comparisons of a cluster. The writes of one start the next.
 const SPACING: Duration = Duration::from_millis(500);
 
+/// Time after which a comparison begins again if a `RaftUser` has changed, so that no revocation
+/// waits for hundreds of new users.
+const UNINTERRUPTED: Duration = Duration::from_secs(2);
+
 /// The comparisons of all clusters that need any, by namespace and name.
 #[derive(Default)]
 pub(super) struct Comparisons(Mutex<BTreeMap<(String, String), Entry>>);
@@ -170,11 +174,12 @@ async fn execute(
         Work::Report(verdict) => report_to_all(client, scope, verdict).await.map(|()| None),
         Work::Compare { gate, cluster, member, is_enforced } => {
             let version = |it: &RaftCluster| (it.metadata.uid.clone(), it.metadata.generation);
-            let count = || context.caches.users.below(&scope.namespace, &scope.cluster).len();
-            let before = count();
+            let users = || context.caches.users.below(&scope.namespace, &scope.cluster);
+            let (before, began) = (users(), Instant::now());
             let is_current = &|| {
                 let now = context.clusters.get(&ObjectRef::from_obj(&**cluster));
-                now.is_some_and(|now| version(&now) == version(cluster)) && before <= count()
+                now.is_some_and(|now| version(&now) == version(cluster))
+                    && (began.elapsed() < UNINTERRUPTED || users() == before)
             };
             let (site, is_enforced) = (&context.site(cluster), *is_enforced);
             let it =

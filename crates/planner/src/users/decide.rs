@@ -145,9 +145,11 @@ fn obstacle(facts: &Facts<'_>, user: &RaftUser, is_usable: bool) -> Option<(User
     let name = user.secret_name();
     let flaw = match &facts.secret {
         SecretState::Foreign(owner) => {
-            let text = format!(
-                "Secret {name} belongs to {owner}: choose another spec.secret.name, or remove it"
-            );
+            let remedy = match in_status(user) {
+                None => "choose another spec.secret.name",
+                Some(_) => "move that to another name",
+            };
+            let text = format!("Secret {name} belongs to {owner}: {remedy}");
             return Some((UserReason::SecretConflict, text));
         }
         SecretState::Incomplete => "lacks the username or the password",
