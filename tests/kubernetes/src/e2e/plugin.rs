@@ -212,7 +212,8 @@ fn revert(target: &Target) -> Result<()> {
         "--prefix=/a/",
         "--only=changed",
     ])?;
-    plugin.prints(&["status", NAME], "/a/key")?;
+    let (status, _) = plugin.ends(&["status", NAME], 1)?;
+    ensure!(status.contains("/a/key"), "the proposal names no key:\n{status}");
     plugin.refuses(&["revert", NAME, "--yes=revert-00000000"], &yes)?;
     plugin.expect(NAME, "/a/key", "bad")?;
     plugin.must(&["revert", NAME, &yes])?;
