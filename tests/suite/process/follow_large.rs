@@ -9,6 +9,7 @@ use tests::programs::or_skip;
 use tests::wait::{until, until_async};
 use tests::{Cluster, Options, Server, alone};
 
+use super::budget::with_exact_rss;
 use super::disk::SmallDisk;
 use super::follow::{assert_same, await_state, follower};
 use super::run;
@@ -48,9 +49,11 @@ fn await_one_copy(copy: &Cluster, at: usize, megabytes: u64) -> Result<()> {
 fn alone_copy_of_a_large_source_takes_little_memory() {
     run(async {
         let source = source(120).await?;
-        let mut idle = Cluster::start(Options::new(Server::Holdfast, 1).flags(&FLAGS))?;
+        let mut idle = Cluster::start(with_exact_rss(&FLAGS))?;
         let idle = alone::memory(idle.process_mut(0)?.id())?.peak;
-        let mut copy = Cluster::start(follower(&source, 2, &FLAGS))?;
+        let mut options = follower(&source, 2, &FLAGS);
+        options.variables = with_exact_rss(&[]).variables;
+        let mut copy = Cluster::start(options)?;
         for at in 0..2 {
             assert_same(&source.client(0)?, &copy.client(at)?).await?;
         }
