@@ -94,6 +94,8 @@ pub(super) enum Work {
     Flood(Flood),
     /// Does what a Kubernetes with this number of nodes does.
     Kubernetes { nodes: u64, seconds: u64 },
+    /// Serves a real kube-apiserver.
+    ApiServer,
     /// Sends a snapshot with this number of keys to a member, and restarts that.
     Feed { keys: u64 },
     /// Writes a key with 1000 watchers, with our own load generator.
@@ -216,12 +218,14 @@ pub(super) const CASES: &[Case] = &[
     hard("far-client-1", "1 ms to the client", Work::FarClient(Duration::from_millis(1))),
     hard("far-client-10", "10 ms to the client", Work::FarClient(Duration::from_millis(10))),
     hard("far-client-100", "100 ms to the client", Work::FarClient(Duration::from_millis(100))),
+    hard("far-client-150", "150 ms to the client", Work::FarClient(Duration::from_millis(150))),
     hard("slow-100", "slow disks, 100 clients", Work::SlowDisks { clients: 100 }),
     hard("slow-1000", "slow disks, 1000 clients", Work::SlowDisks { clients: 1000 }),
     hard("stall", "the disk of the leader stalls", Work::Stall),
     hard("flood-lists", "100 clients list 300,000 keys", Work::Flood(Flood::Lists)),
     hard("flood-values", "1000 clients write 1 MB values", Work::Flood(Flood::Values)),
     hard("flood-watches", "10 clients never read their watch", Work::Flood(Flood::UnreadWatches)),
+    hard("apiserver", "pods through a real kube-apiserver", Work::ApiServer),
     hard("nodes-5k", "5,000 nodes", Work::Kubernetes { nodes: 5_000, seconds: 20 }),
     hard("nodes-25k", "25,000 nodes", Work::Kubernetes { nodes: 25_000, seconds: 20 }),
     tls(few(case(

@@ -274,7 +274,7 @@ impl Drop for Cluster<'_> {
 }
 
 /// Finds ports on which no process listens, from `first` on.
-fn free_ports(first: u16, wanted: usize) -> Result<Vec<u16>> {
+pub(super) fn free_ports(first: u16, wanted: usize) -> Result<Vec<u16>> {
     let ports: Vec<u16> = (first..first.saturating_add(500))
         .filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok())
         .take(wanted)

@@ -120,6 +120,7 @@ fn how(case: &Case) -> String {
         Work::BackedUp(_) => "as `tls-put-100`: without backups, twice with, without\n".to_owned(),
         Work::Restore { changes } => format!("{changes} puts of 64 bytes to 100,000 keys\n"),
         Work::SlowDisks { .. } => "every sync takes 150 ms longer; 1000 reads/s\n".to_owned(),
+        Work::ApiServer => "32 clients create, update and list pods, and 4 watch them.".to_owned(),
         Work::Stall => "for 3 s, during 200 puts/s and 200 reads/s\n".to_owned(),
         Work::Flood(flood) => format!("`load run {}`, and small requests\n", flood.words()),
         Work::Kubernetes { nodes, .. } => format!("`load kubernetes --nodes={nodes}`\n"),

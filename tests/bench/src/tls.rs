@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 use certificates::{Authority, Request};
 
-const FILES: [&str; 3] = ["ca.crt", "tls.crt", "tls.key"];
+pub(super) const FILES: [&str; 3] = ["ca.crt", "tls.crt", "tls.key"];
 
 /// An authority, and one certificate (ECDSA P-256) that members and clients use.
 #[derive(Clone, Debug)]
@@ -18,7 +18,9 @@ impl Certificates {
     pub(super) fn create(directory: &Path) -> Result<Certificates> {
         let authority = Authority::new("benchmark authority")?;
         authority.identity().write(directory, "ca")?;
-        authority.sign(&Request::peer(["127.0.0.1"]))?.write(directory, "tls")?;
+        authority
+            .sign(&Request::peer(["127.0.0.1"]).common_name("bench"))?
+            .write(directory, "tls")?;
         Ok(Certificates { directory: directory.to_owned() })
     }
 

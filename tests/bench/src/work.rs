@@ -1,5 +1,6 @@
 //! Runs a case once on a side.
 
+mod apiserver;
 mod backups;
 mod deep;
 mod disks;
@@ -147,6 +148,7 @@ impl Bench {
             Work::SlowDisks { clients } => self.slow_disks(&cluster, clients),
             Work::FarMembers(_) => self.far_members(&mut cluster),
             Work::FarClient(distance) => self.far_client(&cluster, distance),
+            Work::ApiServer => self.api_server(&cluster),
             Work::Stall => self.stall(&cluster),
             Work::Flood(flood) => self.flood(&cluster, flood),
             Work::Kubernetes { nodes, seconds } => self.kubernetes(&cluster, nodes, seconds),

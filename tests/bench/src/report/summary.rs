@@ -18,6 +18,8 @@ pub(super) type Row = (&'static str, &'static str, &'static str);
 pub(super) const TABLES: &[(&str, &[Row])] = &[
     ("With TLS, three members", TLS),
     ("With TLS, 1,536 requests in flight, values of 1 KiB", DEEP),
+    ("With distance between members", FAR_MEMBERS),
+    ("With distance to the client", FAR_CLIENT),
     ("Without TLS", PLAIN),
     ("CPU, memory and disk", RESOURCES),
     ("Large stores", LARGE),
@@ -47,6 +49,40 @@ const DEEP: &[Row] = &[
     ("server CPU per put", "deep-put", SERVER_CPU),
     ("server CPU per transaction", "deep-txn", SERVER_CPU),
     ("server CPU per linearizable read", "deep-lin", SERVER_CPU),
+];
+
+const FAR_MEMBERS: &[Row] = &[
+    ("1 ms: puts", "far-1", RATE),
+    ("1 ms: a put at the leader", "far-1", "put_ms"),
+    ("1 ms: a read at the leader", "far-1", "read_ms"),
+    ("1 ms: a put at a follower", "far-1", "follower_put_ms"),
+    ("1 ms: a read at a follower", "far-1", "follower_read_ms"),
+    ("1 ms: catching up", "far-1", "catch_up_s"),
+    ("10 ms: puts", "far-10", RATE),
+    ("10 ms: a put at the leader", "far-10", "put_ms"),
+    ("10 ms: a read at the leader", "far-10", "read_ms"),
+    ("10 ms: a put at a follower", "far-10", "follower_put_ms"),
+    ("10 ms: a read at a follower", "far-10", "follower_read_ms"),
+    ("10 ms: catching up", "far-10", "catch_up_s"),
+    ("100 ms: puts", "far-100", RATE),
+    ("100 ms: a put at the leader", "far-100", "put_ms"),
+    ("100 ms: a read at the leader", "far-100", "read_ms"),
+    ("100 ms: a put at a follower", "far-100", "follower_put_ms"),
+    ("100 ms: a read at a follower", "far-100", "follower_read_ms"),
+    ("100 ms: catching up", "far-100", "catch_up_s"),
+];
+
+const FAR_CLIENT: &[Row] = &[
+    ("1 ms: puts", "far-client-1", RATE),
+    ("1 ms: a put", "far-client-1", "put_ms"),
+    ("1 ms: a put of 1.4 MB", "far-client-1", "large_put_ms"),
+    ("10 ms: puts", "far-client-10", RATE),
+    ("10 ms: a put", "far-client-10", "put_ms"),
+    ("10 ms: a put of 1.4 MB", "far-client-10", "large_put_ms"),
+    ("100 ms: puts", "far-client-100", RATE),
+    ("100 ms: a put", "far-client-100", "put_ms"),
+    ("100 ms: a put of 1.4 MB", "far-client-100", "large_put_ms"),
+    ("150 ms: a put of 1.4 MB", "far-client-150", "large_put_ms"),
 ];
 
 const PLAIN: &[Row] = &[
@@ -112,6 +148,7 @@ const HARD: &[Row] = &[
     ("flood of lists: p99 of small puts", "flood-lists", "put_p99_ms"),
     ("flood of lists: p99 of keepalives", "flood-lists", "keepalive_p99_ms"),
     ("flood of lists: highest RSS", "flood-lists", "peak_rss_mb"),
+    ("flood of values: accepted values of 1 MB", "flood-values", RATE),
     ("flood of values: duration", "flood-values", "flood_s"),
     ("flood of values: p99 of small puts", "flood-values", "put_p99_ms"),
     ("flood of values: p99 of keepalives", "flood-values", "keepalive_p99_ms"),
@@ -122,6 +159,9 @@ const HARD: &[Row] = &[
 ];
 
 const KUBERNETES: &[Row] = &[
+    ("kube-apiserver: the store's CPU per write", "apiserver", SERVER_CPU),
+    ("kube-apiserver: writes", "apiserver", RATE),
+    ("kube-apiserver: RSS of all members", "apiserver", RSS),
     ("5,000 nodes: p99 of lease renewals", "nodes-5k", P99),
     ("25,000 nodes: p99 of lease renewals", "nodes-25k", P99),
     ("25,000 nodes: highest RSS", "nodes-25k", "peak_rss_mb"),

@@ -54,6 +54,7 @@ impl Bench {
                 failed += probe.failed();
             }
             put(&mut values, "flood_s", flooded.seconds);
+            put(&mut values, metric::RATE, flooded.answered as f64 / flooded.seconds);
             put(&mut values, metric::FAILED, failed as f64);
             put(&mut values, "leader_changes", f64::from(self.leader(cluster)? != leader));
             anyhow::Ok(())
