@@ -205,6 +205,12 @@ impl Connection {
         stream.update_window(id, self.stream_window, &mut self.out);
     }
 
+    /// Raises the limit for the window of each stream to that of the connection. The next
+    /// [`Connection::narrow`] tells the client.
+    pub fn widen(&mut self) {
+        self.limits.stream_window = self.limits.stream_window.max(self.limits.connection_window);
+    }
+
     /// Narrows the windows of all streams to this size in bytes, or widens them again with `None`.
     /// The client may have sent more before it learns that, so only [`Limits`] are enforced.
     pub fn narrow(&mut self, size: Option<u32>) {

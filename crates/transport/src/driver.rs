@@ -20,8 +20,9 @@ use crate::calls::{Calls, Room};
 use crate::dispatch::Dispatch;
 use crate::memory::{Charge, Use};
 use crate::options::Options;
+use crate::share::Reservation;
 
-/// Number of bytes that are read in one turn. This many, read or written, make a turn long.
+/// This many bytes, read or written, make a turn long.
 const LONG_TURN_BYTES: usize = 64 << 10;
 
 /// Number of written bytes after which a turn ends. Otherwise a client that reads a large response
@@ -85,6 +86,8 @@ struct Driver<'o, S> {
     /// The memory that the connection holds between two turns.
     buffers: Charge,
     is_narrow: bool,
+    /// The room for wide windows, once the client has needed them.
+    wide: Option<Reservation>,
     /// The next time to look for calls whose deadlines have passed.
     expiry: Option<Pin<Box<Sleep>>>,
     /// The beginning of a frame whose rest has not arrived.
@@ -173,6 +176,7 @@ impl<'o, S: AsyncRead + AsyncWrite + Unpin> Driver<'o, S> {
             }),
             buffers: dispatch.account.charge(Use::Buffer),
             is_narrow: false,
+            wide: None,
             expiry: None,
             calls: Calls::new(dispatch),
             partial: Vec::new(),
@@ -198,8 +202,7 @@ impl<'o, S: AsyncRead + AsyncWrite + Unpin> Driver<'o, S> {
         let has_left = !is_backed_up && self.receive(cx, now)?;
         self.check_silence(cx)?;
         self.check_deadlines(cx, now);
-        self.is_narrow = self.buffers.account().must_narrow(self.is_narrow);
-        self.connection.narrow(self.is_narrow.then_some(NARROW_WINDOW_BYTES));
+        self.size_windows();
         self.calls.take_woken();
         let read = std::mem::take(&mut self.moved);
         loop {
@@ -229,10 +232,21 @@ impl<'o, S: AsyncRead + AsyncWrite + Unpin> Driver<'o, S> {
         Poll::Pending
     }
 
+    fn size_windows(&mut self) {
+        let account = self.buffers.account();
+        self.is_narrow = account.must_narrow(self.is_narrow);
+        if self.wide.is_none() {
+            self.wide = account.try_widen().inspect(|_| self.connection.widen());
+        }
+        self.connection.narrow(self.is_narrow.then_some(NARROW_WINDOW_BYTES));
+    }
+
     /// Reads and handles what has arrived. Returns whether the client has disconnected.
     fn receive(&mut self, cx: &mut Context<'_>, now: Instant) -> Result<bool, DriverError> {
         let mut input = INPUT.take();
-        input.resize(FRAME_BYTES_MAX + LONG_TURN_BYTES, 0);
+        // The requests of one turn reach the member as one batch.
+        let [window, _] = self.options.memory.windows();
+        input.resize(FRAME_BYTES_MAX + window as usize, 0);
         let has_left = self.receive_in(&mut input, cx, now);
         INPUT.set(input);
         has_left

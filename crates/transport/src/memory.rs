@@ -29,6 +29,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
 use crate::queue::Queue;
+use crate::share::{Reservation, Share};
 
 /// The longest piece of an answer that counts as short, in bytes.
 pub(crate) const SHORT_BYTES_MAX: usize = 32 << 10;
@@ -68,6 +69,8 @@ pub struct Memory {
     calls_of_one_max: AtomicUsize,
     unsent_max: AtomicUsize,
     queue: Queue,
+    /// What connections with wide windows can send before they learn of narrow ones.
+    wide: Share,
     /// Answers that wait for room.
     waiting: Mutex<Vec<Waker>>,
     /// Whether something has waited since the last sweep for memory that all share.
@@ -116,6 +119,7 @@ impl Memory {
             calls_of_one_max: shares.calls_of_one.into(),
             unsent_max: shares.unsent.into(),
             queue: Queue::new(shares.long_requests),
+            wide: Share::new(shares.calls).fraction(4),
             waiting: Mutex::default(),
             is_wanted: AtomicBool::new(false),
             needs_sweep: Notify::new(),
@@ -130,6 +134,7 @@ impl Memory {
         self.calls_of_one_max.store(shares.calls_of_one, Relaxed);
         self.unsent_max.store(shares.unsent, Relaxed);
         self.queue.resize(shares.long_requests);
+        self.wide.resize(shares.calls);
     }
 
     /// Has the answers aborted that nobody reads. Call it again for as long as memory is missing.
@@ -215,6 +220,13 @@ impl Account {
     /// Returns whether this connection has so many requests that all but tiny ones take turns.
     pub(crate) fn is_crowded(&self) -> bool {
         self.memory.calls_of_one_max.load(Relaxed) / 10 < self.held(Use::Request)
+    }
+
+    /// Returns the room for wide windows, if this connection's requests have filled a usual one and
+    /// there is any. A wide window saves a long request a round trip.
+    pub(crate) fn try_widen(&self) -> Option<Reservation> {
+        let [usual, wide] = self.memory.windows().map(|bytes| bytes as usize);
+        (usual <= self.held(Use::Request)).then(|| self.memory.wide.try_reserve(wide))?
     }
 
     /// Returns whether the client should send only the beginnings of further requests. That ends

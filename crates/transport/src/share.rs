@@ -49,9 +49,18 @@ impl Share {
 
     /// Waits until this many bytes are free, or all if the share has fewer.
     pub async fn reserve(&self, bytes: usize) -> Reservation {
-        let permits = bytes.saturating_mul(PERMITS as usize).div_ceil(self.bytes().max(1));
-        let permits = u32::try_from(permits).unwrap_or(u32::MAX).min(self.permits_max);
-        let permits = Arc::clone(&self.permits).acquire_many_owned(permits).await;
+        let permits = Arc::clone(&self.permits).acquire_many_owned(self.permits_for(bytes)).await;
         Reservation(permits.expect("the semaphore is never closed"))
+    }
+
+    /// Like [`Share::reserve`], but returns `None` instead of waiting.
+    pub(crate) fn try_reserve(&self, bytes: usize) -> Option<Reservation> {
+        let permits = Arc::clone(&self.permits).try_acquire_many_owned(self.permits_for(bytes));
+        permits.ok().map(Reservation)
+    }
+
+    fn permits_for(&self, bytes: usize) -> u32 {
+        let permits = bytes.saturating_mul(PERMITS as usize).div_ceil(self.bytes().max(1));
+        u32::try_from(permits).unwrap_or(u32::MAX).min(self.permits_max)
     }
 }

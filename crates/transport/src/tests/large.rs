@@ -92,6 +92,37 @@ async fn waiting_requests_do_not_block_their_connection() {
     futures_util::future::try_join_all((0..1000).map(ask)).await.unwrap();
 }
 
+/// Sends a long request. Returns the window of the next stream in bytes.
+async fn window_after_long_request(client: &mut h2::client::SendRequest<bytes::Bytes>) -> usize {
+    let head = || {
+        let head = http::Request::post("http://localhost/etcdserverpb.KV/Range");
+        head.header("content-type", "application/grpc").body(()).unwrap()
+    };
+    let mut message = vec![0; 5 + (1 << 20)];
+    message[2] = 0x10;
+    let (response, mut body) = client.send_request(head(), false).unwrap();
+    body.send_data(message.into(), true).unwrap();
+    response.await.unwrap();
+    let (_response, mut body) = client.send_request(head(), false).unwrap();
+    body.reserve_capacity(300_000);
+    std::future::poll_fn(|cx| body.poll_capacity(cx)).await.unwrap().unwrap()
+}
+
+#[tokio::test]
+async fn window_grows_after_a_long_request_for_as_many_connections_as_there_is_room() {
+    let mut shares = ::memory::Plan::default().clients;
+    shares.calls = shares.calls_of_one;
+    let options = Options { memory: crate::Memory::new(&shares), ..Options::default() };
+    let harness = Harness::start(Setup { options, ..Setup::default() }).await;
+    let mut clients = Vec::new();
+    for expected in [300_000, 300_000, 300_000, 300_000, 256 << 10] {
+        let (mut client, connection) = h2::client::handshake(harness.dial().await).await.unwrap();
+        tokio::spawn(connection);
+        assert_eq!(window_after_long_request(&mut client).await, expected);
+        clients.push(client);
+    }
+}
+
 fn one_long_request() -> Options {
     let mut shares = ::memory::Plan::default().clients;
     shares.long_requests = 60_000;
