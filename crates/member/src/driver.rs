@@ -8,30 +8,27 @@
 //!        └─────────────────────────────────────────────────────────┘
 //! ```
 //!
-//! Events that arrive during a turn form the batch of the next turn, without a timer unless the
-//! disk is slow (`linger`) or a leader is busy with small batches (`batcher`). Only one write to
-//! the log is in progress at a time, and entries that arrive meanwhile are written together by the
-//! next one. A separate thread writes, so turns continue during a write: however slow its own disk
-//! is, a leader sends heartbeats, serves reads, processes its followers' messages, and commits what
-//! a quorum of them has stored.
+//! Events that arrive during a turn form the batch of the next turn. Only one write to the log is
+//! in progress at a time, and [`GroupCommit`] says when the next one begins. A separate thread
+//! writes, so turns continue during a write: however slow its own disk is, a leader sends
+//! heartbeats, serves reads, processes its followers' messages, and commits what a quorum of them
+//! has stored.
 
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use raft::{MemberId, RoleKind};
-use replica::{Event, Fault, Output, Published, Replica};
+use replica::{Event, Fault, GroupCommit, Output, Published, Replica};
 use settings::Timing;
 use tokio::time::{MissedTickBehavior, interval_at};
 use tracing::{debug, error, info, warn};
 
 use crate::absence::AbsenceLog;
-use crate::batcher::Batcher;
 use crate::consistency::{Consistency, ConsistencyLog};
 use crate::counters::Metrics;
 use crate::handle::Shared;
 use crate::jobs;
-use crate::linger::Linger;
 use crate::log_writer::LogWriter;
 use crate::peer::{Dismissal, Local, Peers};
 use crate::random::random;
@@ -45,20 +42,8 @@ pub const LOST_DATA_REMEDY: &str = "start it with its data, or remove it from th
 /// Gap between two ticks, in ticks, above which the process counts as paused.
 const PAUSE_TICKS: u32 = 4;
 
-/// Number of entries in a write from which on the driver does not wait for it, so that it can serve
-/// other clients meanwhile. With a single client, an extra turn would take longer than it saves.
-const BESIDE_ENTRIES_MIN: u64 = 2;
-
-/// Longest time that the driver waits for a write. If a write takes longer, the driver does not
-/// wait for the next one at all.
-const SLOW_WRITE: Duration = Duration::from_millis(2);
-
-/// Pause between two parts of a compaction if the member is idle or the compaction is urgent. It
-/// leaves time for other processes on the same processor.
-const COMPACTION_REST: Duration = Duration::from_millis(1);
-
-/// Time without events after which a member counts as idle. A busy one has shorter gaps.
-const IDLE_AFTER: Duration = Duration::from_millis(5);
+/// Time without events after which the replica continues its compaction or eviction.
+const IDLE_AFTER: Duration = Duration::from_millis(1);
 
 /// Why the driver ended.
 #[derive(Debug)]
@@ -87,9 +72,10 @@ pub struct Driver {
     /// Refusals for messages that could not be sent. Fed to the replica at the next tick.
     refused: Vec<Event>,
     published: Arc<Published>,
-    batcher: Batcher,
-    linger: Linger,
-    /// Start of the current write, if the driver does not wait for it.
+    group_commit: GroupCommit,
+    /// The moment from which `group_commit` counts.
+    started: Instant,
+    /// Start of the current write.
     writing_since: Option<Instant>,
     /// Start of the current compaction, for metrics.
     compacting_since: Option<Instant>,
@@ -133,8 +119,8 @@ impl Driver {
             events: Vec::new(),
             refused: Vec::new(),
             published,
-            batcher: Batcher::new(Instant::now()),
-            linger: Linger::default(),
+            group_commit: GroupCommit::default(),
+            started: Instant::now(),
             writing_since: None,
             compacting_since: None,
             removed: false,
@@ -195,24 +181,17 @@ impl Driver {
             // This member is the only voter, so it campaigns as soon as the replica lets it.
             self.shared.inbox.push(Event::LeaderGone);
         }
-        let mut rest = COMPACTION_REST;
         loop {
             let ticked = tokio::select! {
                 () = self.shared.inbox.filled() => false,
                 _ = clock.tick() => true,
-                () = sleep_until(self.batcher.until()) => false,
-                () = sleep_until(self.linger.until()) => false,
-                () = tokio::time::sleep(rest), if self.replica.is_compacting() => false,
+                () = sleep_until(self.group_commit.until().map(|it| self.started + it)) => false,
+                () = tokio::time::sleep(IDLE_AFTER), if self.replica.is_compacting() => false,
             };
-            self.shared.inbox.gather().await;
             let inspections = self.shared.inbox.take(&mut self.events);
-            let rests_briefly = self.events.is_empty() || self.replica.is_compaction_urgent();
-            rest = if rests_briefly { COMPACTION_REST } else { IDLE_AFTER };
             // After the requests were taken: so a lease that is valid now is valid for them.
             let now = tick_clock::now();
             self.recorder.on_events(&self.events, &self.published, now);
-            let leads = self.published.role == RoleKind::Leader;
-            self.batcher.sift(&mut self.events, leads, Instant::now());
             if self.tick_clock.take_late(now) {
                 self.replica.feed(Event::TicksLate);
             }
@@ -330,7 +309,7 @@ impl Driver {
                 && let Some(since) = self.writing_since.take()
             {
                 let duration = since.elapsed();
-                self.linger.on_written(duration);
+                self.group_commit.on_written(duration);
                 self.recorder.on_synced(duration);
             }
             self.replica.feed(event);
@@ -346,21 +325,15 @@ impl Driver {
             if self.compacting_since.is_some() {
                 self.metrics.mvcc.compaction_pause.observe(began.elapsed());
             }
-            if !self.linger.is_due(self.replica.needs_sync(), began) {
+            let unsynced = self.replica.unsynced();
+            let queued = self.replica.needs_sync().then_some(unsynced.bytes);
+            if !self.group_commit.is_due(queued, began - self.started) {
                 return Ok(());
             }
-            let unsynced = self.replica.unsynced();
-            let Some(write) = self.replica.begin_sync()? else { continue };
-            let is_beside =
-                unsynced.entries >= BESIDE_ENTRIES_MIN || self.linger.last_write() > SLOW_WRITE;
-            let patience = if is_beside { Duration::ZERO } else { SLOW_WRITE };
-            let began = Instant::now();
-            match self.log_writer.write(write, unsynced, patience) {
-                Some(written) => {
-                    self.linger.on_written(began.elapsed());
-                    self.replica.feed(Event::Written(written));
-                }
-                None => self.writing_since = Some(began),
+            if let Some(write) = self.replica.begin_sync()? {
+                self.writing_since = Some(Instant::now());
+                self.log_writer.write(write, unsynced);
+                return Ok(());
             }
         }
     }
@@ -393,7 +366,12 @@ impl Driver {
         self.recorder.on_replies(replies.iter().map(|(_, reply)| reply));
         self.shared.inbox.answer(replies);
         for job in jobs {
-            jobs::start(job, self.shared.clone(), self.metrics.clone());
+            jobs::start(
+                job,
+                self.replica.credit().clone(),
+                self.shared.clone(),
+                self.metrics.clone(),
+            );
         }
         self.removed |= removed;
     }

@@ -34,7 +34,6 @@ use crate::status_cell::StatusCell;
 use crate::support::{PeerLevels, await_support};
 use crate::tick_clock;
 use crate::token_uses::TokenUses;
-use crate::weight::weight;
 
 /// A handle to the running member. Cheap to clone, and usable from every thread.
 #[derive(Clone, Debug)]
@@ -317,8 +316,7 @@ impl Handle {
         {
             return Ok(Executed { applied, at, anonymous: None });
         }
-        let bytes = weight(&command);
-        let answer = self.ask(bytes, |ticket| Event::Propose { ticket, command }).await;
+        let answer = self.ask(|ticket| Event::Propose { ticket, command }).await;
         let reply = answer.inspect_err(|why| self.request_metrics().on_proposed(Err(*why)))?;
         let Reply::Applied { applied, at, anonymous } = reply else { return unexpected(&reply) };
         self.request_metrics().on_proposed(Ok(&applied.result));
@@ -353,7 +351,7 @@ impl Handle {
         context: MembershipContext,
     ) -> Result<Result<(), MembershipRefusal>, Unavailable> {
         let event = |ticket| Event::ChangeMembership { ticket, changes, context };
-        let reply = self.ask(0, event).await?;
+        let reply = self.ask(event).await?;
         let Reply::Membership(outcome) = reply else { return unexpected(&reply) };
         Ok(outcome)
     }
@@ -367,7 +365,7 @@ impl Handle {
         &self,
         to: Option<MemberId>,
     ) -> Result<Result<(), TransferRefusal>, Unavailable> {
-        let reply = self.ask(0, |ticket| Event::Transfer { ticket, to }).await?;
+        let reply = self.ask(|ticket| Event::Transfer { ticket, to }).await?;
         let Reply::Transferred(outcome) = reply else { return unexpected(&reply) };
         Ok(outcome)
     }
@@ -427,10 +425,9 @@ impl Handle {
 
     async fn ask(
         &self,
-        bytes: usize,
         event: impl FnOnce(replica::Ticket) -> Event,
     ) -> Result<Reply, Unavailable> {
-        self.shared.inbox.ask(bytes, event)?.answer().await
+        self.shared.inbox.ask(event)?.answer().await
     }
 }
 

@@ -11,12 +11,6 @@ use tokio::sync::{Notify, SetOnce, oneshot};
 /// Maximum number of client requests that wait for the driver or for a reply.
 const WAITING_MAX: usize = 200_000;
 
-/// If the connections add this many bytes of commands in one round, more are probably waiting.
-const BUSY_ROUND_BYTES: usize = 32 << 10;
-/// Size of the commands at which the driver stops gathering, in bytes. Larger batches are no
-/// cheaper.
-const GATHERED_BYTES_MAX: usize = 256 << 10;
-
 /// The queue between all other tasks and the driver.
 ///
 /// The driver takes the whole queue at once and processes it as one batch.
@@ -36,7 +30,6 @@ type SharedRead = Arc<SetOnce<Result<(), Unavailable>>>;
 struct State {
     events: Vec<Event>,
     inspections: Vec<Inspection>,
-    bytes: usize,
     /// Successive tickets are neighbors here. In a hash table, each would miss the cache.
     waiters: BTreeMap<Ticket, oneshot::Sender<Reply>>,
     /// The read among `events`, which later reads join.
@@ -71,7 +64,7 @@ impl Inbox {
         self.woken.notify_one();
     }
 
-    /// Adds a client's request of `bytes` bytes.
+    /// Adds a client's request.
     ///
     /// # Errors
     ///
@@ -79,7 +72,6 @@ impl Inbox {
     /// stopped.
     pub(crate) fn ask(
         &self,
-        bytes: usize,
         event: impl FnOnce(Ticket) -> Event,
     ) -> Result<Waiting<'_>, Unavailable> {
         let (sender, answer) = oneshot::channel();
@@ -93,7 +85,6 @@ impl Inbox {
             }
             state.tickets_len += 1;
             let ticket = Ticket(state.tickets_len);
-            state.bytes += bytes;
             state.waiters.insert(ticket, sender);
             state.events.push(event(ticket));
             ticket
@@ -140,28 +131,12 @@ impl Inbox {
         self.woken.notify_one();
     }
 
-    /// Lets the connections read on while they add many commands. A larger batch needs fewer
-    /// messages and syncs for each command. Never waits for a client.
-    pub(crate) async fn gather(&self) {
-        let mut seen = 0;
-        loop {
-            let bytes = self.state.lock().bytes;
-            if !(seen + BUSY_ROUND_BYTES..GATHERED_BYTES_MAX).contains(&bytes) {
-                return;
-            }
-            seen = bytes;
-            // A busy connection itself yields once before it reads again.
-            tokio::task::yield_now().await;
-            tokio::task::yield_now().await;
-        }
-    }
-
     /// Moves all waiting events into the empty `events`, and returns the inspections.
     pub(crate) fn take(&self, events: &mut Vec<Event>) -> Vec<Inspection> {
         assert!(events.is_empty(), "the previous batch was not processed");
         let mut state = self.state.lock();
         std::mem::swap(&mut state.events, events);
-        (state.bytes, state.read) = (0, None);
+        state.read = None;
         std::mem::take(&mut state.inspections)
     }
 
@@ -263,27 +238,6 @@ mod tests {
     use std::task::{Context, Poll, Waker};
 
     use super::*;
-
-    #[test]
-    fn the_driver_gathers_only_while_each_round_adds_many_commands() {
-        // Adds this many bytes before each round. Returns the size of the batch.
-        let gathered = |rounds: &[usize]| {
-            let (inbox, mut cx) = (Inbox::default(), Context::from_waker(Waker::noop()));
-            let (mut gather, mut total) = (pin!(inbox.gather()), 0);
-            for bytes in rounds.iter().flat_map(|bytes| [*bytes, 0]) {
-                drop(inbox.ask(bytes, Event::Read).unwrap());
-                total += bytes;
-                if gather.as_mut().poll(&mut cx).is_ready() {
-                    return total;
-                }
-            }
-            panic!("it waits for more than {rounds:?}");
-        };
-        assert_eq!(gathered(&[100, 64_000]), 100);
-        assert_eq!(gathered(&[64_000, 64_000, 0, 64_000]), 128_000);
-        assert_eq!(gathered(&[64_000, 100, 100, 100]), 64_100);
-        assert_eq!(gathered(&[64_000; 9]), 320_000);
-    }
 
     #[test]
     fn reads_share_a_request_only_until_the_driver_takes_it() {

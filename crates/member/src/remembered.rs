@@ -6,8 +6,6 @@ use std::time::{Duration, Instant};
 use mvcc::{RecentViews, Revision, View};
 use parking_lot::Mutex;
 
-use crate::priority;
-
 /// Number of revisions that are kept: how many lists can be read at a time with fast counts.
 const REVISIONS_MAX: usize = 64;
 
@@ -45,7 +43,7 @@ impl Remembered {
         let first = ended.map(|(_, revision)| revision).max(view.compacted());
         if let Some(old) = state.views.trim(first.unwrap_or_default(), len_max) {
             // In a busy store, freeing a single revision takes many milliseconds.
-            tokio::task::spawn_blocking(move || priority::run_low(|| drop(old)));
+            tokio::task::spawn_blocking(move || drop(old));
         }
     }
 }

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 use transport::Workers;
 
-use crate::{Handle, priority};
+use crate::Handle;
 
 /// Number of rows if the caller names none.
 pub const ROWS_DEFAULT: usize = 20;
@@ -26,7 +26,7 @@ const ALARM_INTERVAL: Duration = Duration::from_secs(1);
 /// Counting takes at most one processor. Large reads have their own, and do not wait for it.
 static WORKER: Workers = Workers::new(1);
 
-/// Runs [`View::usage`] on a thread with low priority. Also returns the view that was counted.
+/// Runs [`View::usage`] on another thread. Also returns the view that was counted.
 ///
 /// # Errors
 ///
@@ -41,7 +41,7 @@ pub async fn count(
     let work = move || {
         // Taken after the wait, so that waiting callers keep no old versions in memory.
         let view = handle.published().view.clone();
-        let rows = priority::run_low(|| view.usage(&prefix, rows_max, depth));
+        let rows = view.usage(&prefix, rows_max, depth);
         (view, rows)
     };
     WORKER.run(work).await.map_err(|_| Unavailable::Stopped)

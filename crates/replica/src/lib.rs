@@ -30,7 +30,7 @@
 //! ```
 //!
 //! A driver that has other work while the disk is busy uses [`Replica::begin_sync`], and runs the
-//! write on another thread.
+//! write on another thread. [`GroupCommit`] says when, and [`Credit`] how fast jobs may run.
 //!
 //! In this order, a leader sends new entries before its own disk has them, and a follower
 //! acknowledges entries after its disk has them. All events before a flush go to the core as one
@@ -114,7 +114,8 @@
 //!   alarms that were raised by hand while there was space. The delay is for administrators who
 //!   follow etcd's documentation and expect to find the alarm raised.
 //! - **When a leader dies, the others campaign in the order of their IDs**, two ticks apart. If
-//!   they all campaigned when they hear of it, the votes would split.
+//!   they all campaigned when they hear of it, the votes would split. The module `succession`
+//!   says when a member need not wait for its turn.
 //! - **A command that reads or writes many keys, or needs a cold value, runs as a job.**
 //!   Heartbeats, votes and syncs continue meanwhile, and later entries wait: see the module
 //!   `apply`.
@@ -142,6 +143,7 @@ mod clients;
 mod comparison;
 mod event;
 mod fault;
+mod group_commit;
 mod job;
 mod journal;
 mod lease;
@@ -158,12 +160,14 @@ mod snapshot_file;
 mod snapshot_store;
 mod status;
 mod storage;
+mod throttle;
 mod verify;
 
 pub use address::AddressFacts;
 pub use comparison::{CheckResult, CheckResults, Checked, Comparison, Judged, Verdict};
 pub use event::{Event, Ticket};
 pub use fault::{DamagedSnapshot, Fault};
+pub use group_commit::GroupCommit;
 pub use job::{ExecutionJob, ExecutionOutcome, Finished, Job, RemovalJob};
 pub use journal::has_log;
 pub use message::{ForwardRefusal, LeaseRequestKind, LeaseTtl, MembershipRefusal, PeerMessage};
@@ -177,5 +181,6 @@ pub use rollback::{Mark, Report, SaveMarks};
 pub use snapshot_file::{SnapshotJob, SnapshotOutcome, SnapshotReader, Stock};
 pub use snapshot_store::{Loading, SnapshotReceiver, SnapshotStore};
 pub use status::{Behind, Full, Replaced, Resource, Shortage, Status, Unsynced};
+pub use throttle::Credit;
 pub use verify::{VerifiedSnapshot, VerifyReport, verify};
 pub use wal::{UnitWrite, Written};

@@ -47,8 +47,6 @@ pub struct Published {
     pub view: View,
     /// The last entry that was applied.
     pub applied: EntryId,
-    /// The size of the entries that this process has applied, in bytes.
-    pub applied_bytes: u64,
     /// This member's term, which may be later than that entry's.
     pub term: Term,
     /// This member's role.

@@ -1,6 +1,7 @@
 //! The replica: its state and its public methods.
 
 mod apply;
+mod background;
 mod capture;
 mod change;
 mod checks;
@@ -9,7 +10,6 @@ mod jobs;
 mod lead;
 mod leases;
 mod memory;
-mod pace;
 mod propose;
 mod publish;
 mod reads;
@@ -19,6 +19,7 @@ mod rights;
 mod sole_member;
 mod startup;
 mod status;
+mod succession;
 mod transfers;
 mod turn;
 
@@ -28,26 +29,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use disk::Disk;
-use mvcc::Revision;
 use raft::{EntryId, Input, MemberId, Membership, Message, Raft, Term};
 use store::{Attached, LeaseKeys, LeaseTable, StateMachine};
 use wal::UnitWrite;
 
 use self::apply::Backlog;
+use self::background::{Background, Load};
 pub use self::capture::Capture;
 use self::capture::Uncompacted;
 use self::change::Changes;
 use self::checks::Checks;
 use self::isolation::Isolation;
 use self::lead::Lead;
-use self::pace::{Load, Pace};
 use self::publish::Publication;
 use self::reads::Reads;
 pub use self::reports::CALL_WAIT_MILLIS;
 use self::reports::Reports;
 pub use self::sole_member::SoleMember;
+use self::succession::Succession;
 use self::transfers::Transfers;
-use self::turn::{Campaign, RunState};
+use self::turn::RunState;
 use crate::clients::Clients;
 use crate::event::{Event, Ticket};
 use crate::fault::Fault;
@@ -116,14 +117,12 @@ pub struct Replica {
     /// The leader that had no room for a command, with its term. No command is forwarded to it
     /// before the next tick.
     busy_leader: Option<(Term, MemberId)>,
-    campaign: Option<Campaign>,
+    succession: Succession,
     earlier_promises: EarlierPromises,
     reports: Reports,
     checks: Checks,
     isolation: Isolation,
-    /// The compacted revision, and the tick from which the history below it is dropped.
-    compacted: (Option<Revision>, u64),
-    pace: Pace,
+    background: Background,
     uncompacted: Uncompacted,
     publication: Publication,
     /// The damage of the newest snapshot, if the member started from an older one.
@@ -214,7 +213,7 @@ impl Replica {
         match event {
             Event::Tick => self.on_tick(),
             Event::Paused => self.on_paused(),
-            Event::CompactionAwaited => self.pace.hurry_for_tick(),
+            Event::CompactionAwaited => self.background.throttle.lift(),
             Event::TicksLate => self.core.feed(Input::Paused),
             Event::Peer { from, message } => self.on_peer(from, message),
             Event::Connected { peer, sends_reports } => self.on_connected(peer, sends_reports),
@@ -266,21 +265,6 @@ impl Replica {
             Ok(()) => Ok(std::mem::take(&mut self.out)),
             Err(fault) => Err(self.run_state.stop(fault)),
         }
-    }
-
-    /// Returns whether compacted history is still to be dropped, or values to be evicted or
-    /// adopted. Each flush does only a little, to avoid delays: call it again soon, even without
-    /// events.
-    #[must_use]
-    pub fn is_compacting(&self) -> bool {
-        self.storage.cache().is_unfinished() || self.is_dropping_history()
-    }
-
-    fn is_dropping_history(&self) -> bool {
-        // A job that executes a command has the store.
-        self.state_machine.is_compacting()
-            && self.compacted.1 <= self.now
-            && !self.backlog.is_executing()
     }
 
     /// Returns whether data waits for a sync that may be tried now: never while a write is in

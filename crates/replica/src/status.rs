@@ -69,6 +69,8 @@ pub struct Status {
     pub full: Option<Full>,
     /// Whether a compaction is in progress.
     pub compacting: bool,
+    /// The number of changes that it has yet to look at.
+    pub compaction_backlog: u64,
     /// The number of dropped messages that are normal in a network, such as late or repeated ones.
     pub dropped: u64,
     /// The number of dropped messages that violate the protocol: no correct member sends them.

@@ -81,17 +81,8 @@ fn busy_member_hurries_if_no_value_can_be_evicted_before_the_compaction_ends() {
 }
 
 #[test]
-fn compaction_is_urgent_for_the_tick_in_which_a_client_waits_for_it() {
-    let mut cluster = TestCluster::new(settings());
-    cluster.found(1);
-    cluster.elect(1);
-    cluster.feed(1, Event::CompactionAwaited);
-    assert!(!cluster.replica(1).is_compaction_urgent(), "nothing is compacted");
-    (0..200).for_each(|_| write(&mut cluster));
-    cluster.propose(1, Command::Compact { revision: 200 });
-    stay_busy(&mut cluster, false);
-    cluster.feed(1, Event::CompactionAwaited);
-    assert!(cluster.replica(1).is_compaction_urgent());
-    cluster.tick(1);
-    assert!(cluster.status(1).compacting && !cluster.replica(1).is_compaction_urgent());
+fn status_counts_the_changes_that_wait_for_the_throttle() {
+    let [slow, finished] = [false, true].map(|is_awaited| compact(settings(), is_awaited).1);
+    assert!((10_000..19_800).contains(&slow.compaction_backlog), "{slow:?}");
+    assert_eq!(finished.compaction_backlog, 0);
 }

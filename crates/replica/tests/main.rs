@@ -15,4 +15,5 @@ mod script;
 mod scripts;
 mod segment_files;
 mod segments;
+mod succession;
 mod test_cluster;

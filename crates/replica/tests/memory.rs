@@ -4,6 +4,7 @@ use replica::{Full, StorageFormat};
 use store::{AlarmAction, AlarmKind, Command, Operation, Put, Range, Txn};
 
 use crate::segments::{compact, delete, fill, filled, put, settings};
+use crate::test_cluster::{Settings, TestCluster};
 
 #[test]
 fn alarm_is_raised_when_the_index_fills_the_budget_and_lowered_when_it_shrinks() {
@@ -116,4 +117,32 @@ fn transaction_whose_own_puts_make_its_lists_too_long_is_executed_without_them()
     let said = cluster.take_lines().join("\n");
     assert!(said.contains(&replica::Unavailable::Timeout.to_string()), "{said}");
     assert!((1..=3).all(|member| cluster.status(member).sizes.keys == 70));
+}
+
+#[test]
+fn old_entries_stay_in_memory_only_on_the_leader_and_while_a_member_lacks_them() {
+    let mut cluster = TestCluster::new(Settings {
+        catch_up_entries: u64::MAX,
+        catch_up_bytes: usize::MAX,
+        snapshot_log_bytes_min: 1 << 30,
+        storage: replica::StorageOptions::new(None, usize::MAX, 100),
+        ..Settings::default()
+    });
+    cluster.found(3);
+    cluster.elect(1);
+    cluster.isolate(3);
+    cluster.hold_disk(1);
+    cluster.hold_disk(2);
+    for _ in 0..10_100 {
+        cluster.propose(1, Command::Put(Put { key: "a".into(), ..Put::default() }));
+    }
+    cluster.release_disk(1);
+    cluster.release_disk(2);
+    cluster.run(2);
+    let evicted = |cluster: &TestCluster| [1, 2].map(|it| cluster.status(it).core.evicted.index.0);
+    let (missed, old) = (cluster.status(3).durable.0, cluster.status(1).applied.0 - 10_000);
+    assert_eq!(evicted(&cluster), [missed, old]);
+    cluster.heal();
+    cluster.run(3);
+    assert_eq!(evicted(&cluster), [old, old]);
 }

@@ -213,9 +213,9 @@ fn options(config: &Config, dir: &Path, member_id: u64) -> Options {
 
 /// Returns the number of entries that the log keeps before a checkpoint.
 ///
-/// If the log fills its memory between two checkpoints anyway, it keeps all that fit by default. It
-/// then frees one entry for each new one. Memory that is freed at once would go back to the kernel,
-/// and cost page faults again.
+/// By default, checkpoints that are far apart free no entries. The replica then frees one entry for
+/// each new one. Memory that is freed at once would go back to the kernel, and cost page faults
+/// again.
 fn catch_up_entries(config: &StorageConfig, storage: &StorageOptions, memory_bytes: usize) -> u64 {
     let between = config.snapshot_log_bytes_min.min(storage.segment_bytes);
     match config.catch_up_entries {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use etcd_api::Refusal;
 use follow::Mirror;
 use http::HeaderName;
-use member::{Executed, Handle, refused, weight};
+use member::{Executed, Handle, refused};
 use mvcc::Revision;
 use prost::Message;
 use replica::Published;
@@ -24,6 +24,7 @@ use crate::audit;
 use crate::authentication::{Authenticator, Sender};
 use crate::call::Metadata;
 use crate::convert::{Header, wire};
+use crate::weight::weight;
 
 /// The header of clients that prefer a refusal to an answer from a member without a leader.
 static HAS_LEADER: HeaderName = HeaderName::from_static("hasleader");

@@ -50,6 +50,7 @@ mod queue;
 mod quorum;
 mod usage;
 mod watch;
+mod weight;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -15,7 +15,7 @@ impl Handle {
     ///
     /// If no leader answers in time.
     pub async fn lease_renew(&self, id: i64) -> Result<LeaseTtl, Unavailable> {
-        let reply = self.ask(0, |ticket| Event::LeaseRenew { ticket, id }).await?;
+        let reply = self.ask(|ticket| Event::LeaseRenew { ticket, id }).await?;
         let Reply::LeaseRenewed(ttl) = reply else { return unexpected(&reply) };
         self.request_metrics().on_renewed(&ttl);
         Ok(ttl)
@@ -32,7 +32,7 @@ impl Handle {
     ///
     /// If no leader answers in time.
     pub async fn lease_time_to_live(&self, id: i64) -> Result<LeaseTtl, Unavailable> {
-        let reply = self.ask(0, |ticket| Event::LeaseTimeToLive { ticket, id }).await?;
+        let reply = self.ask(|ticket| Event::LeaseTimeToLive { ticket, id }).await?;
         let Reply::LeaseTimeToLive(ttl) = reply else { return unexpected(&reply) };
         Ok(ttl)
     }

@@ -24,11 +24,9 @@ use super::wire::put_frame;
 use super::{Dismissal, Local, announcement, questions, snapshot};
 use crate::clocks::unix_millis;
 use crate::counters::PeerMetrics;
-use crate::random::jitter;
 use crate::{Capability, Handle};
 
-/// Average time that a leader has to reconnect after its connections broke, before it is considered
-/// dead. The actual time is random, so that not all members campaign at once.
+/// Time that a leader has to reconnect after its connections broke, before it is considered dead.
 const LEADER_GONE_AFTER: Duration = Duration::from_millis(25);
 
 /// How long a caller may be silent, in seconds. Callers send a ping every second. The limit
@@ -460,7 +458,7 @@ pub(super) fn on_disconnected(local: &Arc<Local>, from: u64) {
 /// Starts an election soon if the leader's connections broke and it does not reconnect. This is how
 /// a killed process looks, so there is no need to wait for the election timeout.
 async fn campaign_if_leader_gone(local: Arc<Local>, leader: u64) {
-    sleep(jitter(LEADER_GONE_AFTER)).await;
+    sleep(LEADER_GONE_AFTER).await;
     let is_followed = local.shared.published().leader == Some(MemberId(leader));
     if is_followed && local.connections(leader) == 0 {
         info!(leader = format!("{leader:x}"), "lost all connections of the leader");

@@ -23,7 +23,7 @@ use super::net::{Frames, Stream, read_hello};
 use super::stock::{put_stock, stock};
 use super::wire::{message, put_frame, put_message};
 use super::{Link, Local};
-use crate::{Capability, priority};
+use crate::Capability;
 
 /// Time without progress after which a transfer is aborted.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -170,7 +170,7 @@ fn encode(mut reader: SnapshotReader) -> (oneshot::Sender<Option<Stock>>, Encode
         }
         send(END, &[])
     };
-    spawn_blocking(|| priority::run_low(work));
+    spawn_blocking(work);
     (tell, frames)
 }
 

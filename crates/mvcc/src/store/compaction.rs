@@ -20,9 +20,10 @@ use std::num::NonZeroUsize;
 use super::Store;
 use crate::log::{ROWS, Row, Side};
 use crate::meta::Meta;
-use crate::revision::Revision;
+use crate::revision::{Change, Revision};
 use crate::segment::ENTRY_BYTES;
 use crate::tree::Probe;
+use crate::view::View;
 
 /// Whether work that is done in steps has finished.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +62,14 @@ impl std::error::Error for CompactError {}
 /// Returns the memory of the index for a deleted key, in bytes.
 fn tombstone_bytes(row: Row<'_>) -> usize {
     row.slot().index_bytes() + row.bytes() + ENTRY_BYTES
+}
+
+impl View {
+    /// Returns the number of changes before the compacted revision that are not dropped yet.
+    pub fn compaction_backlog(&self) -> u64 {
+        let end = self.compacted.map(|revision| self.log.position(Change { revision, sub: 0 }));
+        end.unwrap_or(0).saturating_sub(self.log.start())
+    }
 }
 
 impl Store {

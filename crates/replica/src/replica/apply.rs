@@ -16,8 +16,8 @@ use raft::{Entry, Index, Input, MembershipChange, Payload, Snapshot};
 use store::{Execution, LeaseChange, StateMachine};
 
 use super::Replica;
+use super::background::Load;
 use super::change::decode_context;
-use super::pace::STEPS_WHEN_IDLE;
 use crate::fault::Fault;
 use crate::job::{ExecutionJob, ExecutionOutcome, Job};
 use crate::lease::LeaseClock;
@@ -223,7 +223,7 @@ impl Replica {
         // The next command may take the store away again.
         self.start_checkpoint();
         self.on_snapshot_requests(Vec::new());
-        self.manage_memory(STEPS_WHEN_IDLE);
+        self.manage_memory(Load::Idle.steps());
         self.work_off()?;
         self.answer_ready();
         Ok(())

@@ -54,7 +54,6 @@ impl Replica {
         Published {
             view: state_machine.view(),
             applied: self.applied,
-            applied_bytes: self.transfers.applied_bytes,
             term: core.term(),
             role: core.role(),
             leader: core.leader(),
@@ -111,7 +110,6 @@ impl Publication {
         let published = Arc::new(Published {
             view: state_machine.view(),
             applied: raft::EntryId::ZERO,
-            applied_bytes: 0,
             term: status.term,
             role: status.role,
             leader: None,

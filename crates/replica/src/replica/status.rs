@@ -38,6 +38,7 @@ impl Replica {
             shortage: space.shortage(&self.journal).or(space.receiving_shortage()).cloned(),
             full: self.cause_of_space_alarm(),
             compacting: self.state_machine.is_compacting(),
+            compaction_backlog: self.state_machine.view_now().compaction_backlog(),
             dropped: self.dropped,
             violations: self.violations,
             retries: self.proposals.retries(),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use raft::{Input, MemberId, Message, Snapshot, SnapshotRequest};
+use raft::{Index, Input, MemberId, Message, Snapshot, SnapshotRequest};
 
 use super::Replica;
 use crate::fault::Fault;
@@ -14,6 +14,10 @@ use crate::storage::Layout;
 /// While a snapshot is sent, the log after it stays in memory up to this multiple of what is kept
 /// anyway for members that lag.
 const KEPT_LOG_FACTOR: u64 = 8;
+
+/// The number of applied entries that stay in memory although no member is known to lack them. A
+/// follower needs them for the others if it becomes the leader.
+const SPARE_ENTRIES: u64 = 10_000;
 
 /// The snapshots that travel to and from this member.
 #[derive(Debug, Default)]
@@ -40,6 +44,13 @@ impl Transfers {
 
 impl Replica {
     // === Giving them to peers ===
+
+    /// Frees the entries that would spare no member a snapshot, unless a number of them is set.
+    pub(super) fn release_entries(&mut self) {
+        if self.options.core.catch_up_entries == u64::MAX {
+            self.core.release_entries(Index(self.applied.index.0.saturating_sub(SPARE_ENTRIES)));
+        }
+    }
 
     /// Offers the current state to each member that needs a snapshot.
     pub(super) fn on_snapshot_requests(&mut self, requests: Vec<SnapshotRequest>) {

@@ -1,14 +1,10 @@
 //! One turn: gives events to the core, and carries out its effects.
 
-use std::num::NonZeroUsize;
-
-use mvcc::Progress;
-use raft::{Body, DropReason, Dropped, Effects, Input, MemberId, Message, RoleKind};
-use store::AlarmKind;
+use raft::{Body, DropReason, Dropped, Effects, Input, MemberId, Message};
 use wal::Written;
 
 use super::Replica;
-use super::pace::Load;
+use super::background::Load;
 use crate::clients::Waiting;
 use crate::event::Ticket;
 use crate::fault::Fault;
@@ -18,10 +14,6 @@ use crate::output::{Reply, TransferRefusal, Unavailable};
 
 /// How many more rows and keys eviction looks at for each entry that the turn has executed.
 const STEPS_PER_ENTRY: usize = 4;
-
-/// How long the history stays after a compaction, in ticks (or one less), unless space is short. By
-/// then, watchers that are not slow have received all events.
-const LEFT_TICKS: u64 = 2;
 
 /// Whether the replica has stopped, and whether there is work to do.
 #[derive(Debug, Default)]
@@ -64,17 +56,6 @@ impl RunState {
     }
 }
 
-/// The ticks in which this member may campaign, because the leader is known to be gone.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Campaign {
-    /// The first tick.
-    from: u64,
-    /// The last tick.
-    until: u64,
-    /// The number of ticks from one attempt to the next.
-    period: u64,
-}
-
 impl Replica {
     /// Does everything that is due, and a part of compaction and eviction.
     pub(super) fn turn(&mut self, load: Load) -> Result<(), Fault> {
@@ -91,10 +72,12 @@ impl Replica {
                 break;
             }
             self.carry_out(effects)?;
+            self.campaign_if_needed();
         }
         self.discard_incoming()?;
         self.answer_forwarded_lease_requests();
         self.follow_transfers();
+        self.release_entries();
         let (storage, mut cx) = self.storage();
         storage.measure_space(&mut cx)?;
         self.report_space();
@@ -114,6 +97,7 @@ impl Replica {
         for dropped in effects.dropped {
             self.on_dropped(dropped);
         }
+        self.succession.note_refusals(&effects.send_now, self.now);
         self.send_all(effects.send_now);
         match effects.persist {
             Some(persist) => {
@@ -163,7 +147,7 @@ impl Replica {
         self.refused_by = None;
         self.busy_leader = None;
         self.journal.on_tick();
-        self.pace.on_tick();
+        self.renew_credit();
         self.reads.on_tick();
         if let Err(fault) = self.earlier_promises.on_tick(self.now) {
             self.run_state.record_fault(fault);
@@ -240,49 +224,6 @@ impl Replica {
             }
             Some(Waiting::Read | Waiting::Lease | Waiting::Transfer) | None => {}
         }
-    }
-
-    /// Drops a small part of the compacted history, so that requests are not delayed.
-    fn compact(&mut self, load: Load) {
-        let compacted = self.state_machine.view_now().compacted();
-        let is_short =
-            self.state_machine.alarms().iter().any(|(_, kind)| *kind == AlarmKind::NoSpace);
-        if self.compacted.0 != compacted {
-            let left_ticks = if is_short { 0 } else { LEFT_TICKS };
-            self.compacted = (compacted, self.now + left_ticks);
-            self.keep_uncompacted();
-        }
-        self.free_uncompacted();
-        let store = self.state_machine.store();
-        if self.is_dropping_history()
-            && (is_short || self.is_nearly_full() || store.is_eviction_blocked())
-        {
-            self.pace.hurry_for_tick();
-        }
-        let steps = self.pace.take(load, store.changes());
-        if self.is_dropping_history()
-            && let Some(changes_max) = NonZeroUsize::new(steps)
-        {
-            let progress = self.state_machine.compact_step(changes_max);
-            // The published state keeps dropped history in memory until the next one is published.
-            // To free all of it at once would take long.
-            self.publication.is_stale |=
-                self.pace.load(load) == Load::Idle || progress == Progress::Finished;
-        }
-    }
-
-    /// Returns whether the compaction is urgent: a client is waiting for it, space is short, or it
-    /// blocks eviction. The driver should then flush again soon, even if the member is busy.
-    #[must_use]
-    pub fn is_compaction_urgent(&self) -> bool {
-        self.pace.is_hurried() && self.is_dropping_history()
-    }
-
-    /// Returns whether the writes during a slow compaction could raise the alarm.
-    fn is_nearly_full(&self) -> bool {
-        let pinned = self.pinned();
-        let is_near = |quota: u64| quota / 4 * 3 <= self.state_machine.counted_bytes();
-        pinned.max / 4 * 3 <= pinned.used || self.options.quota_bytes.is_some_and(is_near)
     }
 
     // === Peers ===
@@ -365,42 +306,6 @@ impl Replica {
             self.violations += 1;
         } else {
             self.dropped += 1;
-        }
-    }
-
-    // === Elections ===
-
-    /// Prepares an election, because the leader is known to be gone.
-    ///
-    /// All members learn of this at about the same time. If all campaigned at once, the votes would
-    /// split, so they campaign one after the other, in the order of their IDs.
-    pub(super) fn on_leader_gone(&mut self) {
-        if self.core.role() != RoleKind::Follower {
-            return;
-        }
-        let gone = self.core.leader();
-        self.core.feed(Input::ForgetLeader);
-        let voters = self.core.membership().voters().filter(|voter| Some(*voter) != gone);
-        let voters: Vec<MemberId> = voters.collect();
-        let Some(rank) = voters.iter().position(|voter| *voter == self.id) else { return };
-        let from = self.now + 2 * rank as u64;
-        let until = self.now + 2 * u64::from(self.options.core.election_ticks);
-        let period = 2 * voters.len() as u64;
-        self.campaign = Some(Campaign { from, until, period });
-        self.maybe_campaign();
-    }
-
-    /// Campaigns if it is this member's turn. A turn has two ticks, because the other members may
-    /// not know yet at the first that the leader is gone.
-    fn maybe_campaign(&mut self) {
-        let Some(Campaign { from, until, period }) = self.campaign else { return };
-        if self.core.leader().is_some() || until < self.now {
-            self.campaign = None;
-            return;
-        }
-        let is_turn = from <= self.now && (self.now - from) % period < 2;
-        if is_turn && self.core.role() == RoleKind::Follower {
-            self.core.feed(Input::Campaign);
         }
     }
 }

@@ -100,18 +100,13 @@ impl SnapshotJob {
         SnapshotJob { disk, dir, head, snapshot, save }
     }
 
-    /// Returns whether the job is short, and values stay in memory until it has ended. It then must
-    /// not run with a low priority.
-    #[must_use]
-    pub fn is_urgent(&self) -> bool {
-        self.save.as_ref().is_some_and(|(save, _)| save.is_incremental())
-    }
-
     /// Runs the job. If there is no space, no incomplete file is left behind.
     pub(crate) fn run(self, rest: &dyn Fn()) -> SnapshotOutcome {
-        let (meta, is_incremental) = (self.head.meta.clone(), self.is_urgent());
-        // A save of the whole store would take too long with rests, and has a low priority instead.
-        let written = self.write(if is_incremental { rest } else { &|| {} });
+        let meta = self.head.meta.clone();
+        let is_incremental = self.save.as_ref().is_some_and(|(save, _)| save.is_incremental());
+        // Until the first save ends, no value can be evicted and no peer can be fed.
+        let is_first = self.save.is_some() && !is_incremental;
+        let written = self.write(if is_first { &|| {} } else { rest });
         SnapshotOutcome { meta, written, is_incremental }
     }
 
@@ -142,7 +137,7 @@ impl SnapshotJob {
             None => snapshot.chunks(),
         };
         let path = self.dir.join(format!("{}.tmp", name_of(self.head.meta.id.index)));
-        match self.write_to(&path, chunks) {
+        match self.write_to(&path, chunks, rest) {
             Ok(bytes) => Ok((path, Written { bytes, segment_bytes, saved })),
             Err(fault) => {
                 if fault.is_temporary() {
@@ -154,10 +149,11 @@ impl SnapshotJob {
         }
     }
 
-    fn write_to(&self, path: &Path, chunks: Chunks) -> Result<u64, Fault> {
+    fn write_to(&self, path: &Path, chunks: Chunks, rest: &dyn Fn()) -> Result<u64, Fault> {
         let mut file = BlockFile::create(self.disk.clone(), path.to_owned())?;
         let mut reader = SnapshotReader::new(&self.head, chunks);
         while reader.read_into(&mut file.pending)? {
+            (0..file.pending.len() / WRITE_BYTES).for_each(|_| rest());
             file.write_blocks()?;
         }
         let bytes = file.write_rest()?;

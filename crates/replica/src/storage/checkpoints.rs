@@ -1,15 +1,13 @@
 //! The checkpoints that exist, and the one that is being written. It does no I/O.
 
-mod rest;
 mod schedule;
 
 use std::collections::BTreeMap;
 
-use mvcc::{SegmentFiles, Store};
+use mvcc::SegmentFiles;
 use raft::Index;
 use store::Saved;
 
-use self::rest::Rest;
 pub(super) use self::schedule::{Facts, Reason};
 use crate::job::BackgroundJob;
 
@@ -38,7 +36,6 @@ pub(crate) struct Checkpoints {
     ended_save: Option<EndedSave>,
     /// Why the next one is due although the log has not grown.
     planned: Option<Reason>,
-    rest: Rest,
     /// The last index up to which the core does not need the log.
     trimmable: Index,
     /// The size of the entries applied since the newest one was begun, in bytes.
@@ -81,7 +78,6 @@ impl Checkpoints {
             job: BackgroundJob::READY,
             ended_save: None,
             planned: None,
-            rest: Rest::default(),
             trimmable: Index::ZERO,
             log_bytes,
             begun_bytes: 0,
@@ -156,12 +152,6 @@ impl Checkpoints {
             || spared < alone.map(|(_, file)| file.size()).sum()
     }
 
-    /// Counts a tick of the pause between cleanings, and returns whether it lasts.
-    pub(super) fn rests(&mut self, now: u64, store: &Store) -> bool {
-        self.rest.on_tick(store.now().compacted(), &store.footprint());
-        self.rest.lasts(now, &store.footprint())
-    }
-
     pub(super) fn plan(&mut self, reason: Option<Reason>) {
         self.planned = reason;
     }
@@ -180,20 +170,18 @@ impl Checkpoints {
         self.log_bytes = 0;
     }
 
-    pub(super) fn on_begun(&mut self, now: u64) {
+    pub(super) fn on_begun(&mut self) {
         (self.job, self.planned) = (BackgroundJob::UnderWay, None);
-        self.rest.on_begun(now);
         self.begun_bytes = std::mem::take(&mut self.log_bytes);
     }
 
-    pub(super) fn on_ended(&mut self, now: u64, saved: Option<Box<Saved>>) {
+    pub(super) fn on_ended(&mut self, saved: Option<Box<Saved>>) {
         (self.job, self.ended_save) = (BackgroundJob::READY, Some(EndedSave(saved)));
-        self.rest.on_ended(now);
     }
 
     pub(super) fn on_failed(&mut self, now: u64, retry_ticks: u64) {
         self.log_bytes += self.begun_bytes;
-        self.on_ended(now, None);
+        self.on_ended(None);
         self.job = BackgroundJob::Idle { from: now + retry_ticks };
     }
 

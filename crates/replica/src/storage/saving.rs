@@ -95,7 +95,7 @@ impl Storage {
         });
         let (disk, dir) = (self.files.disk.clone(), self.files.dir.clone());
         let job = SnapshotJob::new(disk, dir, self.files.head(meta), cx.state.snapshot(), save);
-        self.checkpoints.on_begun(cx.now);
+        self.checkpoints.on_begun();
         self.space.on_checkpoint_begun();
         cx.jobs.push(Job::Snapshot(Box::new(job)));
     }
@@ -125,9 +125,6 @@ impl Storage {
         }
         let (store, full) = (cx.state.store(), full_segment_bytes(cx));
         let has_applied = self.checkpoints.newest() < cx.applied.index;
-        let rests = self.checkpoints.rests(cx.now, store)
-            && has_applied
-            && !self.space.is_short(cx.journal);
         let checkpoints = &self.checkpoints;
         self.repair.forget_spoiled(|it| checkpoints.segments().any(|named| named.contains_key(it)));
         let sizes = (full, store.footprint().segment_bytes);
@@ -138,8 +135,7 @@ impl Storage {
         let has_dropped_pieces = cx.state.segments().count() < newest;
         let reason = if self.is_transfer_waiting(cx) {
             Some(Reason::Transfer)
-        } else if (is_wasteful && !rests) || has_dropped_pieces || (is_oldest_costly && has_applied)
-        {
+        } else if is_wasteful || has_dropped_pieces || (is_oldest_costly && has_applied) {
             Some(Reason::Cleaning)
         } else {
             self.segment_to_salvage(cx).map(|_| Reason::Damage)
@@ -183,7 +179,7 @@ impl Storage {
         match written {
             Ok(Written { bytes, saved, .. }) => {
                 let named = files_of(saved.iter().flat_map(|saved| saved.segments()));
-                self.checkpoints.on_ended(cx.now, saved);
+                self.checkpoints.on_ended(saved);
                 match self.checkpoints.keep(meta.id.index, bytes, named) {
                     Kept::New => cx.journal.mark(meta),
                     Kept::InPlace => Ok(()),

@@ -41,6 +41,7 @@ pub(super) struct Reading {
     tally: store::Tally,
     format: Option<StorageFormat>,
     footprint: Footprint,
+    compaction_backlog: u64,
     is_damaged: bool,
     lost_values: u64,
 }
@@ -86,6 +87,7 @@ impl Reading {
             tally: published.tally,
             format: status.storage_format,
             footprint: status.footprint,
+            compaction_backlog: status.compaction_backlog,
             is_damaged: status.segment_damage.is_some(),
             lost_values: wide(status.lost_len),
         }
@@ -258,6 +260,11 @@ impl Reading {
                 "holdfast_unsaved_bytes",
                 "Size of the versions that are in the log but in no segment yet, in bytes.",
                 unsaved_bytes,
+            ),
+            (
+                "holdfast_compaction_backlog_changes",
+                "Compacted changes that background work has not dropped yet.",
+                self.compaction_backlog,
             ),
             ("holdfast_segments", "Number of segments.", segments as u64),
             ("holdfast_segment_bytes", "Approximate size of the segments in bytes.", segment_bytes),

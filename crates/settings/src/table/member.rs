@@ -34,8 +34,8 @@ pub(super) const MEMBER: &[Flag] = &[
         Kind::Number(0, u64::MAX),
         "5000",
         "Number of log entries to keep before the latest checkpoint, for members that lag a \
-         little. At most 32 MiB are kept. With 5000, all that fit are kept if checkpoints \
-         are at least 32 MiB apart.",
+         little. At most 32 MiB are kept. With 5000, and checkpoints at least 32 MiB apart, the \
+         last 10,000 entries are kept instead, and on the leader all that a member lacks.",
     ),
     flag(
         "heartbeat-interval",

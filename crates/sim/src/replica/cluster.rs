@@ -242,6 +242,7 @@ impl Cluster {
             SimEvent::LeaderGone { at, incarnation, leader } => {
                 self.on_leader_gone(at, incarnation, leader)
             }
+            SimEvent::SyncDue { at } => self.turn(at),
             SimEvent::Synced { at, incarnation } => self.on_synced(at, incarnation),
             SimEvent::Unblocked { at, incarnation } => self.on_unblocked(at, incarnation),
             SimEvent::Job { at, incarnation, job } => self.on_job(at, incarnation, job),

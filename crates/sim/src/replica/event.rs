@@ -14,6 +14,8 @@ pub(crate) enum SimEvent {
     Unreachable { at: usize, incarnation: u64, to: u64 },
     /// A follower learns that its leader's process has died.
     LeaderGone { at: usize, incarnation: u64, leader: u64 },
+    /// A write has waited long enough for more entries.
+    SyncDue { at: usize },
     /// A sync ends.
     Synced { at: usize, incarnation: u64 },
     /// A process that was blocked by its disk continues.

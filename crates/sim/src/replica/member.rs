@@ -61,6 +61,9 @@ pub(crate) struct Process {
     pub(crate) inbox: Vec<Event>,
     /// Refusals that the replica gets after the next tick.
     pub(crate) refused: Vec<Event>,
+    pub(crate) group_commit: replica::GroupCommit,
+    /// The state of its compaction, and for how many ticks that has been the same.
+    pub(crate) compaction: ((Option<mvcc::Revision>, u64), u64),
     /// Whether the process is blocked by a sync.
     pub(crate) is_syncing: bool,
     /// A write to the log in another thread, while the process continues.
@@ -98,6 +101,8 @@ impl Process {
             running: Running::Yes,
             inbox: Vec::new(),
             refused: Vec::new(),
+            group_commit: replica::GroupCommit::default(),
+            compaction: Default::default(),
             is_syncing: false,
             write: None,
             is_sync_due: false,

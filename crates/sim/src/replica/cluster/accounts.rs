@@ -1,4 +1,6 @@
-//! Checks a member's accounts of memory after each flush, in the runs that have little of it.
+//! Checks a member's accounts of memory, and that its compactions free some.
+
+use replica::Status;
 
 use super::Cluster;
 use crate::checker::{Verdict, violation};
@@ -6,7 +8,25 @@ use crate::checker::{Verdict, violation};
 /// The most that one command adds to the unsaved versions, in bytes.
 const COMMAND_BYTES_MAX: u64 = 4000;
 
+/// Number of ticks in which a compaction must drop something, however busy its member is.
+const THROTTLED_TICKS_MAX: u64 = 4;
+
 impl Cluster {
+    /// Checks at a tick that the throttle does not stop a compaction.
+    pub(super) fn check_compaction(&mut self, at: usize, status: &Status) -> Verdict {
+        let (id, process) = (self.members[at].id, self.members[at].process());
+        let state = (process.published.view.compacted(), status.compaction_backlog);
+        // Otherwise a job may have the store.
+        let can_drop = 0 < status.compaction_backlog && status.applied == status.core.committed;
+        let (before, ticks) = process.compaction;
+        process.compaction = (state, if can_drop && state == before { ticks + 1 } else { 0 });
+        if THROTTLED_TICKS_MAX < process.compaction.1 {
+            return violation("memory", format!("the compaction of m{id} has stopped: {state:?}"));
+        }
+        Ok(())
+    }
+
+    /// Checks the accounts after a flush, in the runs that have little memory.
     pub(super) fn check_accounts(&mut self, at: usize) -> Verdict {
         let Some(limit) = self.options.member.storage.unsaved_bytes_max else { return Ok(()) };
         let (id, process) = (self.members[at].id, self.members[at].process());

@@ -2,6 +2,7 @@
 //! the output, syncs, and flushes again, until nothing is left to do.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use mvcc::Segment;
 use raft::RoleKind;
@@ -67,6 +68,7 @@ impl Cluster {
         self.probes.hit_if(Probe::DiskFull, status.disk_full);
         self.probes.hit_if(Probe::LeaderDiskFull, status.disk_full && leads);
         self.probes.hit_if(Probe::LogTrimmed, status.core.base.index.0 > 1);
+        self.check_compaction(at, &status)?;
         self.check_comparison(at, &status)?;
         self.check_in_step(at, &status)
     }
@@ -106,7 +108,16 @@ impl Cluster {
             Err(fault) => return self.on_fault(at, &fault),
         }
         let Some(process) = &mut self.members[at].process else { return Ok(()) };
-        if process.replica.needs_sync() { self.begin_sync(at) } else { self.turn_if_due(at) }
+        let queued = process.replica.needs_sync().then(|| process.replica.unsynced().bytes);
+        let was_waiting = process.group_commit.until().is_some();
+        if process.group_commit.is_due(queued, Duration::from_micros(self.now)) {
+            return self.begin_sync(at);
+        }
+        if let Some(until) = process.group_commit.until().filter(|_| !was_waiting) {
+            let micros = u64::try_from(until.as_nanos().div_ceil(1000)).expect("a run is short");
+            self.queue.push(micros, SimEvent::SyncDue { at });
+        }
+        self.turn_if_due(at)
     }
 
     /// Begins a sync, which blocks the process or runs in another thread.
@@ -117,6 +128,7 @@ impl Cluster {
         let ends = self.now.max(member.stalled_until) + self.sync_time.unwrap_or(drawn);
         let is_beside = member.random.chance(beside);
         let process = member.process();
+        process.group_commit.on_written(Duration::from_micros(ends - self.now));
         if is_beside {
             match process.replica.begin_sync() {
                 Ok(Some(write)) => process.write = Some(write),
@@ -361,7 +373,8 @@ impl Cluster {
         }
         let process = self.members[at].process();
         let Some(job) = process.jobs.remove(&number) else { return Ok(()) };
-        let finished = job.run();
+        // Its duration was drawn with its rests. It takes credit from the compaction all the same.
+        let finished = job.run_resting(&|| _ = process.replica.credit().pay_part());
         let _ = self.members[at].disk.take_stalled_ticks();
         if self.members[at].disk.is_off() {
             self.probes.hit(Probe::CrashInJob);

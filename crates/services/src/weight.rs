@@ -3,7 +3,7 @@
 use store::{Command, Operation, Txn};
 
 /// Estimates how many bytes of memory a command occupies while it waits.
-pub fn weight(command: &Command) -> usize {
+pub(crate) fn weight(command: &Command) -> usize {
     const OVERHEAD: usize = 128;
     OVERHEAD
         + match command.content() {
