@@ -156,7 +156,7 @@ impl Caches {
         }
     }
 
-    /// Has a cluster reconciled, as a change of one of its objects does.
+    /// Queues a cluster for reconciliation, as a change of one of its objects does.
     pub(crate) fn trigger(&self, namespace: &str, cluster: &str) {
         self.scope.notifier()(&format!("{namespace}/{cluster}/"));
     }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 pub(super) fn add_to_pod(given: &PodTemplateSpec, pod: &mut Value) {
     add_to_container(given, &mut pod["containers"][0]);
     append(pod, "volumes", &given.volumes);
-    // As such init containers, they keep no Job from ending, and a proxy outlives the last backup.
+    // As native sidecars, they keep no Job from ending, and a proxy outlives the last backup.
     for sidecar in &given.sidecars {
         let mut sidecar = json!(sidecar);
         sidecar["restartPolicy"] = json!("Always");

@@ -238,7 +238,7 @@ pub enum UserReason {
     Waiting,
     /// A Secret of this name has another owner or purpose.
     SecretConflict,
-    /// The Secret lacks a password, is from before a rotation, or names a user of something else.
+    /// The Secret lacks a password, is from before a rotation, or names a user managed elsewhere.
     InvalidSecret,
     /// Kubernetes or the store has refused a change, and the operator retries.
     Failing,

@@ -147,7 +147,7 @@ fn obstacle(facts: &Facts<'_>, user: &RaftUser, is_usable: bool) -> Option<(User
         SecretState::Foreign(owner) => {
             let remedy = match in_status(user) {
                 None => "choose another spec.secret.name",
-                Some(_) => "move that to another name",
+                Some(_) => "rename it",
             };
             let text = format!("Secret {name} belongs to {owner}: {remedy}");
             return Some((UserReason::SecretConflict, text));
@@ -156,7 +156,7 @@ fn obstacle(facts: &Facts<'_>, user: &RaftUser, is_usable: bool) -> Option<(User
         SecretState::Own { record, .. } if is_older_copy(record, user) => {
             "is from before a rotation"
         }
-        SecretState::Own { .. } if !is_usable => "names a user of something else",
+        SecretState::Own { .. } if !is_usable => "names a user that this RaftUser does not manage",
         SecretState::Own { .. } | SecretState::Absent | SecretState::Unreadable(_) => return None,
     };
     let text =

@@ -72,7 +72,7 @@ pub fn is_settled(user: &RaftUser) -> bool {
 pub fn event(facts: &Facts<'_>, step: &UserStep) -> Option<Event> {
     let user = facts.user.ok().flatten();
     let repair = |what: String| {
-        let text = format!("{what} in the store differed, and the operator has put that right");
+        let text = format!("{what} in the store differed, and the operator has corrected it");
         user.is_some_and(is_settled).then_some((EventReason::UserRepaired, Severity::Warning, text))
     };
     let (reason, severity, message) = match step {

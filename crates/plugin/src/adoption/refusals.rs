@@ -195,7 +195,7 @@ pub(crate) fn of_copy(source: &Source, copy: &Cluster) -> Option<Refusal> {
     } else if follow["sourceLost"] == true {
         "spec.follow.sourceLost would let both clusters take writes"
     } else if copy.field("/tls/client/disabled").is_some() == source.has_tls() {
-        "only one of it and etcd has TLS for clients"
+        "the cluster and etcd must both use TLS for clients, or neither"
     } else {
         return None;
     };
