@@ -55,8 +55,7 @@ use crate::work::{Bench, Scale};
 /// Directory of kept results, and the page that summarises the current ones.
 const RESULTS: &str = "tests/bench/results";
 const PAGE: &str = "docs/benchmarks.md";
-/// The picture that the manual shows. It is kept beside the samples.
-const PICTURE: &str = "nodes-hour.svg";
+const CHART: &str = "docs/pictures/benchmarks.svg";
 /// Highest load average at the start that does not distort the figures.
 const LOAD_MAX: f64 = 0.7;
 
@@ -250,9 +249,6 @@ fn write_reports(workspace: &Workspace, results: &Results) -> Result<()> {
         let (directory, pictures) = (reports.join(number.to_string()), report::plots(run));
         for (name, picture) in &pictures {
             write(&directory.join(name), picture)?;
-            if name == PICTURE && results.name() == CURRENT {
-                write(&workspace.root.join(RESULTS).join(CURRENT).join(name), picture)?;
-            }
         }
         let names: Vec<String> = pictures.into_iter().map(|(name, _)| name).collect();
         let path = directory.join("README.md");
@@ -269,6 +265,7 @@ fn write_page(workspace: &Workspace, runs: &[Run]) -> Result<()> {
         fs::read_to_string(&page).with_context(|| format!("cannot read {}", page.display()))?;
     let text = report::between_marks(&text, &report::summary(runs))
         .with_context(|| format!("{PAGE} has no marks for the summary"))?;
+    write(&workspace.root.join(CHART), report::chart(runs))?;
     write(&page, text)
 }
 

@@ -9,7 +9,7 @@ use crate::metric::METRICS;
 use crate::report::table::{NOTHING, cells, table, titles};
 use crate::results::{Run, Setting};
 
-pub(super) use plots::plots;
+pub(super) use plots::{chart, plots};
 pub(super) use summary::{between_marks, summary};
 
 /// Renders the complete report in Markdown. `pictures` are the names of files beside it.

@@ -7,6 +7,37 @@ use crate::samples::Samples;
 use crate::svg::{self, Bar, Curve};
 use crate::work::LEVELS;
 
+/// Title, case and metric of the bars in the manual's chart.
+const HEADLINES: &[(&str, &str, &str)] = &[
+    ("puts, 100 clients", "tls-put-100", metric::RATE),
+    ("puts, 1,536 in flight", "deep-put", metric::RATE),
+    ("linearizable reads, 1,536 in flight", "deep-lin", metric::RATE),
+    ("puts, 10 ms between members", "far-10", metric::RATE),
+    ("puts, 100 ms between members", "far-100", metric::RATE),
+    ("catching up, 100 ms between members", "far-100", "catch_up_s"),
+    ("a put of 1.4 MB, 150 ms to the client", "far-client-150", "large_put_ms"),
+    ("a flood of 1 MB values", "flood-values", metric::RATE),
+    ("outage after kill -9 of the leader", "failover", "outage_p99_ms"),
+    ("CPU time under kube-apiserver", "apiserver", metric::SERVER_CPU),
+    ("memory after 100,000 puts", "tls-put-100", metric::RSS),
+    ("memory with a million keys", "large", metric::RSS),
+];
+
+/// Draws the headline figures, each against the best of the other sides.
+pub(crate) fn chart(runs: &[Run]) -> String {
+    let against_best = |&(title, case, metric): &(&str, &str, &str)| {
+        let best = runs.iter().find_map(|run| {
+            let (subject, others) = run.sides();
+            let bars =
+                others.iter().filter_map(|it| bar(&run.samples, case, [it, subject], metric));
+            bars.min_by(|a, b| a.value.total_cmp(&b.value))
+        })?;
+        Some(Bar { label: title.to_owned(), ..best })
+    };
+    let bars = Vec::from_iter(HEADLINES.iter().filter_map(against_best));
+    svg::bars("Holdfast against etcd: above 1x is better (black: the rounds)", &bars)
+}
+
 /// Returns all pictures for which there are figures, with their file names.
 pub(crate) fn plots(run: &Run) -> Vec<(String, String)> {
     let (samples, (subject, others)) = (&run.samples, run.sides());
@@ -21,7 +52,8 @@ pub(crate) fn plots(run: &Run) -> Vec<(String, String)> {
                 format!("server CPU for one request: {} / {}", sides[0], sides[1]),
             ),
         ] {
-            let bars = ratios(samples, sides, metric);
+            let bars =
+                Vec::from_iter(CASES.iter().filter_map(|it| bar(samples, it.name, sides, metric)));
             if !bars.is_empty() {
                 let title = format!("{title} (black: the rounds)");
                 pictures.push((format!("{name}.svg"), svg::bars(&title, &bars)));
@@ -64,15 +96,11 @@ fn minutes(samples: &Samples, side: &str, case: &str) -> Vec<Curve> {
     kinds.into_iter().map(curve).filter(|curve| curve.points.len() > 1).collect()
 }
 
-/// Returns for each case how much better the second side is: a higher rate, or a lower cost.
-fn ratios(samples: &Samples, sides: [&str; 2], metric: &str) -> Vec<Bar> {
+/// Returns how much better the second side is: a higher rate, or a lower cost.
+fn bar(samples: &Samples, case: &str, sides: [&str; 2], metric: &str) -> Option<Bar> {
     let sides = if metric == metric::RATE { sides } else { [sides[1], sides[0]] };
-    let bar = |name: &str| {
-        let ratio = samples.ratio(name, sides, metric)?;
-        let range = (ratio.min, ratio.max);
-        Some(Bar { label: name.to_owned(), value: ratio.median, range })
-    };
-    CASES.iter().filter_map(|case| bar(case.name)).collect()
+    let ratio = samples.ratio(case, sides, metric)?;
+    Some(Bar { label: case.to_owned(), value: ratio.median, range: (ratio.min, ratio.max) })
 }
 
 /// Returns the latency at each level of a sweep, by the rate that was reached.
