@@ -100,7 +100,7 @@ impl Job {
         self.run_resting(&|| {})
     }
 
-    /// Like [`Job::run`]. Work that no client waits for calls `rest` after each of its parts,
+    /// Like [`Job::run`]. Checkpoints, hashes and deletions call `rest` after each of their parts,
     /// which take about a millisecond.
     pub fn run_resting(self, rest: &dyn Fn()) -> Finished {
         match self {

@@ -9,7 +9,8 @@
 //!   idle time ─┘              └─► a job: a part at a time; without credit, it rests after each
 //! ```
 //!
-//! Credit expires at each tick. A shortage or a waiting client lifts the limit until then.
+//! Credit expires at each tick. A shortage lifts the limit until then, and so does a client that
+//! waits for a compaction.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -30,8 +31,8 @@ const UNLIMITED: u64 = 1 << 40;
 pub(crate) struct Throttle {
     credit: Credit,
     tick_millis: u64,
-    /// The number of changes that were written in this tick.
-    changes: u64,
+    /// An estimate of how long this tick has been busy.
+    busy_millis: u64,
 }
 
 /// The work that may be done now. Clones share it, on any thread.
@@ -45,24 +46,24 @@ pub struct Credit {
 impl Throttle {
     pub(crate) fn new(part: usize, tick_millis: u32) -> Throttle {
         let credit = Credit { steps: Arc::new(UNLIMITED.into()), part: part as u64 };
-        Throttle { credit, tick_millis: tick_millis.into(), changes: 0 }
+        Throttle { credit, tick_millis: tick_millis.into(), busy_millis: 0 }
     }
 
     pub(crate) fn credit(&self) -> &Credit {
         &self.credit
     }
 
-    /// Earns a part for each idle millisecond of the last tick, and at least one. Each change
-    /// counts as a busy millisecond.
+    /// Earns a part for each idle millisecond of the last tick, and at least one.
     pub(crate) fn on_tick(&mut self) {
-        let idle_millis = self.tick_millis.saturating_sub(std::mem::take(&mut self.changes));
+        let idle_millis = self.tick_millis.saturating_sub(std::mem::take(&mut self.busy_millis));
         let steps = self.credit.part.saturating_mul(idle_millis.max(1));
         self.credit.steps.store(steps.min(UNLIMITED), Relaxed);
     }
 
-    /// Earns the credit of some writes, and returns the steps that keep a compaction ahead of them.
-    pub(crate) fn on_written(&mut self, changes: u64, bytes: u64) -> u64 {
-        self.changes += changes;
+    /// Counts a busy turn as a millisecond, or as one for each change that it wrote. Earns their
+    /// credit, and returns the steps that keep a compaction ahead of them.
+    pub(crate) fn on_busy_turn(&mut self, changes: u64, bytes: u64) -> u64 {
+        self.busy_millis += changes.max(1);
         let steps = STEPS_PER_CHANGE * changes;
         self.credit.steps.fetch_add(steps + bytes / BYTES_PER_STEP, Relaxed);
         steps
@@ -98,7 +99,7 @@ mod tests {
 
     fn after_tick_with(changes: u64) -> Throttle {
         let mut throttle = Throttle::new(2000, 100);
-        throttle.on_written(changes, 0);
+        throttle.on_busy_turn(changes, 0);
         throttle.on_tick();
         throttle
     }
@@ -109,13 +110,13 @@ mod tests {
 
     #[test]
     fn idle_time_earns_credit_and_a_busy_tick_still_earns_some() {
-        assert_eq!([0, 40, 100, 9000].map(|it| parts(&after_tick_with(it))), [100, 60, 1, 1]);
+        assert_eq!([0, 40, 100, 9000].map(|it| parts(&after_tick_with(it))), [99, 60, 1, 1]);
     }
 
     #[test]
     fn writes_earn_credit_that_jobs_and_compactions_share() {
         let mut throttle = after_tick_with(100);
-        throttle.on_written(50, 128_000);
+        throttle.on_busy_turn(50, 128_000);
         assert_eq!(throttle.credit().take(2000), 2000);
         assert_eq!(parts(&throttle), 2);
         assert_eq!(throttle.credit().take(2000), 100);

@@ -86,3 +86,17 @@ fn status_counts_the_changes_that_wait_for_the_throttle() {
     assert!((10_000..19_800).contains(&slow.compaction_backlog), "{slow:?}");
     assert_eq!(finished.compaction_backlog, 0);
 }
+
+#[test]
+fn member_that_only_serves_reads_compacts_slowly_too() {
+    let mut cluster = TestCluster::new(settings());
+    cluster.found(1);
+    cluster.elect(1);
+    (0..200).for_each(|_| write(&mut cluster));
+    cluster.propose(1, Command::Compact { revision: 200 });
+    for _ in 0..5 {
+        cluster.tick(1);
+        (0..100).for_each(|_| _ = cluster.read(1, "1"));
+    }
+    assert!((10_000..19_800).contains(&cluster.status(1).compaction_backlog));
+}

@@ -120,7 +120,7 @@ fn transaction_whose_own_puts_make_its_lists_too_long_is_executed_without_them()
 }
 
 #[test]
-fn old_entries_stay_in_memory_only_on_the_leader_and_while_a_member_lacks_them() {
+fn old_entries_stay_in_memory_only_while_a_member_may_lack_them() {
     let mut cluster = TestCluster::new(Settings {
         catch_up_entries: u64::MAX,
         catch_up_bytes: usize::MAX,
@@ -145,4 +145,8 @@ fn old_entries_stay_in_memory_only_on_the_leader_and_while_a_member_lacks_them()
     cluster.heal();
     cluster.run(3);
     assert_eq!(evicted(&cluster), [old, old]);
+    cluster.feed(2, replica::Event::Unreachable(raft::MemberId(3)));
+    cluster.propose(1, Command::Put(Put { key: "a".into(), ..Put::default() }));
+    cluster.stabilize();
+    assert_eq!(evicted(&cluster), [old + 1, old], "m2 has lost its connection to m3");
 }

@@ -69,9 +69,17 @@ impl Replica {
             && !self.backlog.is_executing()
     }
 
+    /// Returns the steps that keep a compaction ahead of this turn's writes.
+    fn earn_credit(&mut self) -> u64 {
+        let written = (self.state_machine.store().changes(), self.transfers.applied_bytes);
+        let before = std::mem::replace(&mut self.background.written, written);
+        let changes = written.0.saturating_sub(before.0).min(WRITTEN_MAX);
+        self.background.throttle.on_busy_turn(changes, written.1 - before.1)
+    }
+
     pub(super) fn renew_credit(&mut self) {
         self.background.throttle.on_tick();
-        if self.is_running_short() {
+        if self.is_running_short() || self.storage.files().is_save_wanted() {
             self.background.throttle.lift();
         }
     }
@@ -98,10 +106,7 @@ impl Replica {
             self.keep_uncompacted();
         }
         self.free_uncompacted();
-        let written = (self.state_machine.store().changes(), self.transfers.applied_bytes);
-        let before = std::mem::replace(&mut self.background.written, written);
-        let changes = written.0.saturating_sub(before.0).min(WRITTEN_MAX);
-        let needed = self.background.throttle.on_written(changes, written.1 - before.1);
+        let needed = if load == Load::Busy { self.earn_credit() } else { 0 };
         if !self.is_dropping_history() {
             return;
         }

@@ -33,8 +33,8 @@ struct Turns {
 }
 
 impl Succession {
-    /// Takes the messages that this member sends. It refuses a pre-vote if it has the better log,
-    /// or does not know yet that the leader is gone.
+    /// Takes the messages that this member sends. It refuses a pre-vote mostly because it has the
+    /// better log, or does not know yet that the leader is gone.
     pub(super) fn note_refusals(&mut self, messages: &[Message], now: u64) {
         let refusal = Body::PreVoteResponse { ballot: Ballot::Refused };
         if messages.iter().any(|message| message.body == refusal) {

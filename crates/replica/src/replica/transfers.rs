@@ -47,7 +47,8 @@ impl Replica {
 
     /// Frees the entries that would spare no member a snapshot, unless a number of them is set.
     pub(super) fn release_entries(&mut self) {
-        if self.options.core.catch_up_entries == u64::MAX {
+        let is_away = |member: &MemberId| self.core.membership().contains(*member);
+        if self.options.core.catch_up_entries == u64::MAX && !self.unreachable.iter().any(is_away) {
             self.core.release_entries(Index(self.applied.index.0.saturating_sub(SPARE_ENTRIES)));
         }
     }
