@@ -130,23 +130,23 @@ fn old_entries_stay_in_memory_only_while_a_member_may_lack_them() {
     });
     cluster.found(3);
     cluster.elect(1);
+    for (member, peer) in [(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)] {
+        let peer = raft::MemberId(peer);
+        cluster.feed(member, replica::Event::Connected { peer, sends_reports: true });
+    }
+    cluster.run(20);
     cluster.isolate(3);
     cluster.hold_disk(1);
     cluster.hold_disk(2);
-    for _ in 0..10_100 {
+    for _ in 0..5100 {
         cluster.propose(1, Command::Put(Put { key: "a".into(), ..Put::default() }));
     }
     cluster.release_disk(1);
     cluster.release_disk(2);
-    cluster.run(2);
+    cluster.run(20);
     let evicted = |cluster: &TestCluster| [1, 2].map(|it| cluster.status(it).core.evicted.index.0);
-    let (missed, old) = (cluster.status(3).durable.0, cluster.status(1).applied.0 - 10_000);
-    assert_eq!(evicted(&cluster), [missed, old]);
+    assert_eq!(evicted(&cluster), [cluster.status(3).durable.0; 2]);
     cluster.heal();
-    cluster.run(3);
-    assert_eq!(evicted(&cluster), [old, old]);
-    cluster.feed(2, replica::Event::Unreachable(raft::MemberId(3)));
-    cluster.propose(1, Command::Put(Put { key: "a".into(), ..Put::default() }));
-    cluster.stabilize();
-    assert_eq!(evicted(&cluster), [old + 1, old], "m2 has lost its connection to m3");
+    cluster.run(20);
+    assert_eq!(evicted(&cluster), [cluster.status(1).applied.0 - 5000; 2]);
 }

@@ -55,3 +55,12 @@ fn member_with_the_better_log_waits_if_the_others_can_win_without_it() {
     cluster.stabilize();
     assert_eq!(cluster.published(2).role, RoleKind::Leader);
 }
+
+#[test]
+fn two_members_that_have_refused_do_not_split_the_votes() {
+    let mut cluster = without_leader(4, &[2]);
+    (2..=4).for_each(|member| cluster.feed(member, Event::LeaderGone));
+    cluster.stabilize();
+    cluster.run(2);
+    assert_eq!(cluster.published(3).role, RoleKind::Leader);
+}

@@ -213,9 +213,8 @@ fn options(config: &Config, dir: &Path, member_id: u64) -> Options {
 
 /// Returns the number of entries that the log keeps before a checkpoint.
 ///
-/// By default, checkpoints that are far apart free no entries. The replica then frees one entry for
-/// each new one. Memory that is freed at once would go back to the kernel, and cost page faults
-/// again.
+/// By default, checkpoints that are far apart free no entries. The replica then frees them when all
+/// members have them.
 fn catch_up_entries(config: &StorageConfig, storage: &StorageOptions, memory_bytes: usize) -> u64 {
     let between = config.snapshot_log_bytes_min.min(storage.segment_bytes);
     match config.catch_up_entries {

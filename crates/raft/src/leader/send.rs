@@ -53,11 +53,6 @@ impl Leader {
             .unwrap_or(Index(u64::MAX))
     }
 
-    /// Returns the index up to which all other members have the log.
-    pub(crate) fn replicated(&self) -> Index {
-        self.peers.values().map(|peer| peer.progress.matched()).min().unwrap_or(Index(u64::MAX))
-    }
-
     // === Sending ===
 
     /// Sends all members what is due: entries, the commit index, a new round, a heartbeat.

@@ -60,14 +60,10 @@ impl Raft {
     }
 
     /// Removes the applied and durable entries up to `index` from memory, although they fit into
-    /// [`Config::catch_up_bytes`](crate::Config::catch_up_bytes). A leader keeps those that another
-    /// member may lack.
+    /// [`Config::catch_up_bytes`](crate::Config::catch_up_bytes). For drivers that know that all
+    /// members have them. A member that does not gets a snapshot.
     pub fn release_entries(&mut self, index: Index) {
-        let limit = match &self.role {
-            Role::Leader(leader) => leader.replicated().min(leader.trim_limit()),
-            Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => index,
-        };
-        self.core.log.evict(0, index.min(limit));
+        self.core.log.evict(0, index.min(self.trim_limit()));
     }
 
     /// Returns the index up to which the log is not needed for a snapshot that is on its way to a

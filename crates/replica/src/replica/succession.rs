@@ -1,8 +1,8 @@
 //! Elects a leader without waiting for a timeout, when the last one is known to be gone.
 //!
 //! All members learn of that at about the same time. If all campaigned at once, the votes would
-//! split, so they take turns in the order of their IDs. But if nobody can win without a member, and
-//! that member has refused a pre-vote, no other campaign is left. It then campaigns at once.
+//! split, so they take turns in the order of their IDs. But if only two are left, and one has
+//! refused the pre-vote of the other, no campaign can win. That one then campaigns at once.
 
 use raft::{Ballot, Body, Input, MemberId, Message, RoleKind};
 
@@ -28,8 +28,8 @@ struct Turns {
     until: u64,
     /// The number of ticks from one turn to the next.
     period: u64,
-    /// Whether the remaining voters have no majority without this member.
-    is_needed: bool,
+    /// Whether only one other voter is left. Of more, two could refuse and campaign together.
+    is_one_of_two: bool,
 }
 
 impl Succession {
@@ -57,9 +57,9 @@ impl Replica {
             from: self.now + TURN_TICKS * rank as u64,
             until: self.now + 2 * u64::from(self.options.core.election_ticks),
             period: TURN_TICKS * voters.len() as u64,
-            is_needed: voters.len() - 1 <= self.core.membership().voters().count() / 2,
+            is_one_of_two: voters.len() == 2,
         });
-        self.campaign_if_needed();
+        self.campaign_after_refusal();
         self.maybe_campaign();
     }
 
@@ -73,8 +73,8 @@ impl Replica {
     }
 
     /// Campaigns if this member's refusal has just ended the campaign of another.
-    pub(super) fn campaign_if_needed(&mut self) {
-        if self.turns().is_some_and(|turns| turns.is_needed)
+    pub(super) fn campaign_after_refusal(&mut self) {
+        if self.turns().is_some_and(|turns| turns.is_one_of_two)
             && self.succession.refused_at.take().is_some_and(|at| self.now < at + TURN_TICKS)
             && self.core.role() != RoleKind::Candidate
         {

@@ -15,9 +15,8 @@ use crate::storage::Layout;
 /// anyway for members that lag.
 const KEPT_LOG_FACTOR: u64 = 8;
 
-/// The number of applied entries that stay in memory although no member is known to lack them. A
-/// follower needs them for the others if it becomes the leader.
-const SPARE_ENTRIES: u64 = 10_000;
+/// The number of applied entries that stay in memory although all members have them.
+const SPARE_ENTRIES: u64 = 5000;
 
 /// The snapshots that travel to and from this member.
 #[derive(Debug, Default)]
@@ -45,11 +44,14 @@ impl Transfers {
 impl Replica {
     // === Giving them to peers ===
 
-    /// Frees the entries that would spare no member a snapshot, unless a number of them is set.
+    /// Frees the entries that all members have reported, unless a number to keep is set. A follower
+    /// keeps as many as the leader, because it may have to take over.
     pub(super) fn release_entries(&mut self) {
-        let is_away = |member: &MemberId| self.core.membership().contains(*member);
-        if self.options.core.catch_up_entries == u64::MAX && !self.unreachable.iter().any(is_away) {
-            self.core.release_entries(Index(self.applied.index.0.saturating_sub(SPARE_ENTRIES)));
+        if self.options.core.catch_up_entries == u64::MAX {
+            let peers = self.core.membership().members().into_iter().filter(|it| *it != self.id);
+            let stored = peers.map(|peer| self.reports.rollback.mark(peer).kept.index);
+            let old = Index(self.applied.index.0.saturating_sub(SPARE_ENTRIES));
+            self.core.release_entries(stored.fold(old, Index::min));
         }
     }
 

@@ -72,12 +72,11 @@ impl Replica {
                 break;
             }
             self.carry_out(effects)?;
-            self.campaign_if_needed();
+            self.campaign_after_refusal();
         }
         self.discard_incoming()?;
         self.answer_forwarded_lease_requests();
         self.follow_transfers();
-        self.release_entries();
         let (storage, mut cx) = self.storage();
         storage.measure_space(&mut cx)?;
         self.report_space();
@@ -153,6 +152,7 @@ impl Replica {
             self.run_state.record_fault(fault);
         }
         self.watch_transfers();
+        self.release_entries();
         self.core.feed(Input::Tick);
         let has_successor = || self.core.membership().voters().any(|voter| voter != self.id);
         if self.journal.is_full() && self.core.is_disk_stalled() && has_successor() {

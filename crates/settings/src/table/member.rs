@@ -35,7 +35,7 @@ pub(super) const MEMBER: &[Flag] = &[
         "5000",
         "Number of log entries to keep before the latest checkpoint, for members that lag a \
          little. At most 32 MiB are kept. With 5000, and checkpoints at least 32 MiB apart, the \
-         last 10,000 entries are kept instead, and on the leader all that a member lacks.",
+         last 5000 entries are kept instead, and all that a member may lack.",
     ),
     flag(
         "heartbeat-interval",
