@@ -8,9 +8,11 @@ use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tests::programs::{self, or_skip};
+use tests::wait;
 use xtask::release::INSTALL_VALUES;
 
 use super::control_plane::{ControlPlane, Programs};
@@ -386,10 +388,15 @@ fn operator_may_do_what_it_does_and_no_more() {
         String::from_utf8_lossy(&asked.stdout).trim() == "yes"
     };
 
+    // The API server's discovery and authorizer learn of new objects after they are written.
+    let until = |is_allowed: bool, what: &str, namespace: &str| {
+        let awaited = format!("`can-i {what}` to be {is_allowed} in {namespace}");
+        let is_so = || (may(what, namespace) == is_allowed).then_some(());
+        wait::until(awaited, Duration::from_secs(30), is_so).unwrap();
+    };
+
     helm.on_chart("install", &["--create-namespace"]).expect("it is installed");
-    for what in MAY {
-        assert!(may(what, "default"), "may not {what}");
-    }
+    MAY.iter().for_each(|what| until(true, what, "default"));
     for what in MAY_NOT {
         assert!(!may(what, "default"), "may {what}");
     }
@@ -398,8 +405,6 @@ fn operator_may_do_what_it_does_and_no_more() {
 
     let only_here = ["--set", "scope=Namespace,rbac.nodes=false"];
     helm.on_chart("upgrade", &only_here).expect("it is upgraded");
-    assert!(may("delete pods", NAMESPACE), "may not delete pods where it is");
-    for what in MAY {
-        assert!(!may(what, "default"), "may {what} in another namespace");
-    }
+    MAY.iter().for_each(|what| until(false, what, "default"));
+    until(true, "delete pods", NAMESPACE);
 }

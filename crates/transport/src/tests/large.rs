@@ -92,24 +92,39 @@ async fn waiting_requests_do_not_block_their_connection() {
     futures_util::future::try_join_all((0..1000).map(ask)).await.unwrap();
 }
 
-/// Sends a long request. Returns the window of the next stream in bytes.
-async fn window_after_long_request(client: &mut h2::client::SendRequest<bytes::Bytes>) -> usize {
-    let head = || {
+/// Fills a usual window with requests. Returns the window of the next stream, up to 300,000 bytes.
+async fn window_after_long_requests(
+    harness: &Harness,
+    client: &mut h2::client::SendRequest<bytes::Bytes>,
+) -> usize {
+    let mut open = || {
         let head = http::Request::post("http://localhost/etcdserverpb.KV/Range");
-        head.header("content-type", "application/grpc").body(()).unwrap()
+        let head = head.header("content-type", "application/grpc").body(()).unwrap();
+        client.send_request(head, false).unwrap()
     };
-    let mut message = vec![0; 5 + (1 << 20)];
-    message[2] = 0x10;
-    let (response, mut body) = client.send_request(head(), false).unwrap();
-    body.send_data(message.into(), true).unwrap();
-    response.await.unwrap();
-    let (_response, mut body) = client.send_request(head(), false).unwrap();
+    let mut send = |key: &'static str, len: usize| {
+        let request =
+            RangeRequest { key: key.into(), range_end: vec![0; len].into(), ..Default::default() };
+        let message = prost::Message::encode_to_vec(&request);
+        let head = message.len().to_le_bytes().into_iter().take(5).rev();
+        let (response, mut body) = open();
+        body.send_data(head.chain(message).collect(), true).unwrap();
+        response
+    };
+    let mut waiting = Vec::new();
+    for _ in 0..5 {
+        waiting.push(send("wait", 60_000));
+        harness.stub.entered().await;
+    }
+    // The new settings come before this response.
+    send("key", 0).await.unwrap();
+    let (_response, mut body) = open();
     body.reserve_capacity(300_000);
     std::future::poll_fn(|cx| body.poll_capacity(cx)).await.unwrap().unwrap()
 }
 
 #[tokio::test]
-async fn window_grows_after_a_long_request_for_as_many_connections_as_there_is_room() {
+async fn window_grows_after_long_requests_for_as_many_connections_as_there_is_room() {
     let mut shares = ::memory::Plan::default().clients;
     shares.calls = shares.calls_of_one;
     let options = Options { memory: crate::Memory::new(&shares), ..Options::default() };
@@ -118,7 +133,7 @@ async fn window_grows_after_a_long_request_for_as_many_connections_as_there_is_r
     for expected in [300_000, 300_000, 300_000, 300_000, 256 << 10] {
         let (mut client, connection) = h2::client::handshake(harness.dial().await).await.unwrap();
         tokio::spawn(connection);
-        assert_eq!(window_after_long_request(&mut client).await, expected);
+        assert_eq!(window_after_long_requests(&harness, &mut client).await, expected);
         clients.push(client);
     }
 }
