@@ -16,10 +16,9 @@ const HEADLINES: &[(&str, &str, &str)] = &[
     ("puts, 100 ms between members", "far-100", metric::RATE),
     ("catching up, 100 ms between members", "far-100", "catch_up_s"),
     ("a put of 1.4 MB, 150 ms to the client", "far-client-150", "large_put_ms"),
-    ("a flood of 1 MB values", "flood-values", metric::RATE),
-    ("outage after kill -9 of the leader", "failover", "outage_p99_ms"),
+    ("longest outage after kill -9 of the leader", "failover", "outage_p99_ms"),
     ("CPU time under kube-apiserver", "apiserver", metric::SERVER_CPU),
-    ("memory after 100,000 puts", "tls-put-100", metric::RSS),
+    ("memory after 100,000 puts", "put-3-100", metric::RSS),
     ("memory with a million keys", "large", metric::RSS),
 ];
 

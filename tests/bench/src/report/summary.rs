@@ -132,6 +132,7 @@ const LARGE: &[Row] = &[
 ];
 
 const FAILURES: &[Row] = &[
+    ("median outage after `kill -9` of the leader", "failover", "outage_p50_ms"),
     ("longest outage after `kill -9` of the leader", "failover", "outage_p99_ms"),
     ("longest outage after SIGSTOP of the leader", "silence", "outage_p99_ms"),
     ("2,000 puts/s: p99.9", "disturbed", "quiet_p999_ms"),

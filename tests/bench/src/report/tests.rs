@@ -74,8 +74,16 @@ fn one_side_alone_has_figures_and_no_ratio() {
 #[test]
 fn chart_compares_with_the_best_of_the_other_sides() {
     let all = [("tuned", 10.0, 600.0), ("plain", 5.0, 300.0), ("Holdfast", 30.0, 400.0)];
-    let samples = all.map(|it| sample("tls-put-100", it.0, 1, &[("rate", it.1), ("rss_mb", it.2)]));
-    assert_has(&chart(&[run("new", &all.map(|it| it.0), samples)]), &[">3.00x<", ">0.75x<"]);
+    let samples = all.map(|it| {
+        [
+            sample("deep-put", it.0, 1, &[("rate", it.1)]),
+            sample("large", it.0, 1, &[("rss_mb", it.2)]),
+        ]
+    });
+    assert_has(
+        &chart(&[run("new", &all.map(|it| it.0), samples.into_iter().flatten())]),
+        &[">3.00x<", ">0.75x<"],
+    );
 }
 
 #[test]
