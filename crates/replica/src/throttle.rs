@@ -26,7 +26,7 @@ const REST: Duration = Duration::from_millis(5);
 /// More steps than a tick has time for.
 const UNLIMITED: u64 = 1 << 40;
 
-/// Earns the credit.
+/// Turns writes and idle time into credit for background work.
 #[derive(Debug)]
 pub(crate) struct Throttle {
     credit: Credit,

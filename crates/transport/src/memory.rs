@@ -222,8 +222,8 @@ impl Account {
         self.memory.calls_of_one_max.load(Relaxed) / 10 < self.held(Use::Request)
     }
 
-    /// Returns the room for wide windows, if this connection's requests have filled a usual one and
-    /// there is any. A wide window saves a long request a round trip.
+    /// Reserves memory for wide windows, which save a long request a round trip. Returns `None` if
+    /// this connection's requests do not fill a normal window, or no memory is left.
     pub(crate) fn try_widen(&self) -> Option<Reservation> {
         let [usual, wide] = self.memory.windows().map(|bytes| bytes as usize);
         (usual <= self.held(Use::Request)).then(|| self.memory.wide.try_reserve(wide))?

@@ -60,8 +60,8 @@ impl Raft {
     }
 
     /// Removes the applied and durable entries up to `index` from memory, although they fit into
-    /// [`Config::catch_up_bytes`](crate::Config::catch_up_bytes). For drivers that know that all
-    /// members have them. A member that does not gets a snapshot.
+    /// [`Config::catch_up_bytes`](crate::Config::catch_up_bytes). Call it when all members have
+    /// them: a member that still lacks them will need a snapshot.
     pub fn release_entries(&mut self, index: Index) {
         self.core.log.evict(0, index.min(self.trim_limit()));
     }

@@ -8,7 +8,7 @@ use raft::{Ballot, Body, Input, MemberId, Message, RoleKind};
 
 use super::Replica;
 
-/// The length of a turn in ticks. At the first, the others may not know yet of the leader's end.
+/// Ticks per turn. In the first tick, the others may not know yet that the leader is gone.
 const TURN_TICKS: u64 = 2;
 
 #[derive(Debug, Default)]
@@ -28,7 +28,7 @@ struct Turns {
     until: u64,
     /// The number of ticks from one turn to the next.
     period: u64,
-    /// Whether only one other voter is left. Of more, two could refuse and campaign together.
+    /// Whether only one other voter is left. With more, two could campaign at the same time.
     is_one_of_two: bool,
 }
 

@@ -373,7 +373,7 @@ impl Cluster {
         }
         let process = self.members[at].process();
         let Some(job) = process.jobs.remove(&number) else { return Ok(()) };
-        // Its duration was drawn with its rests. It takes credit from the compaction all the same.
+        // The job spends credit, but its pauses are not simulated: its duration is random.
         let finished = job.run_resting(&|| _ = process.replica.credit().pay_part());
         let _ = self.members[at].disk.take_stalled_ticks();
         if self.members[at].disk.is_off() {
