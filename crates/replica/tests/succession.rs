@@ -38,6 +38,46 @@ fn two_of_three_elect_a_leader_without_a_tick_whoever_learns_first_or_is_behind(
     }
 }
 
+/// More steps than an election takes in `run_in_steps`.
+const STEPS: u64 = 28;
+
+/// Lets m2 and m3 receive and sync in turn, one step each. Feeds each event before its step.
+fn run_in_steps(cluster: &mut TestCluster, mut events: Vec<(u64, u64, Event)>) {
+    for step in 0..STEPS {
+        (2..=3).for_each(|member| cluster.hold_disk(member));
+        for (_, member, event) in events.extract_if(.., |it| it.0 == step) {
+            cluster.feed(member, event);
+        }
+        let member = 2 + step / 2 % 2;
+        match step % 2 {
+            0 => cluster.deliver(|flying| flying.to == member),
+            _ => cluster.release_disk(member),
+        }
+    }
+    (2..=3).for_each(|member| cluster.release_disk(member));
+    cluster.stabilize();
+}
+
+#[test]
+fn tick_at_any_step_of_the_election_does_not_start_another() {
+    for behind in [&[][..], &[2], &[3]] {
+        for learns in [[0, 0], [0, 3], [0, 5], [3, 0]] {
+            for (step, ticked) in (0..STEPS).flat_map(|step| [(step, 2), (step, 3)]) {
+                let mut cluster = without_leader(3, behind);
+                let term = cluster.published(2).term;
+                let events = vec![
+                    (learns[0], 2, Event::LeaderGone),
+                    (learns[1], 3, Event::LeaderGone),
+                    (step, ticked, Event::Tick),
+                ];
+                run_in_steps(&mut cluster, events);
+                let terms = [2, 3].map(|member| cluster.published(member).applied.term.0);
+                assert_eq!(terms, [term.0 + 1; 2], "{behind:?}, {learns:?}, m{ticked} at {step}");
+            }
+        }
+    }
+}
+
 #[test]
 fn member_that_still_hears_its_leader_does_not_campaign_after_a_refusal() {
     let mut cluster = without_leader(3, &[2]);
