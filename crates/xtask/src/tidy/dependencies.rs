@@ -99,7 +99,6 @@ const ALLOWED: &[Allowed] = &[
             "tls",
             "transport",
             "versions",
-            "wal",
         ],
         outside: Outside::Any,
     },
