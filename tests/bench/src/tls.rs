@@ -37,7 +37,8 @@ impl Certificates {
         self.flags(["cacert", "cert", "key"])
     }
 
-    fn flags(&self, names: [&str; 3]) -> Vec<String> {
+    /// Returns flags with these names for the authority, the certificate and the key.
+    pub(super) fn flags(&self, names: [&str; 3]) -> Vec<String> {
         let flag = |(name, file)| format!("--{name}={}", self.directory.join(file).display());
         names.into_iter().zip(FILES).map(flag).collect()
     }

@@ -18,8 +18,9 @@ const PODS: u64 = 1500;
 impl Bench {
     /// Creates, updates, lists and watches pods. Costs are for each write.
     pub(super) fn api_server(&self, cluster: &Cluster<'_>) -> Result<Values> {
-        let directory = &self.load.tls.as_ref().context("the case needs TLS")?.directory;
-        let [authority, certificate, key] =
+        let tls = self.load.tls.as_ref().context("the case needs TLS")?;
+        let directory = &tls.directory;
+        let [_, certificate, key] =
             crate::tls::FILES.map(|name| directory.join(name).display().to_string());
         let urls = Vec::from_iter(cluster.clients().iter().map(|it| format!("https://{it}")));
         let port = free_ports(self.port, 1)?[0];
@@ -32,14 +33,12 @@ impl Bench {
             accounts_key: &key,
             services: None,
         };
-        let words = settings.arguments(&[
-            ("etcd-cafile", &authority),
-            ("etcd-certfile", &certificate),
-            ("etcd-keyfile", &key),
-            ("client-ca-file", &authority),
-            ("tls-cert-file", &certificate),
-            ("tls-private-key-file", &key),
-        ]);
+        let words = [
+            settings.arguments(&[]),
+            tls.flags(["etcd-cafile", "etcd-certfile", "etcd-keyfile"]),
+            tls.flags(["client-ca-file", "tls-cert-file", "tls-private-key-file"]),
+        ];
+        let words = Vec::from_iter(words.into_iter().flatten().map(Into::into));
         let log = cluster.directory().join("apiserver.log");
         let server = Process::start(&tools::path_or_build("kube-apiserver")?, &words, &[], &log)?;
         let sources = Workspace::find()?.root.join("tests/suite/go");
@@ -48,6 +47,7 @@ impl Bench {
                 .args(["run", "./apiload", &format!("https://127.0.0.1:{port}")])
                 .arg(directory)
                 .arg(pods.to_string())
+                .env("GOFLAGS", tools::GO_FLAGS)
                 .current_dir(&sources)
                 .output()
                 .context("cannot run `go`, which this case needs")?;
