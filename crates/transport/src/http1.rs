@@ -3,7 +3,8 @@
 //! An idle connection stays open, and only headers that have begun must be completed in time. A
 //! client that closes its side after a request gets the answer, unless that takes long.
 
-use std::io;
+use std::borrow::Cow;
+use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -17,6 +18,10 @@ use crate::memory::{Account, Charge, Use};
 
 /// Number of bytes that are read at once. With more, hyper enlarges its buffer and keeps it.
 const READ_BYTES_MAX: usize = 16 << 10;
+
+/// Pieces of an answer are joined up to this size. Some clients expect a short body to arrive with
+/// its headers, as it does from Go's server.
+const JOINED_BYTES_MAX: usize = 4 << 10;
 
 /// Time between two checks whether a client that has closed its side has its answer.
 const ANSWERED_INTERVAL: Duration = Duration::from_millis(10);
@@ -123,11 +128,47 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Timed<S> {
         Pin::new(&mut self.get_mut().stream).poll_write(cx, bytes)
     }
 
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        pieces: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        self.poll_write(cx, &next_write(pieces))
+    }
+
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.get_mut().stream).poll_flush(cx)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.get_mut().stream).poll_shutdown(cx)
+    }
+}
+
+/// Returns the short pieces at the front as one, or else the first piece.
+fn next_write<'a>(pieces: &'a [IoSlice<'_>]) -> Cow<'a, [u8]> {
+    let mut joined = Cow::Borrowed(&[][..]);
+    for piece in pieces {
+        if joined.is_empty() {
+            joined = Cow::Borrowed(&piece[..]);
+        } else if joined.len() + piece.len() <= JOINED_BYTES_MAX {
+            joined.to_mut().extend_from_slice(piece);
+        } else {
+            break;
+        }
+    }
+    joined
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_pieces_share_a_write_and_a_long_one_is_not_copied() {
+        let long = [b'x'; JOINED_BYTES_MAX];
+        let pieces = [&b"head"[..], b"body", b"", &long, b"end"].map(IoSlice::new);
+        assert_eq!(*next_write(&pieces), *b"headbody");
+        assert!(matches!(next_write(&pieces[2..]), Cow::Borrowed(piece) if piece == long));
     }
 }
