@@ -1,7 +1,10 @@
 //! Tests with processes that are killed, paused and restarted.
 
-use anyhow::{Context, Result};
-use tests::{Options, Random};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use etcd_api::etcdserverpb as pb;
+use tests::{Cluster, Options, Random, wait};
 
 use super::{Scene, WRITES, rounds, run, server};
 
@@ -35,6 +38,24 @@ async fn kill_and_restart(
 #[test]
 fn single_member_that_is_killed_loses_nothing() {
     run(kill_and_restart(1, |leader, _| vec![leader]));
+}
+
+#[test]
+fn first_answer_of_a_restarted_single_member_has_its_last_write() {
+    run(async {
+        let mut cluster = Cluster::start(Options::new(server(), 1))?;
+        cluster.client(0)?.put("k", "v").await?;
+        cluster.kill(0);
+        cluster.launch(0)?;
+        let client = cluster.client(0)?;
+        let read = pb::RangeRequest { key: "k".into(), serializable: true, ..Default::default() };
+        let answer = async || client.kv().range(read.clone()).await.ok();
+        let found =
+            wait::until_async("an answer", Duration::from_secs(30), answer).await?.into_inner();
+        ensure!(found.count == 1, "the write is missing: {found:?}");
+        ensure!(client.status().await?.leader != 0, "it would end watches that require a leader");
+        Ok(())
+    });
 }
 
 #[test]
