@@ -88,11 +88,15 @@ impl Call {
 
     /// Ends the response with an error, and closes the stream.
     pub(super) fn abort(&self, connection: &mut Connection, stream: StreamId, status: Status) {
-        if !is_grpc(&self.head.headers) {
+        // After a part of a message, Go's client ignores trailers and reports `Internal`. It takes
+        // a reset after its deadline for `DeadlineExceeded`.
+        let is_sending = matches!(self.state, State::Sending(_));
+        let is_late = status.code() == tonic::Code::DeadlineExceeded;
+        if !is_grpc(&self.head.headers) || (is_sending && is_late) {
             return connection.reset(stream, Code::Cancel);
         }
         let mut head = status.into_http::<()>().into_parts().0;
-        if let State::Sending(_) = self.state {
+        if is_sending {
             head.headers.remove(CONTENT_TYPE);
             connection.send_trailers(stream, &head.headers);
         } else {

@@ -11,12 +11,12 @@ use super::*;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// Returns the payload of the next frame of a kind. All frames here are short.
+/// Returns the payload of the next frame of a kind.
 async fn next_frame(stream: &mut (impl AsyncRead + Unpin), kind: u8) -> Vec<u8> {
     loop {
         let mut head = [0; 9];
         timeout(MINUTE, stream.read_exact(&mut head)).await.unwrap().unwrap();
-        let mut payload = vec![0; head[2].into()];
+        let mut payload = vec![0; u16::from_be_bytes([head[1], head[2]]).into()];
         stream.read_exact(&mut payload).await.unwrap();
         if head[3] == kind {
             return payload;
@@ -24,15 +24,14 @@ async fn next_frame(stream: &mut (impl AsyncRead + Unpin), kind: u8) -> Vec<u8> 
     }
 }
 
-#[tokio::test]
-async fn call_ends_at_its_deadline_although_its_client_does_not_cancel_it() {
-    let harness = Harness::plain().await;
+/// Returns all bytes of a connection that sends this range request with a deadline.
+fn range_with_deadline(timeout: &str, message: &[u8]) -> Vec<u8> {
     // `POST` and `http` from HPACK's static table, and then literals.
     let mut block = vec![0x83, 0x86];
     for field in [
         [":path", "/etcdserverpb.KV/Range"],
         ["content-type", "application/grpc"],
-        ["grpc-timeout", "100m"],
+        ["grpc-timeout", timeout],
     ] {
         block.push(0);
         for text in field {
@@ -40,9 +39,25 @@ async fn call_ends_at_its_deadline_although_its_client_does_not_cancel_it() {
             block.extend(text.bytes());
         }
     }
-    let call = [PREFACE, &frame(1, 4, 1, &block), &frame(0, 1, 1, b"\0\0\0\0\x06\x0a\x04wait")];
+    let body = [&[0, 0, 0, 0, message.len().try_into().unwrap()], message].concat();
+    [PREFACE, &frame(1, 4, 1, &block), &frame(0, 1, 1, &body)].concat()
+}
+
+#[tokio::test]
+async fn deadline_in_the_middle_of_a_message_cancels_the_stream() {
+    const CANCEL: [u8; 4] = [0, 0, 0, 8];
+    let harness = Harness::plain().await;
     let mut stream = harness.dial().await;
-    stream.write_all(&call.concat()).await.unwrap();
+    // The answer has 128 KiB, and the window ends after half of them.
+    stream.write_all(&range_with_deadline("2S", b"\x0a\x05large\x18\x80\x80\x08")).await.unwrap();
+    assert_eq!(next_frame(&mut stream, 3).await, CANCEL);
+}
+
+#[tokio::test]
+async fn call_ends_at_its_deadline_although_its_client_does_not_cancel_it() {
+    let harness = Harness::plain().await;
+    let mut stream = harness.dial().await;
+    stream.write_all(&range_with_deadline("100m", b"\x0a\x04wait")).await.unwrap();
     let head = next_frame(&mut stream, 1).await.escape_ascii().to_string();
     assert!(head.contains("deadline"), "{head}");
     assert_eq!(harness.stub.waiting(), 0);
