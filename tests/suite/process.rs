@@ -43,6 +43,7 @@ mod names;
 mod observer;
 mod partitions;
 mod previous_release;
+mod progress;
 mod recovery;
 mod refused_connections;
 mod slow_disks;

@@ -290,8 +290,9 @@ impl Shard {
         let published = self.admission.handle().published();
         let now = Moment { view: &published.view, term: published.term.0 };
         let mut state = self.state.lock();
+        let tick = state.hub.next_tick();
         let done = act(&mut state, &now);
-        if state.hub.has_work(&now) {
+        if state.hub.has_work(&now) || state.hub.next_tick() != tick {
             self.work.notify_one();
         }
         state.wake_ready();
