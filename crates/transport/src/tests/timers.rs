@@ -16,7 +16,7 @@ async fn next_frame(stream: &mut (impl AsyncRead + Unpin), kind: u8) -> Vec<u8> 
     loop {
         let mut head = [0; 9];
         timeout(MINUTE, stream.read_exact(&mut head)).await.unwrap().unwrap();
-        let mut payload = vec![0; u16::from_be_bytes([head[1], head[2]]).into()];
+        let mut payload = vec![0; usize::from(head[1]) * 256 + usize::from(head[2])];
         stream.read_exact(&mut payload).await.unwrap();
         if head[3] == kind {
             return payload;
