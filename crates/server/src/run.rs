@@ -289,7 +289,8 @@ async fn announce(
 }
 
 /// Waits for the election of a sole voter. Until then it has not applied the end of its log, and it
-/// would end the watches that require a leader. One that cannot lead must still report why.
+/// would end the watches that require a leader. The wait has a time limit, so that clients can
+/// still ask for the status of a member that cannot lead.
 async fn until_sole_voter_leads(handle: &Handle) {
     let (published, identity) = (handle.published(), handle.identity());
     let is_sole_voter = published.membership.voters().eq([MemberId(identity.member_id)]);

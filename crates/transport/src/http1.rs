@@ -145,7 +145,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Timed<S> {
     }
 }
 
-/// Returns the short pieces at the front as one, or else the first piece.
+/// Joins the first pieces if they are short. Returns a long first piece without copying it.
 fn next_write<'a>(pieces: &'a [IoSlice<'_>]) -> Cow<'a, [u8]> {
     let mut joined = Cow::Borrowed(&[][..]);
     for piece in pieces {

@@ -88,8 +88,8 @@ impl Call {
 
     /// Ends the response with an error, and closes the stream.
     pub(super) fn abort(&self, connection: &mut Connection, stream: StreamId, status: Status) {
-        // After a part of a message, Go's client ignores trailers and reports `Internal`. It takes
-        // a reset after its deadline for `DeadlineExceeded`.
+        // Go's client reports `Internal` for trailers in the middle of a message, but
+        // `DeadlineExceeded` for a reset after its deadline.
         let is_sending = matches!(self.state, State::Sending(_));
         let is_late = status.code() == tonic::Code::DeadlineExceeded;
         if !is_grpc(&self.head.headers) || (is_sending && is_late) {
