@@ -1,7 +1,7 @@
 //! The end-to-end tests ("behaviours"). Each ends when all members are healthy again.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use xtask::run::wait_for;
@@ -29,8 +29,8 @@ use crate::e2e::volumes;
 pub(super) const LIMIT: Duration = Duration::from_secs(120);
 /// Time limit for a change of all pods.
 pub(super) const ROLL_LIMIT: Duration = Duration::from_secs(300);
-/// Interval at which the operator is killed.
-const KILL_EVERY: Duration = Duration::from_secs(3);
+/// How long an operator holds the Lease before it is killed. Its start may take longer.
+const KILL_AFTER: Duration = Duration::from_secs(1);
 /// How long a node is away, so that Kubernetes notices it.
 const NOTICE: Duration = Duration::from_secs(16);
 
@@ -378,10 +378,9 @@ fn killed(target: &Target, _: &Cluster) -> Result<()> {
     let is_over = std::sync::atomic::AtomicBool::new(false);
     std::thread::scope(|scope| {
         scope.spawn(|| {
-            let mut killed = Instant::now();
             while !is_over.load(std::sync::atomic::Ordering::Relaxed) {
-                if killed.elapsed() > KILL_EVERY {
-                    killed = Instant::now();
+                if active_operator_node(target).is_some() {
+                    std::thread::sleep(KILL_AFTER);
                     kill_operator(target);
                 }
                 std::thread::sleep(Duration::from_millis(200));
