@@ -89,7 +89,8 @@ impl Call {
     /// Ends the response with an error, and closes the stream.
     pub(super) fn abort(&self, connection: &mut Connection, stream: StreamId, status: Status) {
         // Go's client reports `Internal` for trailers in the middle of a message, but
-        // `DeadlineExceeded` for a reset after its deadline.
+        // `DeadlineExceeded` for a reset after its deadline. Other errors keep their trailers:
+        // etcd's client resumes a watch after `Internal`, and not after `Canceled`.
         let is_sending = matches!(self.state, State::Sending(_));
         let is_late = status.code() == tonic::Code::DeadlineExceeded;
         if !is_grpc(&self.head.headers) || (is_sending && is_late) {
