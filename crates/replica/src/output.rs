@@ -70,6 +70,10 @@ pub struct Published {
     pub auth: Auth,
     /// Whether this member may have known later users and roles before it restarted.
     pub has_old_rights: bool,
+    /// Whether this member is a sole voter that is about to elect itself. Until then, this state
+    /// may lack its last writes. If it cannot lead, this ends after two election timeouts, so that
+    /// clients can read and ask for its status.
+    pub is_starting: bool,
     /// Why this state must not be served; `None` if it may.
     pub quarantine: Option<Quarantine>,
     /// Whether and how the cluster follows another one.

@@ -20,14 +20,14 @@ use etcd_api::holdfast::admission_server::AdmissionServer;
 use member::peer::{self, Host, Local};
 use member::{Driver, Exit, Handle, Identity, Shared, background};
 use raft::MemberId;
-use replica::{CALL_WAIT_MILLIS, TransferRefusal};
+use replica::TransferRefusal;
 use services::{Authenticator, InspectionService, Inspector};
 use settings::{ClusterStart, Config, ETCD_VERSION, Url};
 use tls::TlsFactory;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tracing::{info, warn};
 use transport::addresses::{self, client_listeners};
 use transport::pages::Pages;
@@ -124,7 +124,11 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     let known = known_peers(&config, tls.peer_client().as_ref())?;
     tokio::spawn(peer::discover_members(local.clone(), known));
 
-    let (open, opened) = watch::channel(false);
+    // A member that the cluster knows already serves clients at once, even without a leader. A new
+    // one waits until `announce` has published it.
+    let is_known = handle.published().members.contains_key(&handle.identity().member_id);
+    let is_admitted_here = matches!(config.cluster.start, ClusterStart::Join(_));
+    let (open, opened) = watch::channel(is_known || is_admitted_here);
     // A member that cannot serve clients must fail before it stores backups or follows.
     let listeners = transport::bind(&client_listeners(&config.urls)).await?;
     let shards = Arc::new(shards(&config)?);
@@ -259,7 +263,7 @@ fn routes(
     routes.add_service(AdmissionServer::new(Admitted { checks, decisions: decisions.clone() }))
 }
 
-/// Publishes the name and client URLs of this member in the cluster, and lets clients connect.
+/// Publishes the name and client URLs of this member in the cluster, then lets clients connect.
 /// Reports that the member is ready when it has caught up, which rolling restarts wait for.
 async fn announce(
     config: Config,
@@ -267,13 +271,6 @@ async fn announce(
     open: watch::Sender<bool>,
     authenticator: Arc<Authenticator>,
 ) {
-    // A member that the cluster knows already serves clients even without a leader. A new one waits
-    // until it is published.
-    let is_known = handle.published().members.contains_key(&handle.identity().member_id);
-    if is_known || matches!(config.cluster.start, ClusterStart::Join(_)) {
-        until_sole_voter_leads(&handle).await;
-        open.send_replace(true);
-    }
     let urls = config.urls.advertise_client.iter().map(Url::to_string).collect();
     background::publish(handle.clone(), config.name.clone(), urls).await;
     let member = format!("{:x}", handle.identity().member_id);
@@ -286,20 +283,6 @@ async fn announce(
     info!("ready to serve client requests");
     systemd::notify(systemd::State::Ready);
     authenticator.warn_of_empty_passwords(&auth).await;
-}
-
-/// Waits for the election of a sole voter. Until then it has not applied the end of its log, and it
-/// would end the watches that require a leader. The wait has a time limit, so that clients can
-/// still ask for the status of a member that cannot lead.
-async fn until_sole_voter_leads(handle: &Handle) {
-    let (published, identity) = (handle.published(), handle.identity());
-    let is_sole_voter = published.membership.voters().eq([MemberId(identity.member_id)]);
-    let will_lead = is_sole_voter && published.quarantine.is_none();
-    drop(published);
-    if will_lead {
-        let limit = Duration::from_millis(CALL_WAIT_MILLIS.into()) + 2 * identity.election_timeout;
-        let _ = timeout(limit, background::catch_up(handle)).await;
-    }
 }
 
 /// Transfers leadership, to another member if the first one becomes unreachable.

@@ -288,10 +288,10 @@ impl Admission {
         Ok(published)
     }
 
-    /// Returns whether this member serves a client: it has received its first snapshot and, if it
-    /// was added as a voter, has become one. Before that, its state is missing or outdated. A
-    /// removed member also counts, because it is about to stop. While its users and roles may be
-    /// outdated, it serves only the operator, whose rights do not depend on them.
+    /// Returns whether this member serves a client: it has started, has received its first snapshot
+    /// and, if it was added as a voter, has become one. Before that, its state is missing or
+    /// outdated. A removed member also counts, because it is about to stop. While its users and
+    /// roles may be outdated, it serves only the operator, whose rights do not depend on them.
     fn serves(&self, published: &Published, metadata: &impl Metadata) -> bool {
         let member = self.handle.identity().member_id;
         let has_state = match published.members.get(&member) {
@@ -299,7 +299,7 @@ impl Admission {
             None => published.removed.contains(&member),
         };
         let is_operator = || self.authenticator.is_operator(&Sender::with_token(metadata));
-        let has_state = has_state || published.quarantine.is_some();
+        let has_state = (has_state && !published.is_starting) || published.quarantine.is_some();
         has_state && (!published.has_old_rights || is_operator())
     }
 

@@ -21,6 +21,8 @@ fn check(bench: &Bench, random: &mut Random) {
     for index in 0..bench.last() + 3 {
         let term = (index >= bench.base && index <= bench.last()).then(|| bench.id(index).term);
         assert_eq!(log.term_at(Index(index)), term, "the term at {index}");
+        let known = (bench.trimmed..=bench.last()).contains(&index).then(|| bench.id(index).term);
+        assert_eq!(log.known_term_at(Index(index)), known, "the known term at {index}");
         let id = EntryId::new(Index(index), term.unwrap_or(Term(1)));
         assert_eq!(log.holds(id), term.is_some(), "whether {id} is in memory");
         let other = EntryId { term: id.term.next(), ..id };

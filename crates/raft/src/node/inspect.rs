@@ -82,6 +82,12 @@ impl Raft {
         self.core.log.term_at(index)
     }
 
+    /// Like [`Raft::term_at`], but also for entries that are only on disk, from [`Status::base`].
+    #[must_use]
+    pub fn known_term_at(&self, index: Index) -> Option<Term> {
+        self.core.log.known_term_at(index)
+    }
+
     /// Returns this member's status.
     #[must_use]
     pub fn status(&self) -> Status {

@@ -34,6 +34,7 @@ impl Replica {
             && last.term == core.term()
             && last.role == core.role()
             && last.leader == core.leader()
+            && last.is_starting == self.is_starting()
             && *last.membership == *core.membership();
         if is_same && !self.publication.is_stale {
             return;
@@ -69,6 +70,7 @@ impl Replica {
             auth: state_machine.auth().clone(),
             has_old_rights: self.publication.rights.is_after(self.applied)
                 || self.behind().is_some(),
+            is_starting: self.is_starting(),
             quarantine: self.quarantine(),
             follow: state_machine.follow().clone(),
             lineage: state_machine.lineage(),
@@ -124,6 +126,7 @@ impl Publication {
             downgrade: state_machine.downgrade().cloned(),
             auth: state_machine.auth().clone(),
             has_old_rights: rights.is_after(applied),
+            is_starting: false,
             quarantine: None,
             follow: state_machine.follow().clone(),
             lineage: state_machine.lineage(),

@@ -1,5 +1,7 @@
 //! Exchanges reports with peers, and carries out what the module `rollback` decides.
 
+use std::sync::Arc;
+
 use mvcc::Revision;
 use raft::{EntryId, Index, Input, MemberId, Message, RoleKind, Term};
 
@@ -93,6 +95,15 @@ impl Replica {
         let may_lead = self.reports.rollback.stage == Stage::InStep && self.is_sole_voter();
         self.reports.sole_start = may_lead.then_some(start);
         self.limit_campaigns();
+        Arc::make_mut(&mut self.publication.published).is_starting = self.is_starting();
+    }
+
+    /// See [`crate::Published::is_starting`].
+    pub(super) fn is_starting(&self) -> bool {
+        self.reports.sole_start.is_some_and(|start| self.applied.term <= start.term)
+            && self.quarantine().is_none()
+            && self.now
+                < self.ticks_of(CALL_WAIT_MILLIS) + 2 * u64::from(self.core.patience_ticks())
     }
 
     /// Returns the marks of the peers if they are due to be saved. Call it after each tick.
@@ -166,7 +177,7 @@ impl Replica {
 
     fn judge_report(&self, from: MemberId, report: &Report) -> Finding {
         let (core, is_sole_voter) = (&self.core, self.is_sole_voter());
-        let (first, last, committed) = (core.status().evicted, core.last(), core.committed());
+        let (first, last, committed) = (core.status().base, core.last(), core.committed());
         let committed = core.term_at(committed).map_or(first, |at| EntryId::new(committed, at));
         let start = self.reports.sole_start.filter(|_| !self.reports.rollback.has_heard(from));
         let own = Own {
@@ -175,7 +186,7 @@ impl Replica {
             first,
             // The commit index is stored late, and a sole voter commits all that it stores.
             settled: if is_sole_voter { last } else { committed },
-            term_at: &|index| core.term_at(index),
+            term_at: &|index| core.known_term_at(index),
             // While it catches up, it passes through old configurations.
             is_sole_voter: is_sole_voter && self.reports.rollback.stage == Stage::InStep,
             before_leading: start.filter(|it| it.has_led).map(|it| (it.term, it.last)),
