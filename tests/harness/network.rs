@@ -155,6 +155,17 @@ impl Network {
         Ok(())
     }
 
+    /// Limits what a member sends, in megabits a second.
+    ///
+    /// # Errors
+    ///
+    /// If the kernel refuses.
+    pub fn limit_rate(&self, member: usize, megabits: u32) -> Result<()> {
+        let (namespace, tc) = (self.namespace(member), programs::on_path("tc")?);
+        let filter = format!("tbf rate {megabits}mbit burst 16k limit 2m");
+        ip(&format!("netns exec {namespace} {} qdisc add dev eth0 root {filter}", tc.display()))
+    }
+
     /// Repairs all links.
     ///
     /// # Errors

@@ -23,6 +23,7 @@
 //!   module `incarnations`.
 //! - A process sends no message before it is known to be the member: see [`replica::AddressFacts`].
 //! - A snapshot does not delay messages.
+//! - A long message delays heartbeats, so its arriving parts count as signs of life at both ends.
 //!
 //! # Decisions
 //!

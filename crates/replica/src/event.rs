@@ -29,6 +29,10 @@ pub enum Event {
         /// The message.
         message: PeerMessage,
     },
+    /// More of a long message has arrived from this peer.
+    ArrivingFrom(MemberId),
+    /// More of a long message has arrived at this peer.
+    ArrivingAt(MemberId),
     /// A connection to or from a peer has begun.
     Connected {
         /// The peer.

@@ -216,6 +216,9 @@ impl Replica {
             Event::CompactionAwaited => self.background.throttle.lift(),
             Event::TicksLate => self.core.feed(Input::Paused),
             Event::Peer { from, message } => self.on_peer(from, message),
+            // That a peer receives does not show that it still leads.
+            Event::ArrivingAt(peer) if self.core.leader() == Some(peer) => {}
+            Event::ArrivingFrom(peer) | Event::ArrivingAt(peer) => self.core.hear_from(peer),
             Event::Connected { peer, sends_reports } => self.on_connected(peer, sends_reports),
             Event::Unreachable(member) => self.on_unreachable(member),
             Event::LeaderGone => self.on_leader_gone(),

@@ -15,5 +15,7 @@ mod script;
 mod scripts;
 mod segment_files;
 mod segments;
+mod slow_links;
+mod sole_voter;
 mod succession;
 mod test_cluster;

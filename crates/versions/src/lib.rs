@@ -56,6 +56,8 @@ pub enum Capability {
     SelectiveReverts,
     /// Beginning a `RaftCluster` with a snapshot file, or with another repository.
     OutsideSources,
+    /// Telling a peer that its long message is still arriving.
+    ArrivalNotices,
 }
 
 impl Capability {
@@ -83,7 +85,8 @@ impl Capability {
             | Self::MemoryPlan
             | Self::CompressedBackups
             | Self::SelectiveReverts
-            | Self::OutsideSources => (6, [0, 3, 0]),
+            | Self::OutsideSources
+            | Self::ArrivalNotices => (6, [0, 3, 0]),
         }
     }
 

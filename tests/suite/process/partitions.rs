@@ -126,3 +126,21 @@ fn one_link_that_fails_stops_nobody() {
         scene.finish().await
     });
 }
+
+#[test]
+fn large_put_over_a_slow_link_causes_no_election() {
+    let name = "large_put_over_a_slow_link_causes_no_election";
+    let Some(()) = or_skip(name, Network::check()) else { return };
+    run(async {
+        let cluster = Cluster::start(Options::new(server(), 3).in_namespaces())?;
+        let leader = cluster.leader().await?;
+        let client = cluster.client(leader)?;
+        let before = client.status().await?.raft_term;
+        // The two copies take almost three election timeouts.
+        network(&cluster)?.limit_rate(leader, 8)?;
+        client.put("large", &"v".repeat(1_400_000)).await?;
+        let after = client.status().await?.raft_term;
+        ensure!(after == before, "the term went from {before} to {after}");
+        Ok(())
+    });
+}

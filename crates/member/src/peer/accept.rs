@@ -312,7 +312,7 @@ struct Caller<'a> {
 
 impl Caller<'_> {
     async fn listen(&mut self, mut listening: impl AsyncRead + Unpin) -> anyhow::Result<()> {
-        let mut frames = Frames::default();
+        let mut frames = Frames::of_messages(self.local.identity.election_timeout);
         let mut silence = Silence::default();
         let mut clock = interval(Duration::from_secs(1));
         clock.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -379,6 +379,10 @@ impl Caller<'_> {
     fn on_frames(&mut self, bodies: Vec<Bytes>) -> anyhow::Result<()> {
         let (local, from) = (self.local, MemberId(self.from));
         let mut events = Vec::with_capacity(bodies.len());
+        if bodies.is_empty() {
+            self.outbox.send_arrival_notice();
+            events.push(Event::ArrivingFrom(from));
+        }
         for body in bodies {
             self.metrics.received_bytes.add(body.len() as u64);
             let frame =
@@ -393,6 +397,7 @@ impl Caller<'_> {
             self.end_announcement();
             match frame {
                 PeerFrame::Ping(number) => self.on_ping(number),
+                PeerFrame::Arriving => events.push(Event::ArrivingAt(from)),
                 PeerFrame::Tokens(tokens) => local.shared.token_uses.merge(&tokens),
                 PeerFrame::Message(message) => {
                     check_message(&message, self.from)?;

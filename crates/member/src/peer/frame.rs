@@ -10,14 +10,15 @@
 //!                                    ◄───      201 pong 8; 205 pong 8 and the time 8
 //!   206 tokens in use                ───►
 //!                                    ◄───      207 number 8 of a question, and its answer
+//!   208 a long frame is arriving     ◄──►
 //!                                    ◄───      messages 1…8, 204 a snapshot is ready to be fetched
 //! ```
 //!
 //! The called member sends messages on this connection only while it has no connection of its own
 //! to the caller. A name that does not resolve or a firewall can prevent that for long. Before the
 //! caller accepts these messages, it checks the called member's incarnation. If the greeting does
-//! not offer "duplex", the called member only answers pings. Message 8 and the frames 205 and 206
-//! are sent only to peers whose level supports them.
+//! not offer "duplex", the called member only answers pings. Message 8 and the frames 205, 206
+//! and 208 are sent only to peers whose level supports them.
 
 use std::time::Duration;
 
@@ -52,6 +53,8 @@ pub(crate) enum PeerFrame {
     Tokens(Vec<(u64, Duration)>),
     /// The answer to a ping that is a question: see the module `questions`.
     Answer(u64, Bytes),
+    /// The sender has received more of a long frame.
+    Arriving,
 }
 
 const PING: u8 = 200;
@@ -62,6 +65,7 @@ const SNAPSHOT_WAITS: u8 = 204;
 const TIMED_PONG: u8 = 205;
 const TOKENS: u8 = 206;
 const ANSWER: u8 = 207;
+const ARRIVING: u8 = 208;
 
 /// Reads the body of a frame on a connection for messages.
 pub(crate) fn read_frame(body: Bytes) -> Result<PeerFrame, WireError> {
@@ -73,6 +77,7 @@ pub(crate) fn read_frame(body: Bytes) -> Result<PeerFrame, WireError> {
         }
         Some(&VERDICT) => hello::verdict(body.slice(1..)).map(PeerFrame::Verdict),
         Some(&SNAPSHOT_WAITS) if body.len() == 1 => Ok(PeerFrame::SnapshotWaits),
+        Some(&ARRIVING) if body.len() == 1 => Ok(PeerFrame::Arriving),
         Some(&TIMED_PONG) => {
             fields(body, |from| Ok(PeerFrame::TimedPong(from.u64()?, from.i64()?)))
         }
@@ -142,6 +147,11 @@ pub(crate) fn put_snapshot_waits(out: &mut Vec<u8>) {
     put_frame(out, |out| put_u8(out, SNAPSHOT_WAITS));
 }
 
+/// Appends the notice that a long frame is arriving, as a frame.
+pub(crate) fn put_arriving(out: &mut Vec<u8>) {
+    put_frame(out, |out| put_u8(out, ARRIVING));
+}
+
 fn put_numbered(out: &mut Vec<u8>, kind: u8, number: u64) {
     put_frame(out, |out| {
         put_u8(out, kind);
@@ -185,6 +195,7 @@ mod tests {
         let verdict = Verdict::NotYours;
         assert_eq!(read_back(|out| put_verdict(out, &verdict)), Ok(PeerFrame::Verdict(verdict)));
         assert_eq!(read_back(put_snapshot_waits), Ok(PeerFrame::SnapshotWaits));
+        assert_eq!(read_back(put_arriving), Ok(PeerFrame::Arriving));
         assert_eq!(read_back(|out| put_timed_pong(out, 4, -2)), Ok(PeerFrame::TimedPong(4, -2)));
         let tokens = vec![(4, Duration::from_millis(2))];
         assert_eq!(read_back(|out| put_tokens(out, &tokens)), Ok(PeerFrame::Tokens(tokens)));

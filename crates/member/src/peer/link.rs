@@ -317,7 +317,7 @@ impl Link {
         mut listening: impl AsyncRead + Unpin,
         session: &mut Session,
     ) -> Result<()> {
-        let mut frames = Frames::default();
+        let mut frames = Frames::of_messages(self.local.identity.election_timeout);
         let mut silence = Silence::default();
         let mut clock = interval(PING_INTERVAL);
         clock.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -343,6 +343,10 @@ impl Link {
     async fn on_frames(&self, bodies: Vec<Bytes>, session: &mut Session) -> Result<()> {
         let (local, peer) = (&self.local, self.id.0);
         let mut events = Vec::new();
+        if bodies.is_empty() && session.is_introduced {
+            self.outbox.send_arrival_notice();
+            events.push(Event::ArrivingFrom(self.id));
+        }
         for body in bodies {
             let len = body.len() as u64;
             match read_frame(body).inspect_err(|_| self.metrics.received_failures.increment())? {
@@ -359,6 +363,9 @@ impl Link {
                 }
                 PeerFrame::Pong(sent) => self.metrics.round_trip.observe(self.since(sent)),
                 PeerFrame::TimedPong(sent, theirs) => self.on_timed_pong(sent, theirs, session),
+                PeerFrame::Arriving => {
+                    events.extend(session.is_introduced.then_some(Event::ArrivingAt(self.id)));
+                }
                 PeerFrame::Introduction { incarnation } => {
                     let verdict = check_peer(local, peer, incarnation).await;
                     if verdict == Verdict::Welcome && !session.is_introduced {

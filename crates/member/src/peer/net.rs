@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use rustls::AlertDescription;
@@ -243,9 +243,19 @@ pub(crate) struct Frames {
     buffer: BytesMut,
     /// Number of bytes received so far.
     received: u64,
+    /// Time after which an incomplete frame is reported; `None` for never.
+    patience: Option<Duration>,
+    /// Since when a frame has been incomplete without a report.
+    incomplete_since: Option<Instant>,
 }
 
 impl Frames {
+    /// Returns a reader for a connection with heartbeats. While parts of a long frame keep
+    /// arriving, [`Frames::read`] returns an empty list ten times in an election timeout.
+    pub(crate) fn of_messages(election_timeout: Duration) -> Frames {
+        Frames { patience: Some(election_timeout / 10), ..Frames::default() }
+    }
+
     /// Waits for more bytes, and returns the bodies of all complete frames. `None` at the end of
     /// the connection.
     pub(crate) async fn read(
@@ -266,7 +276,11 @@ impl Frames {
             }
             self.received += len as u64;
             let bodies = self.complete()?;
-            if !bodies.is_empty() {
+            let is_over = |patience| {
+                patience <= self.incomplete_since.get_or_insert_with(Instant::now).elapsed()
+            };
+            if !bodies.is_empty() || self.patience.is_some_and(is_over) {
+                self.incomplete_since = None;
                 return Ok(Some(bodies));
             }
         }

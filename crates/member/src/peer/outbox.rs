@@ -10,6 +10,7 @@ use tokio::io::AsyncWrite;
 use tokio::sync::Notify;
 use versions::{Capability, Level};
 
+use super::frame::put_arriving;
 use super::wire::put_message;
 
 /// Maximum size of the messages that wait for a slow connection, in bytes. Further messages are
@@ -84,6 +85,14 @@ impl Outbox {
         let mut state = self.state.lock();
         if state.sink.is_some() && !state.broken {
             put(&mut state.waiting);
+        }
+    }
+
+    /// Tells the peer that its long frame is still arriving.
+    pub(crate) fn send_arrival_notice(&self) {
+        if self.level().supports(Capability::ArrivalNotices) {
+            self.post_frame(put_arriving);
+            self.flush();
         }
     }
 

@@ -48,6 +48,11 @@ impl Leader {
         }
     }
 
+    /// Records that a member is alive.
+    pub(crate) fn hear_from(&mut self, member: MemberId) {
+        self.peers.entry(member).and_modify(|peer| peer.contact_ticks = 0);
+    }
+
     /// Returns why this member must stop leading, if it must.
     ///
     /// A slow disk is no reason. If the other members are a quorum, they commit without it; if they

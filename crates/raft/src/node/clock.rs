@@ -1,6 +1,7 @@
 //! Handles what the clock, the disk and the state machine report.
 
 use crate::effects::Durable;
+use crate::member::MemberId;
 use crate::node::{Raft, Role};
 use crate::quorum::VoteResult;
 use crate::types::Index;
@@ -17,6 +18,20 @@ impl Raft {
         // election may take as long as that, however slow the disk is.
         if self.core.is_vote_durable() && self.core.timer.tick() && !self.core.has_promised() {
             self.campaign();
+        }
+    }
+
+    /// Reports that a member is alive, although heartbeats or their responses wait behind a long
+    /// message. A follower of that member restarts its election timer, and a leader counts it as
+    /// answering. This confirms no read and no lease.
+    pub fn hear_from(&mut self, member: MemberId) {
+        match &mut self.role {
+            Role::Leader(leader) => leader.hear_from(member),
+            Role::Follower(follower) if follower.leader() == Some(member) => {
+                follower.hear_from(member);
+                self.core.reset_timer();
+            }
+            Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => {}
         }
     }
 
