@@ -149,7 +149,9 @@ fn restored(
             );
             return Ok(Progress::Waiting(it.message.clone()));
         }
-        Some(it) if it.is_false() && is_ready => bail!("{name} is not restored: {}", it.message),
+        Some(it) if it.is_false() && is_ready && !it.has_reason(Reason::Restoring) => {
+            bail!("{name} is not restored: {}", it.message)
+        }
         Some(_) | None if began.elapsed() >= QUIET_MAX || copy.is(ConditionType::Stalled) => {
             return Ok(Progress::Waiting(copy.activity()));
         }
@@ -162,4 +164,22 @@ fn restored(
         }
     };
     Ok(Progress::Done((copy, text)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ready_copy_is_awaited_while_the_operator_still_restores() {
+        let progress = |reason: &str| {
+            let copy = serde_json::json!({"status": {"conditions": [
+                {"type": "Ready", "status": "True"},
+                {"type": "Restored", "status": "False", "reason": reason},
+            ]}});
+            restored(serde_json::from_value(copy).unwrap(), Instant::now(), &mut None)
+        };
+        assert!(matches!(progress("Restoring"), Ok(Progress::Waiting(_))));
+        assert!(progress("OtherBackups").is_err());
+    }
 }
