@@ -14,7 +14,12 @@ fn holds_data(view: &View<'_>, ordinal: Ordinal) -> bool {
     let (Some(pod), Some(volume)) = (view.pod(ordinal), view.volume(ordinal)) else { return false };
     let may_vote = match view.leader_report() {
         Some(_) => view.member(ordinal).is_some_and(|(_, member)| !member.is_learner),
-        None => volume.mark.member_id.is_some() || pod.membership.cluster_id().is_some(),
+        // The first member may have stopped before its ID was recorded.
+        None => {
+            volume.mark.member_id.is_some()
+                || volume.mark.is_founder
+                || pod.membership.cluster_id().is_some()
+        }
     };
     volume.is_deleting
         && volume.location == Location::Present
