@@ -71,8 +71,8 @@ pub struct Published {
     /// Whether this member may have known later users and roles before it restarted.
     pub has_old_rights: bool,
     /// Whether this member is a sole voter that is about to elect itself. Until then, this state
-    /// may lack its last writes. If it cannot lead, this ends after two election timeouts, so that
-    /// clients can read and ask for its status.
+    /// may lack its last writes. If it cannot lead, this ends two election timeouts after its wait
+    /// for calls, so that clients can read and ask for its status.
     pub is_starting: bool,
     /// Why this state must not be served; `None` if it may.
     pub quarantine: Option<Quarantine>,

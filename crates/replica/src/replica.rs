@@ -216,7 +216,7 @@ impl Replica {
             Event::CompactionAwaited => self.background.throttle.lift(),
             Event::TicksLate => self.core.feed(Input::Paused),
             Event::Peer { from, message } => self.on_peer(from, message),
-            // That a peer receives does not show that it still leads.
+            // A former leader also sends these notices, so they must not delay an election.
             Event::ArrivingAt(peer) if self.core.leader() == Some(peer) => {}
             Event::ArrivingFrom(peer) | Event::ArrivingAt(peer) => self.core.hear_from(peer),
             Event::Connected { peer, sends_reports } => self.on_connected(peer, sends_reports),

@@ -245,7 +245,7 @@ pub(crate) struct Frames {
     received: u64,
     /// Time after which an incomplete frame is reported; `None` for never.
     patience: Option<Duration>,
-    /// Since when a frame has been incomplete without a report.
+    /// When the wait for the next report of an incomplete frame began.
     incomplete_since: Option<Instant>,
 }
 
