@@ -205,5 +205,6 @@ mod tests {
     fn numbers_of_frames_are_spoken_between_versions() {
         let kinds = [PING, PONG, INTRODUCTION, VERDICT, SNAPSHOT_WAITS, TIMED_PONG, TOKENS];
         assert_eq!(kinds, [200, 201, 202, 203, 204, 205, 206]);
+        assert_eq!([ANSWER, ARRIVING], [207, 208]);
     }
 }

@@ -377,14 +377,16 @@ fn scale(target: &Target, members: u32) -> Result<()> {
 fn killed(target: &Target, _: &Cluster) -> Result<()> {
     let is_over = std::sync::atomic::AtomicBool::new(false);
     std::thread::scope(|scope| {
-        scope.spawn(|| {
+        let killer = scope.spawn(|| {
+            let mut kills = 0;
             while !is_over.load(std::sync::atomic::Ordering::Relaxed) {
                 if active_operator_node(target).is_some() {
                     std::thread::sleep(KILL_AFTER);
-                    kill_operator(target);
+                    kills += u32::from(kill_operator(target).is_ok());
                 }
                 std::thread::sleep(Duration::from_millis(200));
             }
+            kills
         });
         let result = scale(target, 5)
             .and_then(|()| target.wait_until_whole(5, &BTreeMap::new(), ROLL_LIMIT))
@@ -393,22 +395,17 @@ fn killed(target: &Target, _: &Cluster) -> Result<()> {
             .and_then(|()| scale(target, 3))
             .and_then(|()| target.wait_until_whole(3, &BTreeMap::new(), ROLL_LIMIT));
         is_over.store(true, std::sync::atomic::Ordering::Relaxed);
-        result
+        let kills = killer.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        result.with_context(|| format!("after {kills} kills of the operator"))?;
+        ensure!(kills >= 3, "the operator was killed only {kills} times during three changes");
+        Ok(())
     })
 }
 
-/// Kills all pods of the operator. Ignores failures, because they do not concern the test.
-fn kill_operator(target: &Target) {
-    let _ = target.kubectl.must(&[
-        "-n",
-        helm::NAMESPACE,
-        "delete",
-        "pods",
-        "--all",
-        "--grace-period=0",
-        "--force",
-        "--wait=false",
-    ]);
+/// Kills all pods of the operator.
+fn kill_operator(target: &Target) -> Result<()> {
+    let delete = ["delete", "pods", "--all", "--grace-period=0", "--force", "--wait=false"];
+    target.kubectl.must(&[&["-n", helm::NAMESPACE], &delete[..]].concat()).map(drop)
 }
 
 fn node_cut(target: &Target, cluster: &Cluster) -> Result<()> {
