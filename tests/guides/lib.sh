@@ -34,6 +34,8 @@ boot() {
     local home=$WORK/10.0.0.$1
     mkdir -p "$home"/{etc,overlay,run,var/{lib,log,tmp}}
     ln -s /run "$home/var/run"
+    # The host's name server is out of reach, and the kubelet would wait for it before each pod.
+    echo 'nameserver 127.0.0.1' >"$home/etc/resolv.conf"
     mkfifo "$home/ready"
     # shellcheck disable=SC2016 # the inner shell expands them
     unshare --net --mount --uts --pid --kill-child --mount-proc bash -ec '
