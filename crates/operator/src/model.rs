@@ -269,6 +269,7 @@ known_seeds! {
     member_short_of_space_stands_in_for_nobody = 32,
     last_copy_stays = 116,
     last_copy_stays_before_its_id_is_known = 447_080_573,
+    empty_learner_is_no_lost_data = 31_471_682,
     retain_holds_during_a_pause = 16,
     unknown_storage_class_costs_no_member = 1,
     refused_pod_costs_no_member = 24,

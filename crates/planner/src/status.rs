@@ -253,6 +253,9 @@ fn member(view: &View<'_>, decision: &Decision, ordinal: Ordinal) -> MemberStatu
         (None, Some(before)) if view.leader_report().is_none() && before.member_id.is_some() => {
             // It is still a member as far as anyone knows, so its last known values are kept.
             status.member_id.clone_from(&before.member_id);
+            if before.role == MemberRole::Learner {
+                status.role = MemberRole::Learner;
+            }
             status.version.clone_from(&before.version);
             status.term.clone_from(&before.term);
             status.phase = MemberPhase::Unhealthy;

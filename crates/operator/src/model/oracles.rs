@@ -80,6 +80,11 @@ impl World {
         let mut conditions = status.conditions.iter();
         let available = conditions.find(|it| it.r#type == ConditionType::Available).unwrap();
         assert_eq!(available.status == ConditionStatus::True, self.can_write(), "{available:?}");
+        // Without a leader, the operator cannot learn of the last change of the members.
+        let known = status.quorum.as_ref().and_then(|it| usize::try_from(it.voters).ok());
+        if available.reason == Reason::DataLost && known == Some(self.voters().count()) {
+            assert!(self.copies().len() < self.quorum(), "a majority has its data");
+        }
         let working = self.connected(Space::Short);
         if status.summary == Some(Reason::Healthy) {
             assert_eq!(self.cluster()["spec"]["replicas"], working.len(), "it is not healthy");

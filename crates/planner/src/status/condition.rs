@@ -8,8 +8,8 @@ use super::{
     alarm, auth, backup, data, follow, ignored, recover, restore, revert, spread, volumes,
 };
 use crate::crd::{
-    Condition, ConditionStatus, ConditionType, MemberPhase, MemberRole, OperationType,
-    RaftClusterStatus, Reason, RevertPhase, UpdateStrategy,
+    Condition, ConditionStatus, ConditionType, MemberPhase, MemberRole, MemberStatus,
+    OperationType, RaftClusterStatus, Reason, RevertPhase, UpdateStrategy,
 };
 use crate::decide::refuse::Refusal;
 use crate::decide::{self, Decision};
@@ -234,28 +234,35 @@ fn available(view: &View<'_>) -> State {
     let known = &view.observed.cluster.status.quorum;
     let voters = known.as_ref().map_or(view.spec.replicas, |quorum| quorum.voters);
     let voters = usize::try_from(voters).unwrap_or(usize::MAX).max(1);
-    // A pod that has not joined yet has lost nothing.
-    let is_member = |ordinal: Ordinal| {
-        known.is_none() || view.before(ordinal).is_none_or(|before| before.member_id.is_some())
-    };
-    let awaiting = view.observed.pods.iter().filter(|(_, pod)| pod.membership.is_awaiting());
-    let empty = awaiting.filter(|(ordinal, _)| is_member(**ordinal)).count();
+    let empty = voter_pods(view).filter(|(_, pod)| pod.membership.is_awaiting()).count();
     if voters < empty + quorum(voters) {
         let text = format!(
             "{empty} of {voters} members have empty volumes, and a quorum needs {} with data: \
-             restore volumes or backups; the operator does not create an empty cluster",
-            quorum(voters)
+             restore volumes or backups; the operator does not create an empty cluster{}",
+            quorum(voters),
+            pod_problems(view)
         );
         return no(Reason::DataLost, &text);
     }
     without_leader(view, voters)
 }
 
+/// Returns the pods of the voters that a leader last reported, or all pods if none has. A learner,
+/// or a pod that has not joined, neither helps the quorum nor has data that the quorum needs.
+fn voter_pods<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a Ordinal, &'a ObservedPod)> {
+    let is_known = view.observed.cluster.status.quorum.is_some();
+    let votes = |it: &MemberStatus| it.member_id.is_some() && it.role != MemberRole::Learner;
+    view.observed
+        .pods
+        .iter()
+        .filter(move |(at, _)| !is_known || view.before(**at).is_none_or(votes))
+}
+
 /// Tells why members that have their data have no leader.
 fn without_leader(view: &View<'_>, voters: usize) -> State {
     let is_silent = |pod: &ObservedPod| pod.membership == Membership::Silent;
     let running = || {
-        view.observed.pods.iter().filter(|(_, pod)| {
+        voter_pods(view).filter(|(_, pod)| {
             pod.state.is_running() && !pod.is_deleting && !(pod.is_node_silent && is_silent(pod))
         })
     };
