@@ -33,13 +33,16 @@ use crate::members::Dialer;
 use crate::names::Site;
 use crate::observe::observe;
 use crate::preflight;
-use world::{CLUSTERS, Faults, ORDINALS, Platform, World};
+use world::{CLUSTERS, Faults, ORDINALS, Platform, Space, World};
 
 /// Rounds without a step after which the operator is at rest. Its longest wait is shorter.
 const REST_ROUNDS: u32 = 7;
 
 struct Run {
     rng: Rng,
+    /// Chooses when the operator runs and crashes. With numbers of its own, a change of the
+    /// operator's steps does not change the edits and faults that a seed draws.
+    pace: Rng,
     /// Chooses among [`user::ADDITIONS`]. Seeds below 1,000 have none.
     additions: Option<Rng>,
     world: Arc<Mutex<World>>,
@@ -68,6 +71,7 @@ impl Run {
             Some(ORDINALS.map(|at| (Ordinal(at), rpc::connect(world.clone(), at))).collect());
         let additions = (seed >= 1000).then(|| Rng::with_seed(!seed));
         Run {
+            pace: rng.fork(),
             rng,
             additions,
             world,
@@ -107,7 +111,7 @@ impl Run {
         }
         let Some(step) = &plan.step else { return (false, is_new) };
         // The operator crashes.
-        if self.rng.u8(..20) == 0 {
+        if self.pace.u8(..20) == 0 {
             return (true, is_new);
         }
         let before = self.world.lock().health();
@@ -123,12 +127,12 @@ impl Run {
     /// Lets time pass and the operator work. Returns whether it had anything to do.
     async fn round(&mut self) -> bool {
         self.world.lock().tick();
-        if self.rng.u8(..8) == 0 {
+        if self.pace.u8(..8) == 0 {
             self.reconcile(false).await;
         }
         let (mut has_step, is_new) = self.reconcile(true).await;
         let is_busy = has_step || is_new;
-        while has_step && self.rng.u8(..4) > 0 {
+        while has_step && self.pace.u8(..4) > 0 {
             has_step = self.reconcile(true).await.0;
         }
         if !is_busy {
@@ -156,9 +160,8 @@ impl Run {
     }
 
     /// A careful user deletes the RaftCluster, and applies the same manifest again.
-    async fn create_again(&mut self) {
+    async fn create_again(&mut self, is_paused: bool) {
         let storage = json!({"retention": {"whenDeleted": "Retain"}});
-        let is_paused = self.rng.clone().bool();
         self.world.lock().edit(&json!({"paused": is_paused, "storage": storage}));
         self.settle().await;
         let mut world = self.world.lock();
@@ -194,7 +197,10 @@ impl Run {
         }
         for _ in 0..self.rng.u8(3..12) {
             match *self.rng.choice(&kinds).unwrap() {
-                "return" => self.create_again().await,
+                "return" => {
+                    let is_paused = self.rng.bool();
+                    self.create_again(is_paused).await;
+                }
                 kind => self.world.lock().happen(kind, &mut self.rng),
             }
             for _ in 0..self.rng.choice([0, 0, 1, 1, 2, 3, 6]).unwrap() {
@@ -229,13 +235,14 @@ impl Run {
     }
 }
 
-fn run(seeds: impl Iterator<Item = u64>) {
+/// Lets `disturb` happen to the cluster of each seed, which must heal afterwards.
+fn run(seeds: impl Iterator<Item = u64>, disturb: impl AsyncFn(&mut Run)) {
     for seed in seeds {
         // With a paused clock, a busy machine causes no timeouts.
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         runtime.enable_time().start_paused(true).build().unwrap().block_on(async {
             let mut run = Run::new(seed);
-            run.disturb().await;
+            disturb(&mut run).await;
             run.heal().await;
         });
     }
@@ -254,28 +261,66 @@ fn sampled_seeds() -> Range<u64> {
 
 #[test]
 fn sampled_seeds_meet_no_harm_and_heal() {
-    run(sampled_seeds());
+    run(sampled_seeds(), Run::disturb);
+}
+
+#[test]
+fn authorities_return_before_the_first_claim_is_marked() {
+    run(0..2, async |run| {
+        while run.world.lock().members.is_empty() {
+            run.world.lock().tick();
+            run.reconcile(true).await;
+        }
+        run.create_again(true).await;
+    });
+}
+
+#[test]
+fn damaged_member_and_volume_that_needs_a_restart_do_not_block_each_other() {
+    for replicas in [3, 5] {
+        run(0..1, async |run| {
+            run.world.lock().edit(&json!({"replicas": replicas, "version": "0.3.0"}));
+            run.settle().await;
+            let mut world = run.world.lock();
+            world.platform.grows_offline = true;
+            world.disks.get_mut(&1).unwrap().is_damaged = true;
+            world.disks.get_mut(&2).unwrap().space = Space::Short;
+        });
+    }
+}
+
+#[test]
+fn empty_learner_is_no_lost_data() {
+    run(0..1, async |run| {
+        run.world.lock().edit(&json!({"replicas": 3, "version": "0.3.0"}));
+        while run.world.lock().members.len() < 3 {
+            run.world.lock().tick();
+            run.reconcile(true).await;
+        }
+        run.reconcile(true).await;
+        let mut world = run.world.lock();
+        world.disks.get_mut(&0).unwrap().space = Space::Full;
+        world.leader = None;
+    });
 }
 
 /// Declares a test for the first seed that finds each planted bug.
 macro_rules! known_seeds {
     ($($name:ident = $seed:literal,)+) => {
-        $(#[test] fn $name() { run($seed..=$seed); })+
+        $(#[test] fn $name() { run($seed..=$seed, Run::disturb); })+
     };
 }
 
 known_seeds! {
-    full_member_is_no_part_of_a_quorum = 8,
-    member_short_of_space_stands_in_for_nobody = 32,
-    last_copy_stays = 116,
-    last_copy_stays_before_its_id_is_known = 447_080_573,
-    empty_learner_is_no_lost_data = 31_471_682,
-    retain_holds_during_a_pause = 16,
-    unknown_storage_class_costs_no_member = 1,
-    refused_pod_costs_no_member = 24,
-    correction_needs_no_leader = 177,
-    volumes_wait_for_no_other_member = 121,
-    damaged_member_is_replaced = 39,
-    authorities_return = 2,
-    storage_format_returns = 11,
+    full_member_is_no_part_of_a_quorum = 4,
+    member_short_of_space_stands_in_for_nobody = 70,
+    last_copy_stays = 13,
+    retain_holds_during_a_pause = 30,
+    unknown_storage_class_costs_no_member = 24,
+    refused_pod_costs_no_member = 32,
+    correction_needs_no_leader = 38,
+    volumes_wait_for_no_other_member = 55,
+    damaged_member_is_replaced = 14,
+    authorities_return = 30,
+    storage_format_returns = 30,
 }

@@ -112,10 +112,11 @@ fn doubt(view: &View<'_>) -> Option<&'static str> {
     is_changing.then_some("the change of the version may be the cause")
 }
 
-/// Returns whether every voter is healthy, except those that are to be replaced.
+/// Returns whether every voter has the data, except those that are to be replaced. One that is
+/// short of space counts: its volume may need a restart to grow, which waits for the replacement.
 fn are_others_sound(view: &View<'_>) -> bool {
     let mut voters = view.members().filter(|(.., member)| !member.is_learner);
-    voters.all(|(ordinal, _, member)| view.is_healthy(member) || view.loss(ordinal).is_some())
+    voters.all(|(ordinal, _, member)| view.has_current_copy(member) || view.loss(ordinal).is_some())
 }
 
 /// Returns whether all other requested ordinals have a voter. A member that still serves is a copy

@@ -42,8 +42,11 @@ fn volume(view: &View<'_>) -> Option<RetentionStep> {
 
 /// Clients trust the authorities, so those live as long as the data, and no longer.
 fn authorities(view: &View<'_>) -> Option<RetentionStep> {
+    // The first member has data before its claim is marked. Until then, every claim counts.
+    let is_new = !view.is_preceded && staying(view).all(|(_, it)| it.mark.cluster_id.is_none());
+    let holders = || own(view).chain(staying(view).filter(|_| is_new));
     let (audience, _) = view.observed.certificates.iter().find(|(_, pki)| {
-        !pki.authorities.is_empty() && own(view).any(|(_, it)| !pki.claims.contains(&it.uid))
+        !pki.authorities.is_empty() && holders().any(|(_, it)| !pki.claims.contains(&it.uid))
     })?;
     let claims = staying(view).map(|(ordinal, volume)| (ordinal, volume.uid.clone()));
     Some(RetentionStep::KeepAuthorities(*audience, claims.collect()))

@@ -33,11 +33,14 @@ impl<'a> View<'a> {
         self.stores(member) && member.health.lag_entries().is_some_and(|lag| lag <= lag_max)
     }
 
+    /// Returns whether a member has caught up, and its pod stays. It may be short of space.
+    pub(crate) fn has_current_copy(&self, member: &ObservedMember) -> bool {
+        self.is_caught_up(member) && self.pod_of(member).is_none_or(|pod| !pod.is_deleting)
+    }
+
     /// Returns whether a member has caught up, and is not about to stop.
     pub(crate) fn is_healthy(&self, member: &ObservedMember) -> bool {
-        self.is_caught_up(member)
-            && self.fault_of(member).is_none()
-            && self.pod_of(member).is_none_or(|pod| !pod.is_deleting)
+        self.has_current_copy(member) && self.fault_of(member).is_none()
     }
 
     /// Returns whether the pod at an ordinal does something for the cluster. One that the operator
@@ -70,8 +73,7 @@ impl<'a> View<'a> {
     fn can_stand_in(&self, other: &ObservedMember, victim: &ObservedMember) -> bool {
         let is_ready = |member| self.pod_of(member).is_some_and(ObservedPod::is_ready);
         let works = victim.ordinal.is_some_and(|ordinal| self.is_working(ordinal));
-        self.is_caught_up(other)
-            && self.pod_of(other).is_none_or(|pod| !pod.is_deleting)
+        self.has_current_copy(other)
             && (self.fault_of(other).is_none() || self.fault_of(victim).is_some() || !works)
             && (is_ready(other) || !is_ready(victim))
     }
