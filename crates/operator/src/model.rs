@@ -40,8 +40,8 @@ const REST_ROUNDS: u32 = 7;
 
 struct Run {
     rng: Rng,
-    /// Chooses when the operator runs and crashes. With numbers of its own, a change of the
-    /// operator's steps does not change the edits and faults that a seed draws.
+    /// Chooses when the operator runs and crashes. It is separate from `rng`, so that an extra step
+    /// of the operator does not shift the random numbers for edits and faults.
     pace: Rng,
     /// Chooses among [`user::ADDITIONS`]. Seeds below 1,000 have none.
     additions: Option<Rng>,
@@ -155,6 +155,18 @@ impl Run {
         panic!("the operator does not come to rest");
     }
 
+    /// Runs one step at a time, and stops as soon as the cluster has this many members.
+    async fn grow_to(&mut self, members: usize) {
+        for _ in 0..400 {
+            if members <= self.world.lock().members.len() {
+                return;
+            }
+            self.world.lock().tick();
+            self.reconcile(true).await;
+        }
+        panic!("the cluster does not reach {members} members");
+    }
+
     fn is_healthy(&self) -> bool {
         self.world.lock().cluster()["status"]["summary"] == "Healthy"
     }
@@ -235,7 +247,7 @@ impl Run {
     }
 }
 
-/// Lets `disturb` happen to the cluster of each seed, which must heal afterwards.
+/// For each seed, runs `disturb` on a new cluster, and checks that the cluster heals.
 fn run(seeds: impl Iterator<Item = u64>, disturb: impl AsyncFn(&mut Run)) {
     for seed in seeds {
         // With a paused clock, a busy machine causes no timeouts.
@@ -267,10 +279,7 @@ fn sampled_seeds_meet_no_harm_and_heal() {
 #[test]
 fn authorities_return_before_the_first_claim_is_marked() {
     run(0..2, async |run| {
-        while run.world.lock().members.is_empty() {
-            run.world.lock().tick();
-            run.reconcile(true).await;
-        }
+        run.grow_to(1).await;
         run.create_again(true).await;
     });
 }
@@ -293,10 +302,7 @@ fn damaged_member_and_volume_that_needs_a_restart_do_not_block_each_other() {
 fn empty_learner_is_no_lost_data() {
     run(0..1, async |run| {
         run.world.lock().edit(&json!({"replicas": 3, "version": "0.3.0"}));
-        while run.world.lock().members.len() < 3 {
-            run.world.lock().tick();
-            run.reconcile(true).await;
-        }
+        run.grow_to(3).await;
         run.reconcile(true).await;
         let mut world = run.world.lock();
         world.disks.get_mut(&0).unwrap().space = Space::Full;

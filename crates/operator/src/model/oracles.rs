@@ -80,7 +80,7 @@ impl World {
         let mut conditions = status.conditions.iter();
         let available = conditions.find(|it| it.r#type == ConditionType::Available).unwrap();
         assert_eq!(available.status == ConditionStatus::True, self.can_write(), "{available:?}");
-        // Without a leader, the operator cannot learn of the last change of the members.
+        // Without a leader, the operator may have missed the last membership change.
         let known = status.quorum.as_ref().and_then(|it| usize::try_from(it.voters).ok());
         if available.reason == Reason::DataLost && known == Some(self.voters().count()) {
             assert!(self.copies().len() < self.quorum(), "a majority has its data");
