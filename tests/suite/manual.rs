@@ -1,6 +1,8 @@
 //! Checks the manual against the program: runs the tutorial, parses all commands, and looks up the
 //! flags and messages that the pages name.
 
+mod precautions;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::os::unix::fs::symlink;
