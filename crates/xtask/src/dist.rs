@@ -7,8 +7,9 @@
 //! The compiler profile names functions by their symbols. These depend on the compiler's version,
 //! cargo's profile, `--target`, and the versions and features of all crates. They do not depend on
 //! the compiler's flags or on the directory of the checkout. So all builds here differ only in
-//! flags, and build one package alone, because a second one would change features.
+//! flags, and build the server alone, because a second package would change features.
 
+pub(crate) mod linked;
 mod profile;
 mod recording;
 
@@ -90,7 +91,7 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> 
         server(workspace, &[])?
     } else {
         let recipe = Recipe { arch: Arch::HOST, profile: options.profile.as_ref(), commit: None };
-        program(workspace, SERVER, recipe)?
+        build_server(workspace, recipe)?
     };
     println!("{}", path.display());
     Ok(ExitCode::SUCCESS)
@@ -104,17 +105,35 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> 
 /// If the recording or a build fails.
 pub fn server(workspace: &Workspace, bench_args: &[OsString]) -> Result<PathBuf> {
     let profile = recorded(workspace, bench_args)?;
-    program(workspace, SERVER, Recipe { arch: Arch::HOST, profile: Some(&profile), commit: None })
+    build_server(workspace, Recipe { arch: Arch::HOST, profile: Some(&profile), commit: None })
 }
 
-/// Builds a static, optimised program, and returns its path.
-pub(crate) fn program(
+/// Builds static, optimised programs, and returns their paths in the same order.
+///
+/// Operator and plugin share one run of cargo, which compiles their dependencies once.
+pub(crate) fn programs(
     workspace: &Workspace,
-    binary: Binary,
+    binaries: &[Binary],
     recipe: Recipe<'_>,
-) -> Result<PathBuf> {
-    let plain = || Ok(build(workspace, binary, recipe, &[])?.program);
-    let Some(profile) = recipe.profile.filter(|_| binary == SERVER) else { return plain() };
+) -> Result<Vec<PathBuf>> {
+    let mut paths = Vec::new();
+    for group in binaries.chunk_by(|a, b| *a != SERVER && a.profile == b.profile) {
+        if group == [SERVER] {
+            paths.push(build_server(workspace, recipe)?);
+            continue;
+        }
+        let build = build(workspace, group, recipe, &[])?;
+        for binary in group {
+            paths.push(build.program(*binary)?);
+        }
+    }
+    Ok(paths)
+}
+
+/// Builds the static, optimised server, and returns its path.
+fn build_server(workspace: &Workspace, recipe: Recipe<'_>) -> Result<PathBuf> {
+    let plain = || build(workspace, &[SERVER], recipe, &[])?.program(SERVER);
+    let Some(profile) = recipe.profile else { return plain() };
     if recipe.arch != Arch::HOST {
         let (arch, host) = (recipe.arch, Arch::HOST);
         eprintln!("building the server for {arch} without the compiler profile of {host}");
@@ -122,8 +141,9 @@ pub(crate) fn program(
     }
     eprintln!("building the server with the compiler profile {}", profile.path.display());
     let flags = [format!("-Cprofile-use={}", profile.copy_by_content(workspace)?.display())];
-    let build = build(workspace, binary, recipe, &flags)?;
-    profile.ensure_fits(&files::read(&build.program)?)?;
+    let build = build(workspace, &[SERVER], recipe, &flags)?;
+    let program = build.program(SERVER)?;
+    profile.ensure_fits(&files::read(&program)?)?;
     if build.changed_functions > 0 {
         eprintln!(
             "warning: functions that differ from the profile and were optimised without it: {}; \
@@ -131,7 +151,7 @@ pub(crate) fn program(
             build.changed_functions
         );
     }
-    Ok(build.program)
+    Ok(program)
 }
 
 /// Returns the first digits of a program's SHA-256 hash, which identify its build.
@@ -162,9 +182,17 @@ fn ensure_possible(arch: Arch) -> Result<()> {
 /// What cargo reports about a build. It reports the same if it had nothing to compile.
 #[derive(Debug, Default)]
 struct Build {
-    program: PathBuf,
+    programs: Vec<PathBuf>,
     /// Number of functions whose control flow differs from that in the profile.
     changed_functions: usize,
+}
+
+impl Build {
+    /// Returns the path of one of its programs.
+    fn program(&self, binary: Binary) -> Result<PathBuf> {
+        let found = self.programs.iter().find(|path| path.ends_with(binary.name));
+        found.cloned().with_context(|| format!("cargo did not report the path of {}", binary.name))
+    }
 }
 
 /// A line of cargo's `--message-format=json`.
@@ -187,12 +215,12 @@ struct Diagnostic {
     rendered: Option<String>,
 }
 
-/// Builds a static program with more flags for the compiler.
+/// Builds static programs that share a profile of cargo, with more flags for the compiler.
 ///
 /// Because of `--target`, the flags do not apply to build scripts and procedural macros.
 fn build(
     workspace: &Workspace,
-    binary: Binary,
+    binaries: &[Binary],
     recipe: Recipe<'_>,
     flags: &[String],
 ) -> Result<Build> {
@@ -207,8 +235,9 @@ fn build(
         recipe.arch.cross_linker().map(|it| format!("--config=target.{target}.linker='{it}'"));
     let mut cargo = cargo_command();
     cargo
-        .args(["build", "--locked", "--profile", binary.profile, "--message-format=json"])
-        .args(["--target", &target, "--package", binary.package, "--bin", binary.name])
+        .args(["build", "--locked", "--profile", binaries[0].profile, "--message-format=json"])
+        .args(["--target", &target])
+        .args(binaries.iter().flat_map(|it| ["--package", it.package, "--bin", it.name]))
         // An array of strings in JSON is one in TOML too.
         .args(["--config", &format!("target.{target}.rustflags={}", json!(flags))])
         .args(linker)
@@ -225,7 +254,7 @@ fn build(
     let messages = process.stdout.take().expect("stdout is piped");
     let build = read_messages(BufReader::new(messages));
     let status = process.wait().context("cannot wait for cargo")?;
-    ensure!(status.success(), "the build of {} failed with {status}", binary.name);
+    ensure!(status.success(), "`cargo build` failed with {status}");
     build
 }
 
@@ -249,9 +278,7 @@ fn read_messages(messages: impl BufRead) -> Result<Build> {
     for line in messages.lines() {
         let line = line.context("cannot read cargo's output")?;
         match serde_json::from_str(&line) {
-            Ok(Event::CompilerArtifact { executable }) => {
-                build.program = executable.unwrap_or(build.program);
-            }
+            Ok(Event::CompilerArtifact { executable }) => build.programs.extend(executable),
             Ok(Event::CompilerMessage { message }) => {
                 if message.message.contains("(hash mismatch)") {
                     build.changed_functions += 1;
@@ -264,7 +291,6 @@ fn read_messages(messages: impl BufRead) -> Result<Build> {
             Err(_) => eprintln!("{line}"),
         }
     }
-    ensure!(build.program.is_absolute(), "cargo did not report the program that it built");
     Ok(build)
 }
 
@@ -284,12 +310,15 @@ mod tests {
         let lines = [
             json!({ "reason": "compiler-message", "message": { "message": warning } }),
             artifact("/dist/holdfast", Some("/dist/holdfast")),
+            artifact("/dist/kubectl-raft", Some("/dist/kubectl-raft")),
             artifact("/dist/deps/libserver-4b.rlib", None),
             json!({ "reason": "build-finished", "success": true }),
         ];
         let text = lines.map(|line| line.to_string()).join("\n");
         let build = read_messages(text.as_bytes()).unwrap();
-        assert_eq!(build.program, Path::new("/dist/holdfast"));
+        assert_eq!(build.program(SERVER).unwrap(), Path::new("/dist/holdfast"));
+        assert_eq!(build.program(PLUGIN).unwrap(), Path::new("/dist/kubectl-raft"));
+        assert!(build.program(OPERATOR).is_err());
         assert_eq!(build.changed_functions, 1);
     }
 }

@@ -110,8 +110,7 @@ impl Quality {
                 build_fast(workspace, binaries, &[])?;
                 return binaries.iter().map(|binary| built_fast(workspace, *binary)).collect();
             }
-            let build = |&binary| ensure_static(dist::program(workspace, binary, recipe)?);
-            binaries.iter().map(build).collect()
+            dist::programs(workspace, binaries, recipe)?.into_iter().map(ensure_static).collect()
         })
     }
 }

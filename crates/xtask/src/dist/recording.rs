@@ -50,10 +50,11 @@ impl Recording {
         // In one target directory, the two builds of the server would replace each other's files.
         let apart = Workspace { target: directory.join("instrumented"), ..workspace.clone() };
         let built =
-            step("building an instrumented server", || build(&apart, SERVER, recipe, &flags))?;
-        let hash = fingerprint(&built.program)?;
+            step("building an instrumented server", || build(&apart, &[SERVER], recipe, &flags))?;
+        let server = built.program(SERVER)?;
+        let hash = fingerprint(&server)?;
         let profile = directory.join(format!("holdfast-{hash}.profdata"));
-        Ok(Recording { server: built.program, counts, merger, profile })
+        Ok(Recording { server, counts, merger, profile })
     }
 
     /// Calls `exercise` with the instrumented server, and returns the path of the new profile.

@@ -1,7 +1,6 @@
 //! The software bill of materials, in CycloneDX.
 //!
-//! It lists what cargo links into each program. Tools that read `Cargo.lock` or `cargo metadata`
-//! would add the dependencies of the tests.
+//! It lists what cargo links into each program.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,11 +8,11 @@ use anyhow::Result;
 use serde_json::{Value, json};
 
 use crate::arch::Arch;
-use crate::command::cargo_command;
 use crate::dist::RELEASED;
+use crate::dist::linked::{self, Crate};
 use crate::image::VERSION;
 use crate::tools::debian::Unpacked;
-use crate::workspace::{Workspace, output};
+use crate::workspace::Workspace;
 use crate::{files, tools};
 
 /// Returns the document. `packages` are those in the image for etcd's place, if there is one.
@@ -33,12 +32,8 @@ pub(super) fn document(
         components.extend(parts.into_iter().chain([own]).map(|part| (id(&part), part)));
     };
     for binary in RELEASED {
-        let mut tree = cargo_command();
-        tree.args(["tree", "--locked", "--edges=normal,no-proc-macro", "--prefix=none"]);
-        tree.args(["--color=never", "--format={p}|{l}|", "--package", binary.package]);
-        tree.args(architectures.iter().map(|arch| format!("--target={}", arch.target())));
-        let tree = output(tree.current_dir(&workspace.root))?;
-        add(binary.name, tree.lines().filter_map(|line| library(line, &lock)).collect());
+        let crates = linked::crates(workspace, binary, architectures)?;
+        add(binary.name, crates.iter().filter_map(|it| library(it, &lock)).collect());
     }
     if !packages.is_empty() {
         let etcdctl = format!("v{}", tools::version("etcdctl")?);
@@ -62,18 +57,14 @@ fn component(kind: &str, name: &str, version: &str) -> Value {
     json!({"type": "library", "bom-ref": url, "purl": url, "name": name, "version": version})
 }
 
-/// Returns the component for a line of `cargo tree`. `None` for our own crates, which have no
-/// checksum.
-fn library(line: &str, lock: &str) -> Option<Value> {
-    let mut fields = line.split('|');
-    let ((name, version), licence) = (fields.next()?.split_once(" v")?, fields.next()?);
+/// Returns the component for a crate. `None` if `Cargo.lock` has no checksum of it.
+fn library(linked: &Crate, lock: &str) -> Option<Value> {
+    let Crate { name, version, .. } = linked;
     let (_, entry) = lock.split_once(&format!("name = \"{name}\"\nversion = \"{version}\"\n"))?;
     let checksum = entry.lines().take(2).find_map(|line| line.strip_prefix("checksum = "))?;
     let mut component = component("cargo", name, version);
     component["hashes"] = json!([{"alg": "SHA-256", "content": checksum.trim_matches('"')}]);
-    // Old crates separate alternatives by a slash.
-    let alternatives: Vec<&str> = licence.split('/').map(str::trim).collect();
-    component["licenses"] = json!([{"expression": alternatives.join(" OR ")}]);
+    component["licenses"] = json!([{"expression": linked.licence()}]);
     Some(component)
 }
 
@@ -84,10 +75,11 @@ mod tests {
     #[test]
     fn crates_of_others_have_licence_and_checksum() {
         let lock = "name = \"a\"\nversion = \"1.0.0\"\nsource = \"s\"\nchecksum = \"0f\"\n";
-        let found = library("a v1.0.0|MIT/Apache-2.0| (*)", lock).unwrap();
+        let linked = json!({"name": "a", "version": "1.0.0", "license": "MIT/Apache-2.0",
+            "manifest_path": "a/Cargo.toml"});
+        let found = library(&serde_json::from_value(linked).unwrap(), lock).unwrap();
         assert_eq!(found["purl"], "pkg:cargo/a@1.0.0");
         assert_eq!(found["licenses"][0]["expression"], "MIT OR Apache-2.0");
         assert_eq!(found["hashes"][0]["content"], "0f");
-        assert_eq!(library("raft v0.2.0 (crates/raft)|Apache-2.0|", lock), None);
     }
 }
