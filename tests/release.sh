@@ -21,14 +21,37 @@ version=${release##*release-}
 
 sha256sum --check --quiet SHA256SUMS
 
-echo "the compiler profile"
-grep --fixed-strings "  holdfast-$version.profdata" SHA256SUMS
+# Prints the layer of an image, for its first architecture.
+layer() {
+    tar -xOf "$1" "$(tar -xOf "$1" manifest.json | grep -o '"Layers":\["[^"]*' | cut -d'"' -f4)"
+}
+
+# Reads an archive, and looks for the notices of a crate, of C code, of Rust and of the C library.
+has_notices() {
+    tar -xO "$@" --wildcards '*/THIRD-PARTY-NOTICES' >"$scratch/notices" || return
+    for text in '^tokio 1\.' 'Copyright.*Tokio Contributors' 'fiat-crypto' \
+        'notices for The Rust Standard Library' 'GNU LESSER GENERAL PUBLIC LICENSE'; do
+        grep --quiet "$text" "$scratch/notices" || { echo "$file lacks the notice $text" >&2 && return 1; }
+    done
+}
+
+echo "the third-party notices"
+for file in *.tar.gz; do has_notices --gzip <"$file"; done
+for file in *.image.tar; do layer "$file" | has_notices --gzip; done
+for file in *.deb; do dpkg-deb --fsys-tarfile "$file" | has_notices; done
+for file in *.rpm; do rpm2archive --nocompression - <"$file" | has_notices; done
 
 echo "the archive"
 tar --extract --file "holdfast-$version-linux-$arch.tar.gz" --directory "$scratch" --strip-components 1
 "$scratch/holdfast" --version | grep -x "Holdfast Version: $version"
 warnings=$(man --warnings --local-file "$scratch/share/man/man1/holdfast.1.gz" 2>&1 >/dev/null)
 [ -z "$warnings" ]
+
+# Only the server of `release --fast` has shared libraries, and it is built without a profile.
+if [[ $(ldd "$scratch/holdfast" 2>&1) != *libc.so* ]]; then
+    echo "the compiler profile"
+    grep --fixed-strings "  holdfast-$version.profdata" SHA256SUMS
+fi
 
 echo "the RPM package"
 rpm --checksig ./*."$(uname -m)".rpm
@@ -37,8 +60,8 @@ rpm --query --package --configfiles ./*."$(uname -m)".rpm | grep -x /etc/default
 echo "the image for etcd's place"
 image=$scratch/image
 mkdir "$image"
-layer=$(tar -xOf "holdfast-$version-etcd.image.tar" manifest.json | grep -o '"Layers":\["[^"]*' | cut -d'"' -f4)
-tar -xOf "holdfast-$version-etcd.image.tar" "$layer" | tar -xz --directory "$image"
+layer "holdfast-$version-etcd.image.tar" | tar -xz --directory "$image"
+grep '^google.golang.org/grpc ' "$image/usr/share/doc/etcdctl/THIRD-PARTY-NOTICES"
 # shellcheck disable=SC2016 # The image's bash expands it.
 systemd-nspawn --quiet --register=no --keep-unit --private-network --pipe --directory "$image" \
     --setenv PATH=/usr/local/bin:/bin bash -ec '

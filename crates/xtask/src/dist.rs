@@ -10,6 +10,7 @@
 //! flags, and build the server alone, because a second package would change features.
 
 pub(crate) mod linked;
+pub(crate) mod notices;
 mod profile;
 mod recording;
 
@@ -25,6 +26,7 @@ use serde_json::json;
 
 use crate::arch::Arch;
 use crate::command::{cargo_command, quoted};
+use crate::dist::notices::Licences;
 pub use crate::dist::profile::Profile;
 pub use crate::dist::recording::Recording;
 pub(crate) use crate::dist::recording::recorded;
@@ -93,6 +95,7 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> 
         let recipe = Recipe { arch: Arch::HOST, profile: options.profile.as_ref(), commit: None };
         build_server(workspace, recipe)?
     };
+    Licences::of(workspace, SERVER, Arch::HOST)?.write_beside(&path)?;
     println!("{}", path.display());
     Ok(ExitCode::SUCCESS)
 }

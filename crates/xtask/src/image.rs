@@ -1,4 +1,4 @@
-//! `cargo xtask image`: builds images that contain only one program, as OCI archives.
+//! `cargo xtask image`: builds images of one program and its licences, as OCI archives.
 //!
 //! `docker load`, `kind load image-archive` and containerd's import accept these archives. With
 //! Docker, the `Containerfile` of the crate works as well.
@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 
 use crate::arch::Arch;
 use crate::command::{CommandLine, step};
+use crate::dist::notices::Licences;
 use crate::dist::{self, Binary, OPERATOR, Profile, Recipe, SERVER};
 use crate::image::oci::Image;
 use crate::programs::{PROGRAMS, built_for_tests};
@@ -161,9 +162,14 @@ pub(crate) fn build_for(
         programs.push((arch, quality.build(workspace, binaries, recipe)?));
     }
     let write = |(at, binary): (usize, &Binary)| {
-        let images =
-            programs.iter().map(|(arch, paths)| of_program(&paths[at], binary.name, *arch));
-        let mut images = images.collect::<Result<Vec<Image>>>()?;
+        let mut images = Vec::new();
+        for (arch, paths) in &programs {
+            let licences = Licences::of(workspace, *binary, *arch)?;
+            if !quality.fast {
+                licences.write_beside(&paths[at])?;
+            }
+            images.push(of_program(&paths[at], binary.name, Some(&licences), *arch)?);
+        }
         let name = format!("{}/{}:{VERSION}", registry.unwrap_or(NO_REGISTRY), binary.name);
         let mut archive = place(workspace, *binary);
         if registry.is_some() {
@@ -208,7 +214,7 @@ pub fn write_program(
     archive: PathBuf,
 ) -> Result<PathBuf> {
     let entry = program.file_name().unwrap_or_default().to_string_lossy();
-    let images = architectures.iter().map(|arch| of_program(program, &entry, *arch));
+    let images = architectures.iter().map(|arch| of_program(program, &entry, None, *arch));
     Ok(write(name, &images.collect::<Result<Vec<Image>>>()?, None, archive)?.archive)
 }
 
@@ -289,10 +295,18 @@ pub(crate) fn write(
     Ok(Written { archive, digest: packed.digest })
 }
 
-/// Returns the image that runs `program` as `/entry`.
-pub(crate) fn of_program(program: &Path, entry: &str, arch: Arch) -> Result<Image> {
+/// Returns the image that runs `program` as `/entry`. Only images for tests have no licences.
+pub(crate) fn of_program(
+    program: &Path,
+    entry: &str,
+    licences: Option<&Licences>,
+    arch: Arch,
+) -> Result<Image> {
     let mut layer = Archive::default();
     add_program(&mut layer, program, entry)?;
+    if let Some(licences) = licences {
+        licences.add_to(&mut layer, &format!("usr/share/doc/{entry}"));
+    }
     // Writable even if the container has no volumes.
     layer.directory("tmp", 0o1777);
     let config = json!({
@@ -332,7 +346,7 @@ mod tests {
 
     #[test]
     fn image_runs_its_program_and_is_no_root() {
-        let image = of_program(Path::new("Cargo.toml"), "b", Arch::Arm64).unwrap();
+        let image = of_program(Path::new("Cargo.toml"), "b", None, Arch::Arm64).unwrap();
         assert!(image.layer.starts_with(b"b\0"));
         assert_eq!(
             (&image.config["Entrypoint"], &image.config["User"]),

@@ -17,6 +17,7 @@ use anyhow::{Result, ensure};
 
 use crate::arch::Arch;
 use crate::command::step;
+use crate::dist::notices::Licences;
 use crate::dist::{self, Profile, RELEASED, Recipe};
 use crate::files;
 use crate::image::oci::Image;
@@ -70,6 +71,8 @@ struct Programs {
     arch: Arch,
     /// Paths in the order of [`RELEASED`].
     paths: Vec<PathBuf>,
+    /// Their licence texts, in the same order.
+    licences: Vec<Licences>,
 }
 
 /// Makes the release, and prints its files.
@@ -132,7 +135,10 @@ impl Release<'_> {
         };
         let build = |arch| {
             let recipe = Recipe { arch, profile: profile.as_ref(), commit: Some(commit) };
-            Ok(Programs { arch, paths: quality.build(self.workspace, &RELEASED, recipe)? })
+            let licences = RELEASED.iter().map(|it| Licences::of(self.workspace, *it, arch));
+            let licences = licences.collect::<Result<_>>()?;
+            let paths = quality.build(self.workspace, &RELEASED, recipe)?;
+            Ok(Programs { arch, paths, licences })
         };
         Ok((possible.into_iter().map(build).collect::<Result<_>>()?, profile))
     }
@@ -143,11 +149,12 @@ impl Release<'_> {
         let mut git = Command::new("git");
         git.args(["log", "-1", "--format=%cI"]).current_dir(&self.workspace.root);
         let time = output(&mut git)?;
-        for Programs { arch, paths } in programs {
-            step(&format!("writing the packages for {arch}"), || {
-                documents.write_archives(*arch, paths, &self.directory)?;
+        let level = if self.options.quality.fast { 1 } else { 6 };
+        for programs in programs {
+            step(&format!("writing the packages for {}", programs.arch), || {
+                documents.write_archives(programs, level, &self.directory)?;
                 let about = (time.trim(), self.options.repository.as_deref());
-                documents.write_packages(*arch, &paths[0], about, &self.directory)
+                documents.write_packages(programs, about, &self.directory)
             })?;
         }
         Ok(())
@@ -160,12 +167,13 @@ impl Release<'_> {
         sorted.sort_by_key(|programs| programs.arch);
         let mut written = Vec::new();
         for (at, binary) in BINARIES.iter().enumerate() {
-            let images =
-                sorted.iter().map(|it| image::of_program(&it.paths[at], binary.name, it.arch));
+            let images = sorted.iter().map(|it| {
+                image::of_program(&it.paths[at], binary.name, Some(&it.licences[at]), it.arch)
+            });
             written.push(self.write_image(binary.name, VERSION, images.collect::<Result<_>>()?)?);
         }
         let (mut images, mut contents) = (Vec::new(), Vec::new());
-        for Programs { arch, paths } in sorted {
+        for Programs { arch, paths, .. } in sorted {
             match etcd_image::shell(*arch) {
                 Ok(shell) => {
                     images.push(etcd_image::image(self.workspace, &paths[0], &shell, *arch)?);

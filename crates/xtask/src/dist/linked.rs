@@ -4,6 +4,7 @@
 //! selection comes from `cargo tree`.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use serde::Deserialize;
@@ -18,7 +19,9 @@ use crate::workspace::{Workspace, output};
 pub(crate) struct Crate {
     pub(crate) name: String,
     pub(crate) version: String,
-    pub(crate) license: Option<String>,
+    license: Option<String>,
+    pub(crate) repository: Option<String>,
+    pub(crate) manifest_path: PathBuf,
 }
 
 #[derive(Deserialize)]

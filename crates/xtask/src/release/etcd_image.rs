@@ -3,16 +3,20 @@
 //! Hosted control planes run `etcd` and `etcdctl` from `PATH`, as root, and some do so from scripts
 //! for bash with `grep` and `awk`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
+use serde::Deserialize;
 use serde_json::json;
 
 use crate::arch::Arch;
+use crate::dist::SERVER;
+use crate::dist::notices::{self, Component, Licences, NOTICES};
 use crate::image::oci::Image;
 use crate::tar::Archive;
 use crate::tools::debian::{self, Unpacked};
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, output};
 use crate::{files, image, tools};
 
 /// kubeadm reads the tag as a version of etcd, and never upgrades to a lower one.
@@ -39,7 +43,14 @@ pub(crate) fn image(
     let mut layer = Archive::default();
     image::add_program(&mut layer, server, "usr/local/bin/holdfast")?;
     layer.link("usr/local/bin/etcd", "holdfast");
-    layer.file("usr/local/bin/etcdctl", 0o755, &files::read(&tools::build_for("etcdctl", arch)?)?);
+    let etcdctl = tools::build_for("etcdctl", arch)?;
+    layer.file("usr/local/bin/etcdctl", 0o755, &files::read(&etcdctl)?);
+    for (name, text) in [
+        ("holdfast", Licences::of(workspace, SERVER, arch)?.notices),
+        ("etcdctl", notices::render("etcdctl", &go_modules(&etcdctl)?)),
+    ] {
+        layer.file(&format!("usr/share/doc/{name}/{NOTICES}"), 0o644, text.as_bytes());
+    }
     let mut licences = vec![
         ("holdfast", workspace.root.join("LICENSE")),
         ("etcdctl", tools::sources("etcdctl")?.join("LICENSE")),
@@ -59,6 +70,11 @@ pub(crate) fn image(
     for (name, path) in licences {
         layer.file(&format!("usr/share/doc/{name}/copyright"), 0o644, &files::read(&path)?);
     }
+    // Debian's copyright files only refer to these texts.
+    for name in ["GPL-2", "GPL-3"] {
+        let path = format!("usr/share/common-licenses/{name}");
+        layer.file(&path, 0o644, &files::read(&Path::new("/").join(&path))?);
+    }
     layer.file("etc/passwd", 0o644, b"root:x:0:0::/:/bin/bash\n");
     layer.file("etc/hosts", 0o644, b"127.0.0.1 localhost\n::1 localhost\n");
     layer.directory("tmp", 0o1777);
@@ -75,4 +91,38 @@ pub(crate) fn image(
         "Labels": labels,
     });
     Ok(Image { arch, layer: layer.finish(), config })
+}
+
+/// A module in Go's cache.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Module {
+    path: String,
+    version: String,
+    dir: PathBuf,
+}
+
+/// Returns the modules in a Go program, with their licence texts.
+fn go_modules(program: &Path) -> Result<Vec<Component>> {
+    let mut download = Command::new("go");
+    download.args(["mod", "download", "-json"]);
+    for line in output(Command::new("go").args(["version", "-m"]).arg(program))?.lines() {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        if let ["dep", path, version, _checksum] = words.as_slice() {
+            download.arg(format!("{path}@{version}"));
+        }
+    }
+    let mut components = Vec::new();
+    for module in serde_json::Deserializer::from_str(&output(&mut download)?).into_iter() {
+        let Module { path, version, dir } = module?;
+        let texts = notices::texts_below(&dir)?;
+        ensure!(!texts.is_empty(), "the Go module {path} has no file with its licence");
+        // Go itself has the same licence, but not every installation of Go has the file.
+        if path == "golang.org/x/sys" {
+            components
+                .push(Component { title: "Go standard library".into(), texts: texts.clone() });
+        }
+        components.push(Component { title: format!("{path} {version}"), texts });
+    }
+    Ok(components)
 }

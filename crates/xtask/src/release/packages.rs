@@ -7,7 +7,9 @@ use anyhow::Result;
 use serde_json::{Value, json};
 
 use crate::arch::Arch;
+use crate::dist::notices::{Licences, NOTICES};
 use crate::image::VERSION;
+use crate::release::Programs;
 use crate::tar::{Archive, gzip};
 use crate::workspace::{Workspace, output};
 use crate::{files, tools};
@@ -24,7 +26,6 @@ pub(super) fn archive_name(program: &str, arch: Arch) -> String {
 pub(super) struct Documents {
     /// Path below `/usr`, and content.
     files: Vec<(&'static str, Vec<u8>)>,
-    licence: Vec<u8>,
     sources: PathBuf,
     /// Directory for what nFPM reads.
     scratch: PathBuf,
@@ -45,18 +46,17 @@ impl Documents {
             ("share/zsh/site-functions/_holdfast", printed(&["completions", "zsh"])?),
             ("share/man/man1/holdfast.1.gz", gzip(&printed(&["man"])?, 9)?),
         ];
-        let licence = files::read(&workspace.root.join("LICENSE"))?;
-        Ok(Documents { files, licence, sources, scratch: workspace.target.join("packages") })
+        Ok(Documents { files, sources, scratch: workspace.target.join("packages") })
     }
 
-    /// Writes an archive of each program. The first is the server.
-    pub(super) fn write_archives(&self, arch: Arch, programs: &[PathBuf], to: &Path) -> Result<()> {
-        for (at, program) in programs.iter().enumerate() {
+    /// Writes an archive of each program. The first is the server. `level` is that of gzip.
+    pub(super) fn write_archives(&self, programs: &Programs, level: u8, to: &Path) -> Result<()> {
+        for (at, program) in programs.paths.iter().enumerate() {
             let name = program.file_name().unwrap_or_default().display();
-            let top = archive_name(&name.to_string(), arch);
+            let top = archive_name(&name.to_string(), programs.arch);
             let mut archive = Archive::default();
             archive.file(&format!("{top}/{name}"), 0o755, &files::read(program)?);
-            archive.file(&format!("{top}/LICENSE"), 0o644, &self.licence);
+            programs.licences[at].add_to(&mut archive, &top);
             if at == 0 {
                 let settings = files::read(&self.sources.join("holdfast.default"))?;
                 archive.file(&format!("{top}/etc/default/holdfast"), 0o644, &settings);
@@ -64,7 +64,7 @@ impl Documents {
                     archive.file(&format!("{top}/{path}"), 0o644, content);
                 }
             }
-            files::write(&to.join(format!("{top}.tar.gz")), gzip(&archive.finish(), 6)?)?;
+            files::write(&to.join(format!("{top}.tar.gz")), gzip(&archive.finish(), level)?)?;
         }
         Ok(())
     }
@@ -72,8 +72,7 @@ impl Documents {
     /// Writes both packages. All their files have the time `time`.
     pub(super) fn write_packages(
         &self,
-        arch: Arch,
-        server: &Path,
+        programs: &Programs,
         (time, homepage): (&str, Option<&str>),
         to: &Path,
     ) -> Result<()> {
@@ -83,7 +82,7 @@ impl Documents {
             "name": "holdfast",
             "version": VERSION,
             "release": "1",
-            "arch": arch.to_string(),
+            "arch": programs.arch.to_string(),
             "mtime": time,
             "section": "database",
             "priority": "optional",
@@ -91,7 +90,7 @@ impl Documents {
             "license": "Apache-2.0",
             "description": "replicated key-value store with etcd's API\n\
                             Clients of etcd and kube-apiserver work with it unchanged.",
-            "contents": self.contents(server)?,
+            "contents": self.contents(&programs.paths[0], &programs.licences[0])?,
             "scripts": {
                 "preinstall": script("preinstall"),
                 "postinstall": script("reload"),
@@ -119,7 +118,7 @@ impl Documents {
     }
 
     /// Returns the files of the packages, as nFPM lists them.
-    fn contents(&self, server: &Path) -> Result<Vec<Value>> {
+    fn contents(&self, server: &Path, licences: &Licences) -> Result<Vec<Value>> {
         let entry = |from: &Path, to: &str, mode: u32| {
             let info = json!({"mode": mode});
             json!({"src": from, "dst": to, "file_info": info})
@@ -131,8 +130,12 @@ impl Documents {
         let data = json!({"dst": "/var/lib/holdfast", "type": "dir",
             "file_info": {"mode": 0o700, "owner": "holdfast", "group": "holdfast"}});
         let mut contents = vec![entry(server, "/usr/bin/holdfast", 0o755), settings, data];
-        let licence = ("share/doc/holdfast/copyright", self.licence.clone());
-        for (path, content) in self.files.iter().chain([&licence]) {
+        let notices = format!("share/doc/holdfast/{NOTICES}");
+        let licences = [
+            ("share/doc/holdfast/copyright", Vec::from(licences.ours.as_str())),
+            (notices.as_str(), Vec::from(licences.notices.as_str())),
+        ];
+        for (path, content) in self.files.iter().chain(&licences) {
             let from = self.scratch.join(path);
             files::write(&from, content)?;
             for format in ["deb", "rpm"] {
