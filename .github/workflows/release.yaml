@@ -1,4 +1,4 @@
-# For a tag like v0.2.0: pushes the images to the packages of this repository, and attaches everything else to
+# For a tag vVERSION: pushes the images to the packages of this repository, and attaches everything else to
 # a release.
 name: Release
 on:
