@@ -21,6 +21,9 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/tools
+      - uses: ./.github/actions/caches
+        with:
+          name: ${{ inputs.full && 'full' || 'gate' }}
       - name: Run the gate
         env:
           FULL: ${{ inputs.full && '--full' || '' }}
@@ -28,3 +31,9 @@ jobs:
           # Docker's firewall drops what the local Kubernetes forwards.
           sudo iptables --policy FORWARD ACCEPT
           sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" bash .ci/run ${FULL:+"$FULL"}
+      - name: Give root's files to the user that saves them
+        if: ${{ !cancelled() }}
+        run: |
+          for directory in target ~/.cargo ~/.cache ~/go; do
+            [ ! -d "$directory" ] || sudo chown --recursive "$USER" "$directory"
+          done
