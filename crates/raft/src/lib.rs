@@ -163,6 +163,11 @@ mod status;
 mod timer;
 mod types;
 
+// Runs the README's example as a test.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;
+
 pub use config::{Config, ReadConfirmation};
 pub use effects::{
     DropReason, Dropped, Durable, Effects, Input, Persist, ReadFailure, ReadId, ReadOutcome,
