@@ -74,6 +74,7 @@ const RULES: &[Rule] = &[
     ("crate explained", crates::explained),
     ("top level", layout::top_level),
     ("code map", layout::code_map),
+    ("crate groups", layout::groups),
     ("lints inherited", settings::lints_inherited),
     ("unsafe forbidden", settings::unsafe_forbidden),
     ("shared clippy lines", settings::shared_clippy_lines),

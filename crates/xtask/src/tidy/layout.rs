@@ -76,6 +76,23 @@ pub(super) fn code_map(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
+/// Checks that the table at the start of the map puts every crate into one group.
+pub(super) fn groups(tree: &Tree) -> Vec<Finding> {
+    let Some(map) = tree.file(MAP) else { return Vec::new() };
+    let start = map.text.lines().take_while(|line| !line.starts_with("## "));
+    let last_column: String = start.filter_map(|line| line.rsplit('|').nth(1)).collect();
+    let mut findings = Vec::new();
+    for member in &tree.crates {
+        let name = format!("`{}`", member.package.name);
+        let count = last_column.matches(&name).count();
+        if count != 1 {
+            let expected = format!("{name} in one group");
+            findings.push(map.finding(1, expected, count.to_string(), "correct the first table"));
+        }
+    }
+    findings
+}
+
 /// Returns the crates in the first column of the table below `heading`.
 fn crates_below(map: &SourceFile, heading: &str) -> Vec<(usize, String)> {
     map.lines()
@@ -106,6 +123,15 @@ mod tests {
             ("justfile", ""),
         ]);
         assert_eq!(locations(&top_level(&tree)), ["notes/a.md:1", "justfile:1"]);
+    }
+
+    #[test]
+    fn crate_in_no_group_or_in_two_is_found() {
+        let map = "| A | `raft`, `wal` |\n| B | `wal` |\n## Crates\n| `raft` | `sim` |\n";
+        let mut tree = Tree::of(&[(MAP, map)]);
+        tree.crates = ["raft", "sim", "wal"].map(|name| member(name, &[])).into();
+        let expected = Vec::from_iter(groups(&tree).into_iter().map(|it| it.expected));
+        assert_eq!(expected, ["`sim` in one group", "`wal` in one group"]);
     }
 
     #[test]
