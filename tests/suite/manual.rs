@@ -2,6 +2,7 @@
 //! flags and messages that the pages name.
 
 mod precautions;
+mod readme;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
