@@ -11,6 +11,7 @@ mod loading;
 mod memory;
 mod pieces;
 mod promise;
+mod quarantine;
 mod script;
 mod scripts;
 mod segment_files;

@@ -341,6 +341,12 @@ impl TestCluster {
         self.node(member).are_jobs_held = true;
     }
 
+    /// Runs the held jobs, and feeds their results. The member's turn ends with its next event.
+    pub(crate) fn finish_jobs_without_flush(&mut self, member: u64) {
+        self.node(member).are_jobs_held = false;
+        while self.run_job(member) {}
+    }
+
     pub(crate) fn release_jobs(&mut self, member: u64) {
         self.node(member).are_jobs_held = false;
         self.turn(member);
