@@ -13,6 +13,9 @@
 //! etcd 3.4 does not tell its auth revision. There the listings are compared, and the file is read
 //! when they differ, and from time to time.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Duration;
