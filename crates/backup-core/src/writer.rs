@@ -17,6 +17,8 @@ mod jobs;
 mod marks;
 mod session;
 mod status;
+#[cfg(test)]
+mod tests;
 
 use std::pin::pin;
 
@@ -203,6 +205,12 @@ impl Settings {
     /// Returns the interval of files while nothing changes. They show that the backups went on.
     fn heartbeat_every(&self) -> Millis {
         (6 * self.loss_max).min(MINUTE)
+    }
+
+    /// Returns how long a new leader waits for the first file of its predecessor. The wait counts
+    /// against the permitted loss.
+    fn first_file_wait(&self) -> Millis {
+        (self.loss_max / 8).min(SECOND)
     }
 
     /// Returns the interval of checks.

@@ -161,7 +161,12 @@ impl Context<'_> {
         let named = self.observe().await?.capture.snapshot.lineage().id;
         let known = if named.is_some() { named } else { self.unnamed_history().await? };
         if let Some(id) = known {
-            let found = self.look(id).await?;
+            let mut found = self.look(id).await?;
+            if found.history.is_none() {
+                // The leader that named the history may be uploading its first files.
+                self.member.sleep(self.settings.first_file_wait()).await;
+                found = self.look(id).await?;
+            }
             if !found.is_foreign {
                 return Ok(found);
             }

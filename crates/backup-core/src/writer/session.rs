@@ -102,6 +102,8 @@ pub(super) struct Session {
     began: Millis,
     opened_at: Millis,
     deposed: Option<Millis>,
+    /// Monotonic time up to which changes are stored, even if this member no longer leads.
+    overlap_until: Millis,
     /// Size limit of the next file. It shrinks after failures, which a proxy's limit may cause.
     file_bytes: usize,
     /// Requests, each with its monotonic time.
@@ -143,6 +145,7 @@ impl Session {
             began: now,
             opened_at: now,
             deposed: None,
+            overlap_until: 0,
             file_bytes: FILE_BYTES,
             requests: Vec::new(),
             pinning: None,
@@ -347,14 +350,16 @@ impl Session {
         let at = now.monotonic;
         if self.tip.is_none() && !self.changes.is_running && self.wants_snapshot(at, latest) {
             let time = Clock::new(now, self.store_time).time(latest.mark.at);
-            let first = latest.mark.position.revision;
-            self.run = Some(Range { history, from: time, until: time, first, last: first });
             // Changes follow at once: the first file with changes shows when a history began.
             (self.tip, self.uploaded_at) = (Some(Tip::at(latest, time)), None);
             self.on_stored(&latest.goal());
             self.snapshot_of = Some(Arc::clone(latest));
         }
         let (observation, tip) = (self.snapshot_of.take()?, self.tip.clone()?);
+        if self.base.is_none() {
+            let first = tip.position.revision;
+            self.run = Some(Range { history, from: tip.time, until: tip.time, first, last: first });
+        }
         let is_served = |(_, asked): &&(Request, Millis)| *asked <= observation.asked;
         let pin = self.next_pin().filter(is_served).and_then(|(one, _)| one.snapshot.clone());
         self.pinning = pin.as_ref().map(|(name, _)| name.clone());
@@ -394,7 +399,8 @@ impl Session {
             return;
         }
         let is_flushing = self.requests.iter().any(|(request, _)| request.snapshot.is_none());
-        let is_stored = self.stored_asked.is_some_and(|asked| deposed <= asked);
+        let is_stored =
+            self.stored_asked.is_some_and(|asked| deposed.max(self.overlap_until) <= asked);
         // The next leader meets the same faults, and reports them.
         let is_stuck =
             self.changes.fault.is_some() || (self.history.is_some() && self.tip.is_none());

@@ -20,7 +20,6 @@ probes! {
     BeforeTheCheck "Right answers, snapshots and backups from a member before it finds it differs.",
     NoMajorityToCompare "Finding the member that differs without a majority of confirmed voters.",
     QuarantineUnsaved "That a quarantine outlasts a restart if the disk could not store it.",
-    FirstSnapshotRace "Backups without a gap if the leader changes during their first snapshot.",
     BackupsHarmed "The bound on loss and on retention after files or keys of backups were lost.",
     NoLastingLeader "Repair of backups without a leader that lasts, and is fast enough.",
     FullCopyPromoted "Promotion of a copy that is full.",

@@ -1,6 +1,6 @@
 //! What a session makes of the outcomes of its jobs.
 
-use mvcc::Unreadable;
+use mvcc::{Revision, Unreadable};
 use tracing::{info, warn};
 
 use super::{FILE_BYTES, Session};
@@ -37,7 +37,7 @@ impl Session {
                 self.uploaded_at = None;
                 self.on_failure(error, at);
             }
-            Done::Snapshot(Ok((file, pinned))) => self.on_snapshot(file, pinned),
+            Done::Snapshot(Ok((file, pinned))) => self.on_snapshot(file, pinned, at),
             Done::Snapshot(Err(error)) => self.on_failed_snapshot(error, at),
             Done::Checked(found) => self.on_checked(found, at),
             Done::Surveyed(survey) => self.on_surveyed(survey, at),
@@ -80,7 +80,10 @@ impl Session {
         observation: &Observation,
         now: Now,
     ) -> Result<(), Unreadable> {
-        let Some(end) = history.end() else { return Ok(()) };
+        let Some(end) = history.end() else {
+            self.tip = self.tip_without_snapshot(history, observation, now);
+            return Ok(());
+        };
         let (files, clock) = (history.files(), Clock::new(now, self.store_time));
         let (last, base) = (&files[end], &files[history.path(end)[0]]);
         if matches!(observation.relation(last.last)?, Relation::Unknown | Relation::Differs) {
@@ -112,6 +115,39 @@ impl Session {
             ..range
         });
         Ok(())
+    }
+
+    /// Returns the end of recent changes whose snapshot an earlier leader may still be uploading.
+    /// That upload can fail, so this session stores a snapshot too, after the changes up to it.
+    fn tip_without_snapshot(
+        &self,
+        history: &History,
+        observation: &Observation,
+        now: Now,
+    ) -> Option<Tip> {
+        let last = history.newest();
+        let present = Clock::new(now, self.store_time).time(now.monotonic);
+        let age_max = self.settings.heartbeat_every() + self.settings.loss_max;
+        let is_recent = present <= last.time + age_max && last.time <= present + JITTER_MAX;
+        if !is_recent || last.details.is_none() || history.files().iter().any(File::is_snapshot) {
+            return None;
+        }
+        match observation.relation(last.last) {
+            Ok(Relation::Continues | Relation::Behind) => {}
+            Ok(Relation::Unknown | Relation::Differs) | Err(_) => return None,
+        }
+        let timed = history.files().iter().rfind(|file| file.timing() != Timing::Unknown);
+        // Without such a file, no revision counts as known.
+        let known =
+            timed.map_or((0, Revision(0)), |file| (file.time.min(present), file.last.revision));
+        Some(Tip {
+            position: last.last,
+            time: last.time,
+            known,
+            marked_at: None,
+            leases: None,
+            auth: None,
+        })
     }
 
     fn on_uploaded(&mut self, file: &File, batch: Batch, goal: Goal, now: Millis) {
@@ -153,11 +189,15 @@ impl Session {
         self.snapshot_of = goal.for_snapshot.filter(|wanted| self.wants_snapshot(now, wanted));
     }
 
-    fn on_snapshot(&mut self, file: File, pinned: Option<Result<Pin, StoreError>>) {
+    fn on_snapshot(&mut self, file: File, pinned: Option<Result<Pin, StoreError>>, now: Millis) {
         info!(revision = file.last.revision.0, bytes = file.bytes, "stored a snapshot");
         self.snapshots.succeed(0);
         if let Some(pinned) = pinned {
             self.answer_pins(pinned.map(Some));
+        }
+        if self.base.is_none() && self.deposed.is_some() {
+            // The next leader may have seen none of these files, and begin with a later snapshot.
+            self.overlap_until = now + self.settings.loss_max / 2;
         }
         // Otherwise the changes after it are not known to be there.
         if self.snapshot_generation == self.generation {

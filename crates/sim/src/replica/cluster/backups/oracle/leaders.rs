@@ -98,23 +98,20 @@ impl World {
                         format!("nothing fails, but at {now} {stored:?} is stored"),
                     );
                 }
-                // A new leader that lists the repository while the first snapshot is still on its
-                // way begins with a snapshot too, and nobody stores the changes between the two.
                 let first = lock(&self.bucket.state).first_stored.map(|at| EPOCH + at);
                 let keep = self.options.settings.retention.every_moment;
                 let promised = keep.map_or(0, |keep| now - keep).max(first.unwrap_or(now));
                 let is_promised = |revision: &u64| site.shown_at(*revision) > Some(promised);
                 let revisions = (1..=stored.map_or(0, |stored| stored.0)).filter(is_promised);
-                if let Some(revision) = self.random.pick(&Vec::from_iter(revisions))
-                    && let Err(error) =
-                        evidence.restore(None, Wanted::Revision(Revision(revision)), false)
-                {
-                    let is_early = site.shown_at(revision) <= first.map(|first| first + loss_max);
-                    let has_gap = evidence.listing.histories.iter().any(|it| it.ranges().len() > 1);
-                    if !(is_early && has_gap) {
+                let revisions = Vec::from_iter(revisions);
+                // A random revision seldom lies in a short gap.
+                let ranges = evidence.listing.histories.iter().flat_map(History::ranges);
+                let in_gaps = ranges.map(|it| it.last.0 + 1).filter(|it| revisions.contains(it));
+                for revision in in_gaps.chain(self.random.pick(&revisions)) {
+                    let wanted = Wanted::Revision(Revision(revision));
+                    if let Err(error) = evidence.restore(None, wanted, false) {
                         return violation("loss", format!("nothing fails, but {error}"));
                     }
-                    self.limits.hit(Limit::FirstSnapshotRace);
                 }
                 self.probes.hit(Probe::BoundHeld);
             }
