@@ -302,3 +302,6 @@ fn ensure_understood(wanted: &Value, stored: &DynamicObject) -> Result<()> {
         None => Ok(()),
     }
 }
+
+#[cfg(test)]
+pub(crate) mod fake;

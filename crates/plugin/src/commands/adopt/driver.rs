@@ -343,3 +343,6 @@ fn is_urgent(next: Next) -> bool {
             | Next::WaitFor(Awaited::Copy | Awaited::SourceGone | Awaited::Health)
     )
 }
+
+#[cfg(test)]
+mod tests;
