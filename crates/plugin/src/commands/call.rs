@@ -9,6 +9,7 @@ use ctl::Preset;
 use serde_json::json;
 
 use crate::api::Kubernetes;
+use crate::cluster::Cluster;
 use crate::flags::{Caller, Connection, Ctl, Top};
 use crate::members::Members;
 use crate::snapshot;
@@ -61,9 +62,7 @@ async fn call(
     let cluster = kubernetes.cluster(&caller.name).await?;
     let members = Members::open(kubernetes, &cluster, caller.secret.as_deref(), member).await?;
     let promote = cluster.patch_command(&json!({"follow": {"promote": true}}));
-    let mut ctl = cluster.command("ctl");
-    ctl.extend(caller.secret.iter().map(|secret| format!(" --secret {secret}")));
-    // Suggested commands begin with this, so it must name namespace and context.
+    let ctl = suggested_ctl(&cluster, caller);
     let program = program.unwrap_or_else(|| format!("{ctl} --"));
     let wording = vec![
         ("`holdfast follow promote`".to_owned(), format!("spec.follow.promote: {promote}")),
@@ -72,9 +71,30 @@ async fn call(
     run(program, arguments, Preset { wording, ..members.preset().await? }).await
 }
 
+/// Returns the start of suggested commands, with the same namespace, context and user.
+fn suggested_ctl(cluster: &Cluster, caller: &Caller) -> String {
+    let mut ctl = cluster.command("ctl");
+    ctl.extend(caller.secret.iter().map(|secret| format!(" --secret {secret}")));
+    ctl
+}
+
 async fn run(program: String, arguments: Vec<OsString>, preset: Preset) -> Result<ExitCode> {
     // This thread keeps forwarding the ports meanwhile.
     let command =
         tokio::task::spawn_blocking(move || snapshot::run_any(&program, &arguments, preset));
     Ok(ExitCode::from(command.await?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::load;
+
+    #[test]
+    fn command_that_is_suggested_to_a_user_does_not_get_the_operators_rights() {
+        let cluster = Cluster::read(load("healthy").unwrap(), "").unwrap();
+        let caller = Caller { name: "demo".to_owned(), secret: Some("orders".to_owned()) };
+        let suggested = suggested_ctl(&cluster, &caller);
+        assert!(suggested.ends_with(" --secret orders"), "{suggested}");
+    }
 }
