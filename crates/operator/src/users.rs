@@ -184,3 +184,6 @@ async fn report(client: &Client, user: &RaftUser, verdict: &Verdict) -> kube::Re
     let changed = RaftUser { status, ..user.clone() };
     api.replace_status(&user.name_any(), &parameters, &changed).await.map(drop)
 }
+
+#[cfg(test)]
+mod tests;

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use kube::runtime::reflector::ObjectRef;
+use kube::ResourceExt as _;
+use kube::runtime::reflector::{ObjectRef, Store};
 use parking_lot::Mutex;
 use planner::crd::{RaftCluster, UserReason, UsersStatus};
 use planner::step::PublishAfter;
@@ -16,6 +17,7 @@ use tokio::task::AbortHandle;
 use tracing::warn;
 
 use super::{Context, Failure, failed, publish};
+use crate::cache::Caches;
 use crate::members::Member;
 use crate::names::{CertificateSource, Site};
 use crate::observe::View;
@@ -173,19 +175,72 @@ async fn execute(
     match work {
         Work::Report(verdict) => report_to_all(client, scope, verdict).await.map(|()| None),
         Work::Compare { gate, cluster, member, is_enforced } => {
-            let version = |it: &RaftCluster| (it.metadata.uid.clone(), it.metadata.generation);
-            let users = || context.caches.users.below(&scope.namespace, &scope.cluster);
-            let (before, began) = (users(), Instant::now());
-            let is_current = &|| {
-                let now = context.clusters.get(&ObjectRef::from_obj(&**cluster));
-                now.is_some_and(|now| version(&now) == version(cluster))
-                    && (began.elapsed() < UNINTERRUPTED || users() == before)
-            };
+            let deadline = Instant::now() + UNINTERRUPTED;
+            let is_current = &change_check(&context.clusters, &context.caches, cluster, deadline);
             let (site, is_enforced) = (&context.site(cluster), *is_enforced);
             let it =
                 Comparison { client, recorder, cluster, site, member, is_enforced, is_current };
             let result = if *gate == Gate::Open { it.run(notes).await } else { it.count().await };
             Ok(Some((site.uid.clone(), result?)))
+        }
+    }
+}
+
+/// Returns a function that says whether a comparison may continue. A change of the cluster ends it
+/// at once, and a change of a `RaftUser` from `deadline` on.
+fn change_check(
+    clusters: &Store<RaftCluster>,
+    caches: &Caches,
+    cluster: &RaftCluster,
+    deadline: Instant,
+) -> impl Fn() -> bool + Sync {
+    let version = |it: &RaftCluster| (it.metadata.uid.clone(), it.metadata.generation);
+    let (namespace, name) = (cluster.namespace().unwrap_or_default(), cluster.name_any());
+    let before = caches.users.below(&namespace, &name);
+    move || {
+        let now = clusters.get(&ObjectRef::from_obj(cluster));
+        now.is_some_and(|now| version(&now) == version(cluster))
+            && (Instant::now() < deadline || caches.users.below(&namespace, &name) == before)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kube::runtime::{reflector, watcher};
+    use planner::crd::{REVOKE, RaftClusterSpec, ours};
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::cache::fed::Feed;
+    use crate::fake_api::FakeApi;
+
+    fn user(name: &str) -> Value {
+        let labels = json!({ours("cluster"): "demo"});
+        json!({
+            "metadata": {"name": name, "namespace": "shop", "uid": name, "labels": labels},
+            "spec": {"cluster": "demo", "permissions": []},
+        })
+    }
+
+    #[tokio::test]
+    async fn revocation_interrupts_a_long_comparison() {
+        let mut cluster = RaftCluster::new("demo", RaftClusterSpec::default());
+        cluster.metadata.namespace = Some("shop".to_owned());
+        let (clusters, mut writer) = reflector::store();
+        writer.apply_watcher_event(&watcher::Event::Apply(cluster.clone()));
+        let (mut revoked, mut edited) = (user("orders"), user("orders"));
+        revoked["metadata"]["annotations"] = json!({REVOKE: "orders.k3f9x2qa"});
+        edited["metadata"]["generation"] = json!(2);
+        let deleted_beside_new = vec![(user("orders"), true), (user("new"), false)];
+        for changes in [deleted_beside_new, vec![(revoked, false)], vec![(edited, false)]] {
+            let mut feed = Feed::default();
+            let caches = feed.caches(&FakeApi::default().client());
+            feed.deliver("raftusers", &user("orders"), false);
+            let [long, short] = [Duration::ZERO, Duration::from_hours(1)]
+                .map(|left| change_check(&clusters, &caches, &cluster, Instant::now() + left));
+            assert!(long(), "nothing has changed");
+            changes.iter().for_each(|(user, is_gone)| feed.deliver("raftusers", user, *is_gone));
+            assert_eq!((long(), short()), (false, true), "{changes:?}");
         }
     }
 }
