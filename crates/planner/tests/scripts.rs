@@ -16,6 +16,7 @@
 //! | `authority renewed` | the authority of clients; also `settled`, `added` |
 //! | `client demo-client-a due` | a Secret for `spec.clients`: see `client_secret` |
 //! | `auth on root=hidden …` | what members report of users, and what Secrets hold: see `auth` |
+//! | `user-gate` | prints whether users are compared with the `RaftUser`s, or why not |
 //! | `follow following lag=5` | what members report of following another cluster: see `follow` |
 //! | `backup failing age=40` | what the leader reports about backups: see `backup` |
 //! | `restorable` | prints what the status says can be restored |

@@ -289,3 +289,23 @@ fn return_of_older_objects_changes_no_user() {
     let outcome = world.decide(&Objects { secret: before.secret, ..world.objects.clone() }, |_| ());
     assert!(matches!(outcome, Outcome::Rest(it) if it.reason == UserReason::InvalidSecret));
 }
+
+#[test]
+fn lost_secret_does_not_lower_the_generation() {
+    let mut world = settled();
+    world.objects.user.as_mut().unwrap().spec.rotation.generation = 2;
+    world.settle();
+    world.objects.user.as_mut().unwrap().spec.rotation.generation = 1;
+    world.objects.secret = None;
+    assert_eq!(world.settle().record.unwrap().generation, 2);
+}
+
+#[test]
+fn user_stays_ready_during_an_election_but_not_during_other_waits() {
+    let mut user = settled().objects.user.unwrap();
+    user.metadata.generation = Some(0);
+    for (reason, shown) in [(UserReason::NoLeader, "Applied"), (UserReason::Waiting, "Waiting")] {
+        let status = users::status(&user, &Verdict::new(reason, "waiting"), Timestamp::UNIX_EPOCH);
+        assert_eq!(status.conditions[0].reason, shown);
+    }
+}

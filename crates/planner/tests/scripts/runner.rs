@@ -1,5 +1,6 @@
 //! Runs the commands of scripts on an observed state.
 
+mod auth;
 mod backup;
 mod clients;
 mod reports;
@@ -20,12 +21,13 @@ use planner::crd::{
     UpdateStrategy, in_bytes,
 };
 use planner::observed::{
-    AppliedPassword, Audience, AuthReport, Child, ClusterId, Domain, ExternalCertificate,
-    FollowReport, Health, LeaderReport, MemberId, Membership, Observed, ObservedAuth,
-    ObservedBudget, ObservedChild, ObservedCluster, ObservedMember, ObservedPod, ObservedRecovery,
-    ObservedStatefulSet, ObservedToken, Ordinal, Password, PodState, RootUser, Uid, Validity,
+    Audience, AuthReport, Child, ClusterId, Domain, ExternalCertificate, FollowReport, Health,
+    LeaderReport, MemberId, Membership, Observed, ObservedAuth, ObservedBudget, ObservedChild,
+    ObservedCluster, ObservedMember, ObservedPod, ObservedRecovery, ObservedStatefulSet, Ordinal,
+    PodState, RootUser, Uid, Validity,
 };
 use planner::plan;
+use planner::users::gate;
 
 use crate::reference::conditions::assert_documented;
 use volumes::new_volume;
@@ -334,44 +336,6 @@ impl ScriptRunner {
             [(Audience::Peer, issued.clone()), (Audience::Client, issued)].into();
     }
 
-    /// Sets what members report about users, and what Secrets hold.
-    fn auth(&mut self, (key, value): Word<'_>) {
-        let auth = &mut self.observed.auth;
-        let report = auth.report.get_or_insert(OFF);
-        match (key, value) {
-            (None, "on") => report.is_enabled = true,
-            (None, "off") => report.is_enabled = false,
-            (None, "unknown") => auth.report = None,
-            (Some("root"), "unsupported") => report.root = RootUser::Unsupported,
-            (Some("root"), "hidden") => report.root = RootUser::Hidden,
-            (Some("root"), "absent") => report.root = RootUser::Absent,
-            (Some("root"), "ordinary") => report.root = RootUser::Ordinary,
-            (Some("root"), "administrator") => report.root = RootUser::Administrator,
-            (Some("token"), "none") => auth.token = None,
-            (Some("token"), uid) => {
-                let uid = Uid(uid.to_owned());
-                auth.token = Some(ObservedToken { uid, is_owned: true, applied: None });
-            }
-            (Some("applied"), word) => {
-                let applied = match word {
-                    "none" => AppliedPassword::NoPassword,
-                    digest => AppliedPassword::Digest(digest.to_owned()),
-                };
-                auth.token.as_mut().expect("there is a token").applied = Some(applied);
-            }
-            (Some("password"), "missing") => {
-                auth.password = Some(Password::Missing("waiting for Secret demo-root".to_owned()));
-            }
-            (Some("password"), digest) => {
-                auth.password = Some(Password::Digest(digest.to_owned()));
-            }
-            (Some("distrusts"), ordinal) => {
-                auth.distrusting.insert(Ordinal(ordinal.parse().unwrap()));
-            }
-            other => panic!("no such word about users: {other:?}"),
-        }
-    }
-
     /// Sets what members report about following, or what the operator has recorded.
     fn follow(&mut self, (key, value): Word<'_>) {
         let state = |state| FollowReport {
@@ -564,6 +528,7 @@ impl Runner for ScriptRunner {
             "volumes-without-tls" => self.observed.is_plain = Some(true),
             "issued" => self.issued(first),
             "auth" => words.iter().for_each(|word| self.auth(*word)),
+            "user-gate" => return Ok(format!("{:?}", gate(&self.spec, &self.observed))),
             "follow" => words.iter().for_each(|word| self.follow(*word)),
             "revert" => words.iter().for_each(|word| self.revert(*word)),
             "backup" => words.iter().for_each(|word| self.backup(*word)),

@@ -45,6 +45,15 @@ impl ScriptRunner {
             (None, "lost") => {
                 (JobState::Failed(now), Some(RevertOutcome::Written(Counts { lost: 2, ..counts })))
             }
+            (None, "conflicts") => {
+                let counts = Counts { changed: 2, ..counts };
+                (JobState::Failed(now), Some(RevertOutcome::Written(counts)))
+            }
+            (None, "warned-none") => {
+                let warnings = vec!["no such key exists".into()];
+                let found = Differences { warnings, ..Differences::default() };
+                (JobState::Succeeded(now), Some(RevertOutcome::Counted(found)))
+            }
             (None, "failed") => {
                 (JobState::Failed(now), Some(RevertOutcome::Failed("no such revision".to_owned())))
             }
