@@ -109,8 +109,10 @@ impl Line {
                 "{origin} names no member: give the settings of a machine, or --data-dir"
             );
             // A trial in another directory must not touch the member's log.
-            let is_wanted =
-                |it: &&str| file.is_of_member() && (*it != "wal-dir" || !line.has("data-dir"));
+            let dir = line.environment.get("ETCDCTL_DATA_DIR").filter(|_| typed.is_none());
+            let is_trial =
+                line.has("data-dir") || (dir.is_some() && dir != file.flags.get("data-dir"));
+            let is_wanted = |it: &&str| file.is_of_member() && (*it != "wal-dir" || !is_trial);
             let flags = MEMBER_FLAGS.into_iter().filter(is_wanted);
             variables.extend(
                 flags.filter_map(|it| Some((variable("ETCDCTL", it), file.flags.get(it)?.clone()))),
@@ -268,3 +270,6 @@ fn connection(file: &SettingsFile) -> Environment {
         derived.into_iter().filter_map(|(flag, it)| Some((variable("ETCDCTL", flag), it?.clone())));
     derived.chain(file.variables.clone()).collect()
 }
+
+#[cfg(test)]
+mod tests;
