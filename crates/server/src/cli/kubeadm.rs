@@ -179,4 +179,24 @@ mod tests {
             assert!(pod.contains(part) && !pod.contains("/old"), "{part}: {pod}");
         }
     }
+
+    #[test]
+    fn copy_that_would_share_the_log_or_follow_another_cluster_is_refused() {
+        let member = Member {
+            name: "a".into(),
+            peer_ur_ls: vec!["http://a:2380".into()],
+            client_ur_ls: vec!["http://a:2379".into()],
+            ..Member::default()
+        };
+        let own = [("name", "a"), ("initial-advertise-peer-urls", "http://a:2380")];
+        for (flag, refusal) in [
+            (("wal-dir", "/log"), "has --wal-dir"),
+            (("force-new-cluster", "true"), "has --force-new-cluster"),
+            (("initial-advertise-peer-urls", "http://other:2380"), "other peer URLs"),
+        ] {
+            let flags = own.into_iter().chain([flag]).map(|(name, value)| (name, value.into()));
+            let error = flags_of_copy(flags.collect(), std::slice::from_ref(&member)).unwrap_err();
+            assert!(error.to_string().contains(refusal), "{error}");
+        }
+    }
 }

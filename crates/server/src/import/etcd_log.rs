@@ -474,9 +474,10 @@ fn change(request: Request) -> Option<AuthChange> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::import::fresh_restore;
 
     /// Returns a log in one file, and the position of the last record.
-    fn file() -> (Vec<u8>, usize) {
+    fn file_of(records: impl IntoIterator<Item = (i32, Vec<u8>)>) -> (Vec<u8>, usize) {
         let (mut file, mut last, mut crc) = (Vec::new(), 0, 0);
         let mut add = |kind, data: Vec<u8>| {
             crc = crc32c::crc32c_append(crc, &data);
@@ -489,12 +490,17 @@ mod tests {
             file.resize(file.len() + padding, 0);
         };
         add(CRC, Vec::new());
-        for index in 1..=5 {
-            // Longer than some sectors.
-            let data = vec![b'x'; 2_000].into();
-            add(ENTRY, Entry { kind: NORMAL, term: 1, index, data }.encode_to_vec());
-        }
+        records.into_iter().for_each(|(kind, data)| add(kind, data));
         (file, last)
+    }
+
+    fn entry(term: u64, index: u64, data: Vec<u8>) -> (i32, Vec<u8>) {
+        (ENTRY, Entry { kind: NORMAL, term, index, data: data.into() }.encode_to_vec())
+    }
+
+    /// Returns a log with five entries, each longer than some sectors.
+    fn file() -> (Vec<u8>, usize) {
+        file_of((1..=5).map(|index| entry(1, index, vec![b'x'; 2_000])))
     }
 
     /// Returns how a file ends, and the index of its last entry.
@@ -538,5 +544,24 @@ mod tests {
             }
         }
         assert_eq!(read(&whole[..last + 1_000]), (End::Damaged(last), 4), "a copy that was cut");
+    }
+
+    #[test]
+    fn only_a_restore_that_has_never_served_is_converted() {
+        let (mut addition, member) = (Vec::new(), r#"{"name":"a","peerURLs":[]}"#.to_owned());
+        prost::encoding::uint64::encode(3, &7, &mut addition);
+        prost::encoding::string::encode(4, &member, &mut addition);
+        let records = [
+            (METADATA, Metadata { member: 7, cluster: 1 }.encode_to_vec()),
+            entry(1, 1, addition),
+            (SNAPSHOT, SnapshotRecord { index: 1, term: 1 }.encode_to_vec()),
+            entry(2, 2, Vec::new()),
+        ];
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("0000000000000000-0000000000000000.wal");
+        for (len, state) in [(2, "new"), (3, "restored"), (4, "served")] {
+            fs::write(&path, file_of(records.iter().take(len).cloned()).0).unwrap();
+            assert_eq!(fresh_restore(dir.path()).is_some(), state == "restored", "{state}");
+        }
     }
 }
