@@ -5,6 +5,7 @@ mod etcdctl;
 mod failover;
 mod habits;
 mod released;
+mod safeguards;
 mod script;
 mod settings;
 mod shell;
