@@ -48,6 +48,8 @@ pub struct Options {
     pub backups: Option<BackupOptions>,
     /// Whether some forwarded commands take many election timeouts to arrive.
     pub has_stragglers: bool,
+    /// Whether [`Fault::Divergence`] waits for a learner. Otherwise it seldom meets one.
+    pub has_odd_learner: bool,
 }
 
 /// The features that every run of a series has. The seed draws the others.
@@ -236,6 +238,9 @@ impl Options {
             if random.chance(400) {
                 options.members = 1;
                 options.nemesis.weights.push((15, Fault::Membership));
+            } else if options.members >= 3 && random.chance(300) {
+                options.has_odd_learner = true;
+                options.nemesis.weights.extend([(10, Fault::Membership), (20, Fault::Divergence)]);
             }
         }
         options
@@ -262,6 +267,7 @@ impl Options {
             follows: false,
             backups: None,
             has_stragglers: false,
+            has_odd_learner: false,
             member,
         };
         options.workload.logs_in = options.nemesis.injects(Fault::Users);

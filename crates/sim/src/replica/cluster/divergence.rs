@@ -57,7 +57,14 @@ impl Witnesses {
 }
 
 impl Cluster {
-    pub(super) fn diverge(&mut self, at: usize) -> Verdict {
+    pub(super) fn diverge(&mut self, victim: usize) -> Verdict {
+        let chosen = match self.options.has_odd_learner {
+            true => self.members.iter().position(|member| {
+                member.process.as_ref().is_some_and(|it| it.published.is_learner(member.id))
+            }),
+            false => Some(victim),
+        };
+        let Some(at) = chosen else { return Ok(()) };
         let is_put_back = self.rollback.as_ref().is_some_and(|it| it.at == at);
         let is_spare = self.can_do_without(at) || self.nemesis.random.chance(100);
         if self.divergence.is_some() || is_put_back || !self.is_running(at) || !is_spare {
