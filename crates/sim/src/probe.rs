@@ -58,6 +58,12 @@ macro_rules! probes {
                 Probe::ALL.iter().map(|probe| (probe.text(), self.count(*probe))).collect()
             }
 
+            /// Returns the name of each situation, and whether it has occurred.
+            #[must_use]
+            pub fn occurred(&self) -> Vec<(&'static str, bool)> {
+                vec![$((stringify!($name), self.count(Probe::$name) > 0),)*]
+            }
+
             /// Returns the situations that never occurred.
             pub fn missing(&self) -> impl Iterator<Item = Probe> {
                 Probe::ALL.iter().copied().filter(|probe| self.count(*probe) == 0)

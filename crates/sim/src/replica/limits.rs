@@ -1,5 +1,9 @@
 //! What Holdfast does not promise. An oracle may excuse a run, and the simulator may avoid a
-//! situation, only for a reason on this list. Runs count how often each was needed.
+//! situation, only for a reason on this list. `bounds.txt` limits how many runs each may excuse.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::panic::Location;
 
 use crate::probe::probes;
 
@@ -19,10 +23,57 @@ probes! {
     CloneOfUncalled "Stopping a clone with the settings of a member that no peer has ever called.",
     BeforeTheCheck "Right answers, snapshots and backups from a member before it finds it differs.",
     NoMajorityToCompare "Finding the member that differs without a majority of confirmed voters.",
+    WitnessAwaitsSnapshot "A comparison with a voter that needs the differing member's snapshot.",
     QuarantineUnsaved "That a quarantine outlasts a restart if the disk could not store it.",
     BackupsHarmed "The bound on loss and on retention after files or keys of backups were lost.",
-    NoLastingLeader "Repair of backups without a leader that lasts, and is fast enough.",
+    NoLastingLeader "Repair of backups without a leader that lasts.",
+    SlowRepair "Repair of backups in time if members are down or slow, or the store is slow.",
+    DamageUnread "Repair of a damaged file that the leader's checks have not reached yet.",
+    OldKeyNeeded "A restore with the newest key alone while a snapshot is being uploaded.",
     FullCopyPromoted "Promotion of a copy that is full.",
 }
 
-pub use self::{Probe as Limit, Probes as Limits};
+pub use self::Probe as Limit;
+
+/// A place in the simulator that asks for an excuse.
+pub type Place = &'static Location<'static>;
+
+/// The excuses of a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Limits {
+    granted: RefCell<Probes>,
+    asked: RefCell<BTreeSet<(Limit, Place)>>,
+}
+
+impl Limits {
+    /// Returns the condition of an excuse, and counts it.
+    ///
+    /// Call it before the oracle judges, and let only its result excuse. An excuse that is counted
+    /// only after a failure has the same count however wide its condition is.
+    #[must_use]
+    #[track_caller]
+    pub(crate) fn excuses(&self, limit: Limit, condition: bool) -> bool {
+        self.asked.borrow_mut().insert((limit, Location::caller()));
+        if condition {
+            self.granted.borrow_mut().hit(limit);
+        }
+        condition
+    }
+
+    pub(crate) fn add(&mut self, other: &Limits) {
+        self.granted.get_mut().add(&other.granted.borrow());
+        self.asked.get_mut().extend(other.asked());
+    }
+
+    /// Returns how often each excuse applied.
+    #[must_use]
+    pub fn granted(&self) -> Probes {
+        self.granted.borrow().clone()
+    }
+
+    /// Returns the places that have asked for each excuse, whether it applied or not.
+    #[must_use]
+    pub fn asked(&self) -> BTreeSet<(Limit, Place)> {
+        self.asked.borrow().clone()
+    }
+}

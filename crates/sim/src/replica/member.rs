@@ -7,6 +7,7 @@ use std::sync::Arc;
 use disk::SimDisk;
 use replica::{AddressFacts, Bootstrap, Event, Job, Published, Replica, UnitWrite};
 
+use super::limits::{Limit, Limits};
 use super::oracle::proofs::Proofs;
 use crate::clock::Clock;
 use crate::rng::Random;
@@ -121,6 +122,16 @@ impl Member {
     /// Returns whether a read of this member's disk may fail, or may have failed.
     pub(crate) fn may_lose(&self) -> bool {
         self.has_errors || self.is_rotten || self.disk.is_off()
+    }
+
+    /// Returns whether the member is excused if a restart ends its quarantine.
+    pub(crate) fn may_lose_quarantine(&self, limits: &Limits) -> bool {
+        limits.excuses(Limit::QuarantineUnsaved, self.may_lose())
+    }
+
+    /// Returns whether the member is excused if it finds its files damaged at a start.
+    pub(crate) fn may_fail_to_start(&self, limits: &Limits) -> bool {
+        limits.excuses(Limit::DamagedMemberStarts, self.is_rotten)
     }
 
     pub(crate) fn is_up(&self) -> bool {

@@ -6,10 +6,13 @@ use std::fmt::Display;
 use sim::Violation;
 use sim::run::Outcome;
 
+use crate::coverage::{Coverage, add_all};
+
 /// The result of one seed.
 pub(crate) struct Run {
     pub(crate) violation: Option<Violation>,
     pub(crate) counts: Counts,
+    pub(crate) coverage: Coverage,
 }
 
 /// Counts of one run, or of many.
@@ -20,6 +23,8 @@ pub(crate) struct Counts {
     pub(crate) simulated: u64,
     pub(crate) events: u64,
     pub(crate) violations: u64,
+    /// The coverage of the fixed seeds among them.
+    pub(crate) fixed: Coverage,
     /// Number of runs in which each fault was on.
     on: BTreeMap<String, u64>,
     struck: BTreeMap<String, u64>,
@@ -35,6 +40,7 @@ impl Run {
     pub(crate) fn new<F: Display, P>(
         on: Vec<F>,
         probes: Vec<(&'static str, u64)>,
+        coverage: Coverage,
         outcome: Outcome<F, P>,
     ) -> Run {
         let Outcome { violation, struck, simulated, events, .. } = outcome;
@@ -48,7 +54,7 @@ impl Run {
             probes: probes.into_iter().collect(),
             ..Counts::default()
         };
-        Run { violation, counts }
+        Run { violation, counts, coverage }
     }
 
     pub(crate) fn with_limits(mut self, limits: Vec<(&'static str, u64)>) -> Run {
@@ -112,8 +118,4 @@ impl Counts {
             println!("{unmet} of {pairs} pairs never met");
         }
     }
-}
-
-fn add_all<K: Ord>(sum: &mut BTreeMap<K, u64>, more: BTreeMap<K, u64>) {
-    more.into_iter().for_each(|(key, count)| *sum.entry(key).or_default() += count);
 }

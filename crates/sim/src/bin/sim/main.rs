@@ -1,7 +1,9 @@
 //! Command line program of the simulator.
 
 mod args;
+mod bounds;
 mod counts;
+mod coverage;
 mod many;
 mod one;
 mod report;
@@ -17,15 +19,20 @@ use crate::args::Args;
 const USAGE: &str = "\
 usage: sim [SIMULATION] --seed S [--without FAULT,…] [--milliseconds N] [--html FILE]
            [--trace FILE]
-       sim [SIMULATION] --minutes N [--from SEED] [--threads N]
+       sim [SIMULATION] (--minutes N | --seconds N) [--from SEED] [--threads N]
        sim [SIMULATION] hunt --from SEED --seeds-max N
        sim whole hunt-following --from SEED --seeds-max N
        sim [SIMULATION] smoke [--sample N]
+       sim renew-bounds
        sim script FILE --html FILE
 
 --seed     run one seed; if cores fail, also search for a smaller run that fails in the same way
 --minutes  run many seeds; with cores, fails if a probe is never hit
-smoke      run fixed seeds, and 24 that follow from the sample; by default of all simulations
+--seconds  run many seeds; fails only if a seed does
+smoke      run fixed seeds, and 24 that follow from the sample; without SIMULATION, run all and
+           check the counts of probes and excuses against crates/sim/bounds.txt
+renew-bounds
+           run `smoke`, and rewrite the bounds that are missing or do not hold
 hunt       run seeds until one fails; `whole hunt-following` is the same as `follower hunt`
 cores      simulate Raft cores alone (the default)
 whole      simulate whole members; each seed draws its own faults and features
@@ -57,7 +64,19 @@ fn run(words: Vec<String>) -> Result<ExitCode> {
             let sample = sample.try_into().context("--sample must fit into 32 bits")?;
             args.finish()?;
             let chosen = named.map_or(&simulations::ALL[..], std::slice::from_ref);
-            Ok(report::exit_code(chosen.iter().all(|it| many::smoke(it, sample))))
+            let Some(coverage) = many::smoke(chosen, sample) else { return Ok(ExitCode::FAILURE) };
+            if named.is_some() {
+                println!("bounds: not checked, because they need all simulations: run `sim smoke`");
+                return Ok(ExitCode::SUCCESS);
+            }
+            bounds::check(&coverage).map(report::exit_code)
+        }
+        Some("renew-bounds") if named.is_none() => {
+            args.finish()?;
+            let coverage =
+                many::smoke(&simulations::ALL, 0).context("a seed fails; fix that first")?;
+            bounds::renew(&coverage)?;
+            bounds::check(&coverage).map(report::exit_code)
         }
         Some("hunt") => Ok(many::hunt(args.take_hunt()?, simulation.run)),
         Some("hunt-following") if simulation.name == "whole" => {
@@ -73,11 +92,19 @@ fn run(words: Vec<String>) -> Result<ExitCode> {
         }
         Some(other) => bail!("unknown command `{other}`\n{USAGE}"),
         None => {
-            if let Some(minutes) = args.take_number("--minutes")? {
+            let minutes = args.take_number("--minutes")?;
+            let seconds = match minutes {
+                Some(minutes) => Some(minutes.saturating_mul(60)),
+                None => args.take_number("--seconds")?,
+            };
+            if let Some(seconds) = seconds {
                 let from = args.take_number("--from")?;
                 let threads = args.take_number("--threads")?;
                 args.finish()?;
-                return Ok(many::long(simulation, minutes, from, threads));
+                let total = many::long(simulation, seconds, from, threads);
+                let needs_all_probes = simulation.needs_all_probes && minutes.is_some();
+                let lacks_probe = needs_all_probes && total.missing().next().is_some();
+                return Ok(report::exit_code(total.violations == 0 && !lacks_probe));
             }
             let Some(seed) = args.take_number("--seed")? else {
                 println!("{USAGE}");

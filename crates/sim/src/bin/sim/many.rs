@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
 use crate::counts::{Counts, Run};
+use crate::coverage::Coverage;
 use crate::report;
 use crate::simulations::Simulation;
 
@@ -14,12 +15,6 @@ use crate::simulations::Simulation;
 const SAMPLED_SEEDS: u64 = 24;
 /// First seed of sample 0, far from the fixed seeds.
 const SAMPLED_FROM: u64 = 1_000_000_000;
-/// Seeds in which `whole` meets what only one in ten thousand does.
-const RARE_SEEDS: [u64; 3] = [
-    401_039,   // A change of a copy's users is applied after its timeout.
-    672_005,   // A quarantine begins in the turn in which a command is applied.
-    5_004_834, // The snapshot with a new key is still on its way at the end.
-];
 /// Maximum number of failures that are reported in detail.
 const TOLD_MAX: u64 = 3;
 /// Number of failures after which the run stops.
@@ -34,33 +29,39 @@ struct Plan {
     threads: usize,
 }
 
-/// Runs the fixed seeds and those of a sample. Returns whether all pass.
-pub(crate) fn smoke(simulation: &Simulation, sample: u32) -> bool {
+/// Runs the fixed seeds and those of a sample. Returns the coverage of the fixed seeds; `None` if
+/// any seed fails.
+pub(crate) fn smoke(simulations: &[Simulation], sample: u32) -> Option<Coverage> {
     let from = SAMPLED_FROM + u64::from(sample) * SAMPLED_SEEDS;
-    let mut seeds = vec![0..simulation.smoke_seeds, from..from + SAMPLED_SEEDS];
-    seeds.extend(RARE_SEEDS.map(|seed| seed..seed + 1));
-    println!("{}: seeds {seeds:?}", simulation.name);
-    all(simulation, &Plan { seeds, time_max: None, threads: processors() }).violations == 0
+    let mut coverage = Coverage::default();
+    for simulation in simulations {
+        let seeds = vec![0..simulation.smoke_seeds, from..from + SAMPLED_SEEDS];
+        println!("{}: seeds {seeds:?}", simulation.name);
+        let total = all(simulation, &Plan { seeds, time_max: None, threads: processors() });
+        if total.violations > 0 {
+            return None;
+        }
+        coverage.add(total.fixed);
+    }
+    Some(coverage)
 }
 
-/// Runs seeds for this number of minutes.
+/// Runs seeds for this number of seconds.
 pub(crate) fn long(
     simulation: &Simulation,
-    minutes: u64,
+    seconds: u64,
     from: Option<u64>,
     threads: Option<u64>,
-) -> ExitCode {
+) -> Counts {
     let from = from.unwrap_or_else(fresh_seed);
-    println!("{}: seeds from {from} on, for {minutes} min", simulation.name);
+    println!("{}: seeds from {from} on, for {seconds} s", simulation.name);
     let threads = threads.and_then(|threads| usize::try_from(threads).ok());
     let plan = Plan {
         seeds: std::iter::once(from..u64::MAX).collect(),
-        time_max: Some(Duration::from_secs(60 * minutes)),
+        time_max: Some(Duration::from_secs(seconds)),
         threads: threads.unwrap_or_else(processors),
     };
-    let total = all(simulation, &plan);
-    let lacks_probe = simulation.needs_all_probes && total.missing().next().is_some();
-    report::exit_code(total.violations == 0 && !lacks_probe)
+    all(simulation, &plan)
 }
 
 /// Runs seeds from `from` on until one fails.
@@ -87,8 +88,11 @@ fn all(simulation: &Simulation, plan: &Plan) -> Counts {
             let is_over = plan.time_max.is_some_and(|max| began.elapsed() >= max);
             let nth = next.fetch_add(1, Ordering::Relaxed);
             let Some(seed) = nth_seed(&plan.seeds, nth).filter(|_| !is_over) else { break };
-            let Run { violation, counts } = (simulation.run)(seed);
+            let Run { violation, counts, coverage } = (simulation.run)(seed);
             lock().add(counts);
+            if seed < simulation.smoke_seeds {
+                lock().fixed.add(coverage);
+            }
             let Some(violation) = violation else { continue };
             println!("\nseed {seed} fails at {}: {violation}", report::commit());
             println!("    cargo xtask sim {name} --seed {seed}");

@@ -9,6 +9,7 @@ use sim::run::Record;
 
 use crate::args::Args;
 use crate::counts::Run;
+use crate::coverage::Coverage;
 use crate::{one, report};
 
 /// The simulation of cores, or a subset of that of whole members.
@@ -71,12 +72,14 @@ const fn row(
 fn cores(seed: u64) -> Run {
     let options = sim::options::Options::draw(seed);
     let outcome = sim::run::run(&options, Record::Counts);
-    Run::new(options.faults(), outcome.probes.hits(), outcome)
+    let coverage = Coverage::of_cores(&outcome.probes);
+    Run::new(options.faults(), outcome.probes.hits(), coverage, outcome)
 }
 
 pub(crate) fn whole(seed: u64, subset: Subset) -> Run {
     let outcome = replica::run::run(&Options::draw_in(seed, subset), Record::Counts);
     let (tally, on) = (&outcome.probes, outcome.struck.keys().cloned().collect());
-    let (probes, limits) = ([tally.clusters.hits(), tally.backups.hits()], tally.limits.hits());
-    Run::new(on, probes.concat(), outcome).with_limits(limits)
+    let probes = [tally.clusters.hits(), tally.backups.hits()];
+    let limits = tally.limits.granted().hits();
+    Run::new(on, probes.concat(), Coverage::of_whole(tally), outcome).with_limits(limits)
 }

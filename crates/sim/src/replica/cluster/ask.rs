@@ -134,12 +134,10 @@ impl Cluster {
         }
         let record = *self.clients.record(operation);
         let ending = match reply {
-            _ if is_answer && self.is_astray(at) => {
-                self.limits.hit(if self.may_fork(at) {
-                    Limit::LateCall
-                } else {
-                    Limit::BeforeTheCheck
-                });
+            _ if is_answer && self.limits.excuses(Limit::LateCall, self.may_fork(at)) => {
+                Ending::Unknown
+            }
+            _ if is_answer && self.limits.excuses(Limit::BeforeTheCheck, self.is_astray(at)) => {
                 Ending::Unknown
             }
             Reply::Applied { applied, .. } => {

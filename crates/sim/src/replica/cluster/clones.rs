@@ -54,8 +54,7 @@ impl Cluster {
         // A cloned machine may keep its settings. The name of a pod has its namespace.
         let is_pod = random.chance(300);
         let is_listed = !is_pod && random.chance(500);
-        if is_listed && !was_called {
-            self.limits.hit(Limit::CloneOfUncalled);
+        if self.limits.excuses(Limit::CloneOfUncalled, is_listed && !was_called) {
             return Ok(());
         }
         let is_alone = replica.published().members.keys().eq([&id]);
@@ -87,11 +86,11 @@ impl Cluster {
         clone.replica.set_campaigning(facts.may_campaign());
         let write = Event::Propose { ticket: Ticket(self.now), command: Command::Nothing };
         [Event::Tick, Event::LeaderGone, write].into_iter().for_each(|it| clone.replica.feed(it));
-        match (clone.turn(), answers) {
-            (true, true) => {
+        match (clone.turn(), self.limits.excuses(Limit::CloneAlone, !answers)) {
+            (true, false) => {
                 return violation("clones", format!("a clone of m{id} writes, and a peer answers"));
             }
-            (true, false) => self.limits.hit(Limit::CloneAlone),
+            (true, true) => {}
             (false, _) if self.now < clone.ends => {
                 self.clone = Some(clone);
                 self.queue.push(self.now + self.options.tick, SimEvent::CloneTick);

@@ -149,7 +149,7 @@ impl Cluster {
                 return violation("comparison", format!("m{} leads in quarantine", member.id));
             }
             (None, Some(_)) => {
-                odd.is_saved = Some(!member.may_lose());
+                odd.is_saved = Some(!member.may_lose_quarantine(&self.limits));
                 self.probes.hit(match before.role == RoleKind::Leader {
                     true => Probe::LeaderDiverged,
                     false if now.membership.is_voter(MemberId(member.id)) => {
@@ -162,7 +162,7 @@ impl Cluster {
                 odd.is_saved = None;
                 // A snapshot from the leader may have healed it.
                 if member.process().replica.status().comparison.full.last.verdict != Found::Equal {
-                    let is_saved = is_saved && !member.may_lose();
+                    let is_saved = is_saved && !member.may_lose_quarantine(&self.limits);
                     return self.lose_quarantine(at, is_saved);
                 }
             }
@@ -176,7 +176,6 @@ impl Cluster {
         if is_saved {
             return violation("comparison", format!("m{} has forgotten its quarantine", at + 1));
         }
-        self.limits.hit(Limit::QuarantineUnsaved);
         self.give_up(at);
         Ok(())
     }
@@ -209,7 +208,7 @@ impl Cluster {
             let is_copy = process.is_some_and(|it| it.replica.status().comparison.quick.is_copy);
             index_of(id.0) != at
                 && !is_copy
-                && !awaits_snapshot(id)
+                && !self.limits.excuses(Limit::WitnessAwaitsSnapshot, awaits_snapshot(id))
                 && other.is_some_and(|it| {
                     it.leader.is_some() && it.applied.term == own.term && is_near(it)
                 })
@@ -222,13 +221,13 @@ impl Cluster {
         let could = has_majority && odd.differs;
         odd.could_notice.take_if(|(before, _)| *before != could);
         let is_late = odd.could_notice.get_or_insert((could, self.now)).1 + NOTICE_MAX < self.now;
-        match (own.quarantine, is_late) {
-            (None, false) => return Ok(()),
-            (None, true) if could => {
-                return violation("comparison", format!("m{} differs, and still serves", at + 1));
-            }
-            (None, true) if odd.differs => self.limits.hit(Limit::NoMajorityToCompare),
-            (None, true) | (Some(_), _) => {}
+        let serves = own.quarantine.is_none();
+        if serves && !is_late {
+            return Ok(());
+        }
+        let is_excused = self.limits.excuses(Limit::NoMajorityToCompare, !has_majority);
+        if serves && odd.differs && !is_excused {
+            return violation("comparison", format!("m{} differs, and still serves", at + 1));
         }
         self.give_up(at);
         Ok(())

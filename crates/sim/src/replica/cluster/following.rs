@@ -29,7 +29,7 @@ use super::{Cluster, index_of};
 use crate::checker::{Verdict, violation};
 use crate::executor::{Slot, Task, Timers, lock};
 use crate::replica::event::SimEvent;
-use crate::replica::limits::Limit;
+use crate::replica::limits::Limits;
 use crate::replica::options::Options;
 use crate::replica::probe::Probe;
 use crate::rng::Random;
@@ -71,6 +71,7 @@ struct State {
     /// What has happened since the cluster last counted it.
     struck: Vec<&'static str>,
     probes: Vec<Probe>,
+    limits: Limits,
 }
 
 impl Following {
@@ -87,6 +88,7 @@ impl Following {
             verdict: None,
             struck: Vec::new(),
             probes: Vec::new(),
+            limits: Limits::default(),
         };
         let run = Arc::new(Run { timers: Timers::default(), state: Mutex::new(state) });
         let tasks = vec![
@@ -221,9 +223,7 @@ impl Cluster {
             }
             self.run_until(self.now + self.options.tick)?;
         }
-        if !run.state().oracle.is_promoted() {
-            self.limits.hit(Limit::FullCopyPromoted);
-        }
+        self.limits.add(&run.state().limits);
         self.following = None;
         Ok(())
     }

@@ -244,9 +244,8 @@ impl Cluster {
         let (mut reached, mut since) = (self.reached(), self.now);
         let mut has_healed_all = false;
         while !self.is_over() {
-            if !self.is_possible() {
+            if self.limits.excuses(Limit::MajorityLost, !self.is_possible()) {
                 // Too many disks are damaged, or too few members are left after membership changes.
-                self.limits.hit(Limit::MajorityLost);
                 return Ok(());
             }
             let end = self.now + LOOK_INTERVAL;
@@ -255,15 +254,15 @@ impl Cluster {
             if now != reached {
                 (reached, since) = (now, self.now);
             }
+            let is_excused = self.limits.excuses(Limit::OnlyCopyDamaged, self.is_only_copy_lost());
             if since + patience < self.now {
-                if self.is_only_copy_lost() {
+                if is_excused {
                     if !std::mem::replace(&mut has_healed_all, true) {
                         // Another member may have the record.
                         self.heal_all()?;
                         since = self.now;
                         continue;
                     }
-                    self.limits.hit(Limit::OnlyCopyDamaged);
                     return Ok(());
                 }
                 let text = format!("the healed members make no progress: {}", self.missing());

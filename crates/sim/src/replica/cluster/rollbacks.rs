@@ -49,13 +49,11 @@ impl Cluster {
         if !self.members[at].is_up() || self.is_astray(at) {
             return Ok(());
         }
-        if self.rollback.is_some() {
-            self.limits.hit(Limit::SeveralRollbacks);
+        if self.limits.excuses(Limit::SeveralRollbacks, self.rollback.is_some()) {
             return Ok(());
         }
         let is_left = |id: &MemberId| self.members[index_of(id.0)].standing == Standing::Sound;
-        if self.witnesses.bypassed.iter().any(is_left) {
-            self.limits.hit(Limit::BypassedVoter);
+        if self.limits.excuses(Limit::BypassedVoter, self.witnesses.bypassed.iter().any(is_left)) {
             return Ok(());
         }
         // Some images are kept for long, so that the members change meanwhile.
@@ -107,15 +105,15 @@ impl Cluster {
 
     /// Gives a member that is down its true disk again, unless it has noticed the rollback.
     pub(super) fn undo_rollback(&mut self, at: usize) {
-        let is_unnoticed =
-            |it: &mut Rollback| it.at == at && matches!(it.stage, Stage::Unnoticed(..));
-        if let Some(Rollback { stage: Stage::Unnoticed(disk, proofs), .. }) =
-            self.rollback.take_if(is_unnoticed)
-        {
+        let is_unnoticed = |it: &Rollback| it.at == at && matches!(it.stage, Stage::Unnoticed(..));
+        let is_hidden = self.rollback.as_ref().is_some_and(is_unnoticed);
+        if !self.limits.excuses(Limit::RollbackHidden, is_hidden) {
+            return;
+        }
+        if let Some(Rollback { stage: Stage::Unnoticed(disk, proofs), .. }) = self.rollback.take() {
             disk.set_capacity(None);
             (self.members[at].disk, self.members[at].saved_proofs) = (disk, proofs);
             self.mend_disk(at);
-            self.limits.hit(Limit::RollbackHidden);
         }
     }
 
@@ -177,8 +175,10 @@ impl Cluster {
                 && matches!(it.stage, Stage::Unnoticed(..))
                 && !(0..self.members.len()).any(|peer| self.knows(peer, it))
         };
-        if self.rollback.as_ref().is_some_and(is_unknown) {
-            self.limits.hit(Limit::RollbackUnknown);
+        if self
+            .limits
+            .excuses(Limit::RollbackUnknown, self.rollback.as_ref().is_some_and(is_unknown))
+        {
             self.die(at);
             return self.start(at);
         }
@@ -189,21 +189,21 @@ impl Cluster {
     pub(super) fn follow_rollback(&mut self, at: usize) -> Verdict {
         let Some(rollback) = self.rollback.as_mut().filter(|it| it.at == at) else { return Ok(()) };
         let member = &mut self.members[at];
-        let (id, age, is_saved) = (member.id, self.now - member.since, !member.may_lose());
+        let (id, age) = (member.id, self.now - member.since);
         let replica = &member.process().replica;
         let (behind, published) = (replica.status().behind, replica.published());
         let (leads, revision) = (published.role == RoleKind::Leader, published.view.revision().0);
         let fail = |text: &str| violation("rollbacks", format!("m{id} {text}"));
         let was_unnoticed = matches!(rollback.stage, Stage::Unnoticed(..));
+        let may_fork = self.limits.excuses(Limit::LateCall, rollback.is_sole_voter);
         rollback.stage = match (&rollback.stage, published.quarantine, behind) {
             (Stage::Forked(before, _), Some(_), _) if !leads && *before <= revision => {
                 return Ok(());
             }
             (Stage::Forked(..), ..) => return fail("has forked, but leads or has lost its data"),
-            (Stage::Unnoticed(..), Some(_), _) if rollback.is_sole_voter => {
+            (Stage::Unnoticed(..), Some(_), _) if may_fork => {
                 self.probes.hit(Probe::Forked);
-                self.limits.hit(Limit::LateCall);
-                Stage::Forked(revision, is_saved)
+                Stage::Forked(revision, !member.may_lose_quarantine(&self.limits))
             }
             (_, Some(_), _) => return fail("stops, although it could catch up"),
             (Stage::Unnoticed(..), _, None) if rollback.is_told => {
@@ -282,10 +282,10 @@ impl Cluster {
             }
             None => false,
         };
-        if is_stuck {
-            self.limits.hit(Limit::RollbackWithoutVoters);
-        }
-        if is_stuck || matches!(stage, Stage::Forked(..)) || !self.healed().contains(&member.id) {
+        if self.limits.excuses(Limit::RollbackWithoutVoters, is_stuck)
+            || matches!(stage, Stage::Forked(..))
+            || !self.healed().contains(&member.id)
+        {
             self.give_up(at);
             self.rollback = None;
         }

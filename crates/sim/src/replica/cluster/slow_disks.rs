@@ -28,9 +28,8 @@ impl Cluster {
         // The server's driver also never waits for a slow disk.
         self.options.disk.beside = 1000;
         self.run_until(self.now + 2 * timeout)?;
-        if !self.is_possible() {
+        if self.limits.excuses(Limit::MajorityLost, !self.is_possible()) {
             // The leader has promoted a learner that was cut off just before.
-            self.limits.hit(Limit::MajorityLost);
             return Ok(());
         }
         let stall = random.between(1, TIMEOUTS_MAX * timeout);
@@ -39,10 +38,8 @@ impl Cluster {
         let core = &self.options.member.core;
         let sync_max =
             SYNC_PATIENCES_MAX * u64::from(core.election_ticks * core.patience) * self.options.tick;
-        if sync_max < sync {
-            self.limits.hit(Limit::WritesCountAsHung);
-        }
-        self.elect_with_slow_disks(sync.min(sync_max))
+        let is_hung = self.limits.excuses(Limit::WritesCountAsHung, sync_max < sync);
+        self.elect_with_slow_disks(if is_hung { sync_max } else { sync })
     }
 
     /// Returns the healed member that leads the latest term, and the term.
@@ -69,19 +66,19 @@ impl Cluster {
         }
         let end = self.now + stall + self.options.tick;
         // A leader that lacks records for long hands over, whichever disk stalls.
-        let mut may_hand_over = false;
+        let mut lacks_records = false;
         while self.now < end {
             let leader = self.members[index_of(before.0)].process.as_ref();
-            may_hand_over |= leader.is_some_and(|it| it.replica.status().lost_len > 0);
+            lacks_records |= leader.is_some_and(|it| it.replica.status().lost_len > 0);
             self.run_until(end.min(self.now + self.options.tick))?;
         }
+        let may_hand_over = self.limits.excuses(Limit::DamagedLeaderStays, lacks_records);
         let after = self.healed_leader();
         if after == Some(before) {
             return Ok(());
         }
         // That excuses no election which it wins itself.
         if may_hand_over && after.is_none_or(|(id, _)| id != before.0) {
-            self.limits.hit(Limit::DamagedLeaderStays);
             return Ok(());
         }
         let text =
@@ -94,8 +91,7 @@ impl Cluster {
     fn elect_with_slow_disks(&mut self, sync: u64) -> Verdict {
         let Some((leader, before)) = self.healed_leader() else { return Ok(()) };
         let at = index_of(leader);
-        if self.members[at].is_rotten {
-            self.limits.hit(Limit::DamagedMemberStarts);
+        if self.members[at].may_fail_to_start(&self.limits) {
             return Ok(());
         }
         self.note(|_| format!("syncs take {sync} us, and m{leader} restarts"));

@@ -30,10 +30,8 @@ impl Cluster {
         let (from, to) = (self.members[at].id, message.to.0);
         let target = index_of(to);
         let reaches = !self.wire.is_broken((from, to)) && target < self.members.len();
-        if self.is_astray(at) {
-            self.limits.hit(Limit::BeforeTheCheck);
-        }
-        if !reaches || self.is_astray(at) || !self.members[target].is_up() {
+        let is_withheld = self.limits.excuses(Limit::BeforeTheCheck, self.is_astray(at));
+        if !reaches || is_withheld || !self.members[target].is_up() {
             self.members[at].process().refused.push(Event::SnapshotFailed(message.to));
             return Ok(());
         }

@@ -13,7 +13,6 @@ use super::Cluster;
 use crate::checker::{Verdict, violation};
 use crate::replica::clients::lease_of;
 use crate::replica::event::SimEvent;
-use crate::replica::limits::Limit;
 use crate::replica::member::{Running, Standing};
 use crate::replica::options::Fault;
 use crate::replica::oracle::leases::Leases;
@@ -432,10 +431,9 @@ impl Cluster {
                 | ReplicaFault::Incomplete { .. }
                 | ReplicaFault::Wal(wal::WalError::Corruption(_))
         );
-        if is_damage && member.is_rotten {
+        if is_damage && member.may_fail_to_start(&self.limits) {
             member.standing = Standing::Broken;
             self.probes.hit(Probe::DamageFound);
-            self.limits.hit(Limit::DamagedMemberStarts);
             self.note(|_| format!("m{id} is damaged: {}", chain(fault)));
             return Ok(());
         }

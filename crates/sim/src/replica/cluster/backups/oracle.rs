@@ -23,6 +23,7 @@ use super::bucket::Files;
 use super::{EPOCH, Probe, Site, World};
 use crate::checker::{Verdict, Violation, violation};
 use crate::executor::{complete, lock};
+use crate::replica::limits::Limit;
 
 /// The files at one moment, and what they claim.
 struct Evidence {
@@ -71,6 +72,11 @@ impl World {
         let state = lock(&self.bucket.state);
         let files = Files { objects: state.files.objects.clone(), keys: state.all_keys.clone() };
         Evidence::of(files, self.timers.now())
+    }
+
+    /// Returns whether a fault has taken a file or a key.
+    fn is_harmed(&self) -> bool {
+        self.limits.excuses(Limit::BackupsHarmed, lock(&self.bucket.state).harmed_at.is_some())
     }
 
     /// Returns the number of the cluster that has written a history.
@@ -254,11 +260,11 @@ impl World {
             return violation("retention", format!("{first} is deleted, but all is to be kept"));
         };
         self.probes.hit(Probe::Deleted);
+        drop(state);
         // The files that were deleted may have become necessary only by a later loss.
-        if state.harmed_at.is_some() {
+        if self.is_harmed() {
             return Ok(());
         }
-        drop(state);
         let mut files = after.files.clone();
         files.objects.extend(deleted);
         let horizon = EPOCH + now + self.options.tolerance() - keep;

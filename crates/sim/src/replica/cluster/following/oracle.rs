@@ -12,6 +12,7 @@ use super::State;
 use super::source::DENIED;
 use crate::checker::{Verdict, violation};
 use crate::replica::cluster::users::USERS;
+use crate::replica::limits::Limit;
 use crate::replica::probe::Probe;
 
 /// Stands for clients without a user.
@@ -212,6 +213,7 @@ pub(super) fn check_last_promotion(
 ) -> Verdict {
     let Space { counted, quota, has_alarm, .. } = state.copy.space(state.oracle.copy());
     let is_nearly_full = has_alarm || quota.is_some_and(|quota| quota * 9 / 10 < counted);
+    let may_refuse = state.limits.excuses(Limit::FullCopyPromoted, is_nearly_full);
     if tried.is_ok() != promoted.is_ok() {
         return violation(
             "dry run",
@@ -219,7 +221,7 @@ pub(super) fn check_last_promotion(
         );
     }
     match promoted {
-        Err(error) if !is_nearly_full => violation("liveness", format!("no promotion: {error}")),
+        Err(error) if !may_refuse => violation("liveness", format!("no promotion: {error}")),
         Err(_) if state.source.is_frozen() => {
             violation("one writer", "neither cluster takes writes")
         }

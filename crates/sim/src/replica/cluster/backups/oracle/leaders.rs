@@ -19,7 +19,7 @@ const FILES_READ: usize = 32;
 impl World {
     pub(in super::super) fn check_answer(&mut self, site: usize, answer: &Answer) -> Verdict {
         let Ok(pin) = &answer.outcome else { return Ok(()) };
-        let is_harmed = lock(&self.bucket.state).harmed_at.is_some();
+        let is_harmed = self.is_harmed();
         let evidence = self.evidence();
         let stored = match pin {
             Some(pin) => {
@@ -64,8 +64,7 @@ impl World {
 
     pub(super) fn audit_loss(&mut self, evidence: &Evidence) -> Verdict {
         let (now, loss_max) = (EPOCH + self.timers.now(), self.options.settings.loss_max);
-        let (tolerance, is_harmed) =
-            (self.options.tolerance(), lock(&self.bucket.state).harmed_at.is_some());
+        let (tolerance, is_harmed) = (self.options.tolerance(), self.is_harmed());
         for (number, site) in self.sites.iter().enumerate() {
             let stored = self.stored(evidence, number);
             for agent in site.agents.values().filter(|agent| agent.leads_since.is_some()) {
@@ -123,17 +122,13 @@ impl World {
     pub(in super::super) fn audit_leaders(&mut self) -> Verdict {
         let settled = self.options.duration + self.options.settings.loss_max;
         let mut probes = Vec::new();
-        if lock(&self.bucket.state).harmed_at.is_some() {
-            self.limits.hit(Limit::BackupsHarmed);
-        }
         for site in self.sites.iter().filter(|site| !site.is_lost) {
             let lasts = |since| since <= settled;
             let agent = site.agents.values().find(|agent| agent.leads_since.is_some_and(lasts));
-            match agent.map(|agent| agent.status()) {
-                Some(status) => {
-                    probes.extend(self.audit_leader(site, &status)?.then_some(Probe::Repaired))
-                }
-                None => self.limits.hit(Limit::NoLastingLeader),
+            if !self.limits.excuses(Limit::NoLastingLeader, agent.is_none())
+                && let Some(agent) = agent
+            {
+                probes.extend(self.audit_leader(site, &agent.status())?.then_some(Probe::Repaired));
             }
         }
         probes.into_iter().for_each(|probe| self.probes.hit(probe));
@@ -144,19 +139,19 @@ impl World {
     fn audit_leader(&self, site: &Site, status: &Status) -> Result<bool, crate::Violation> {
         let (now, settings) = (self.timers.now(), self.options.settings);
         let state = lock(&self.bucket.state);
-        let (mut files, is_harmed) = (state.files.clone(), state.harmed_at.is_some());
+        let mut files = state.files.clone();
         let is_uploading = status.history.is_some_and(|id| state.awaits_snapshot_of(id));
         drop(state);
+        let is_slow = self.limits.excuses(Limit::SlowRepair, !self.has_healthy_members(site));
         let fail =
             |oracle, text: String| violation(oracle, format!("{text}; {status:?}")).map(|()| false);
         let is_old = |until| until + 2 * settings.loss_max + self.options.tolerance() < EPOCH + now;
-        if status.until.is_some_and(is_old) && self.has_healthy_members(site) {
+        if status.until.is_some_and(is_old) && !is_slow {
             return fail("repairs", "it stores no changes".to_owned());
         }
         let Some(until) = status.until.filter(|_| !status.is_failing()) else {
             // Failed snapshots have long pauses, and a leader may be unable to commit.
-            let may_fail =
-                self.options.has(Fault::SnapshotRefusal) || !self.has_healthy_members(site);
+            let may_fail = self.options.has(Fault::SnapshotRefusal) || is_slow;
             return if may_fail || status.fault.is_some() && status.until.is_some() {
                 Ok(false)
             } else {
@@ -164,7 +159,7 @@ impl World {
             };
         };
         // Old keys are needed until the snapshot with the new one arrives.
-        if !is_uploading {
+        if !self.limits.excuses(Limit::OldKeyNeeded, is_uploading) {
             files.keys.truncate(1);
         }
         let evidence = Evidence::of(files, now);
@@ -175,13 +170,14 @@ impl World {
             |file: &File| !file.is_snapshot() && evidence.files.objects[&file.path].is_damaged;
         let is_unread =
             history.files().iter().any(is_damaged_change) && history.files().len() > FILES_READ;
+        let is_excused = self.limits.excuses(Limit::DamageUnread, is_unread);
         match evidence.restore(Some(history.id), Wanted::Latest, false) {
             Ok(restored)
                 if !site.lacks(
                     restored.point.revision,
                     until - settings.loss_max - self.options.tolerance(),
                 ) => {}
-            _ if is_unread => return Ok(false),
+            _ if is_excused => return Ok(false),
             other => {
                 return fail(
                     "repairs",
@@ -189,6 +185,7 @@ impl World {
                 );
             }
         }
+        let is_harmed = self.is_harmed();
         let ranges = history.ranges();
         let is_true = |claimed: &Range| {
             let holds =
