@@ -129,11 +129,6 @@ impl Member {
         limits.excuses(Limit::QuarantineUnsaved, self.may_lose())
     }
 
-    /// Returns whether the member is excused if it finds its files damaged at a start.
-    pub(crate) fn may_fail_to_start(&self, limits: &Limits) -> bool {
-        limits.excuses(Limit::DamagedMemberStarts, self.is_rotten)
-    }
-
     pub(crate) fn is_up(&self) -> bool {
         self.process.is_some()
     }

@@ -11,6 +11,7 @@ use super::Cluster;
 use crate::checker::{Verdict, violation};
 use crate::replica::DIR;
 use crate::replica::event::SimEvent;
+use crate::replica::limits::Limit;
 use crate::replica::member::{Process, Running, Standing};
 use crate::replica::probe::Probe;
 use crate::trace::What;
@@ -69,6 +70,8 @@ impl Cluster {
             self.lose_power(at);
             return Ok(());
         }
+        let may_be_damaged =
+            self.limits.excuses(Limit::DamagedMemberStarts, self.members[at].is_rotten);
         match replica {
             Ok(replica) => {
                 let is_unnamed = newest.is_some_and(|newest| replica.status().snapshot < newest);
@@ -79,7 +82,7 @@ impl Cluster {
                 self.probes.hit_if(Probe::FormatSwitched, is_switch);
                 self.begin_incarnation(at, replica)
             }
-            Err(fault) => self.on_failed_start(at, &fault),
+            Err(fault) => self.on_failed_start(at, &fault, may_be_damaged),
         }
     }
 

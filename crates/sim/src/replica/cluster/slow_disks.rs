@@ -91,7 +91,7 @@ impl Cluster {
     fn elect_with_slow_disks(&mut self, sync: u64) -> Verdict {
         let Some((leader, before)) = self.healed_leader() else { return Ok(()) };
         let at = index_of(leader);
-        if self.members[at].may_fail_to_start(&self.limits) {
+        if self.limits.excuses(Limit::DamagedMemberStarts, self.members[at].is_rotten) {
             return Ok(());
         }
         self.note(|_| format!("syncs take {sync} us, and m{leader} restarts"));

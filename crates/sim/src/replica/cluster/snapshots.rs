@@ -186,6 +186,7 @@ impl Cluster {
         }
         // A damaged segment of the receiver may have been taken as the base.
         let has_wrong_base = member.is_rotten || self.is_astray(at);
+        let has_wrong_base = self.limits.excuses(Limit::DamagedBase, has_wrong_base);
         if fault.is_full() || has_wrong_base && matches!(fault, ReplicaFault::Snapshot(_)) {
             return Ok(());
         }

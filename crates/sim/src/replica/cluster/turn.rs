@@ -13,6 +13,7 @@ use super::Cluster;
 use crate::checker::{Verdict, violation};
 use crate::replica::clients::lease_of;
 use crate::replica::event::SimEvent;
+use crate::replica::limits::Limit;
 use crate::replica::member::{Running, Standing};
 use crate::replica::options::Fault;
 use crate::replica::oracle::leases::Leases;
@@ -399,15 +400,16 @@ impl Cluster {
             return Ok(());
         }
         let (id, has_errors) = (member.id, member.has_errors);
-        if member.is_rotten
-            && matches!(fault, ReplicaFault::Unreadable(_) | ReplicaFault::Unrepaired { .. })
-        {
+        let lacks_value =
+            matches!(fault, ReplicaFault::Unreadable(_) | ReplicaFault::Unrepaired { .. });
+        if self.limits.excuses(Limit::DamagedMemberRuns, member.is_rotten && lacks_value) {
             // Nobody could send the value in time.
             self.note(|_| format!("m{id} is damaged: {}", chain(fault)));
             self.give_up(at);
             return Ok(());
         }
-        if self.is_astray(at) && matches!(fault, ReplicaFault::Entry { .. }) {
+        let is_ahead = self.is_astray(at) && matches!(fault, ReplicaFault::Entry { .. });
+        if self.limits.excuses(Limit::DamagedMemberRuns, is_ahead) {
             // It has more revisions than the leader's snapshot.
             self.give_up(at);
             return Ok(());
@@ -422,7 +424,12 @@ impl Cluster {
     }
 
     /// Handles a replica that does not start.
-    pub(super) fn on_failed_start(&mut self, at: usize, fault: &ReplicaFault) -> Verdict {
+    pub(super) fn on_failed_start(
+        &mut self,
+        at: usize,
+        fault: &ReplicaFault,
+        may_be_damaged: bool,
+    ) -> Verdict {
         let member = &mut self.members[at];
         let id = member.id;
         let is_damage = matches!(
@@ -431,7 +438,7 @@ impl Cluster {
                 | ReplicaFault::Incomplete { .. }
                 | ReplicaFault::Wal(wal::WalError::Corruption(_))
         );
-        if is_damage && member.may_fail_to_start(&self.limits) {
+        if is_damage && may_be_damaged {
             member.standing = Standing::Broken;
             self.probes.hit(Probe::DamageFound);
             self.note(|_| format!("m{id} is damaged: {}", chain(fault)));

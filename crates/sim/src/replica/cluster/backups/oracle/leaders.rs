@@ -46,6 +46,7 @@ impl World {
         let is_over = pin
             .as_ref()
             .is_some_and(|pin| pin.until < EPOCH + self.timers.now() + self.options.tolerance());
+        let is_over = self.limits.excuses(Limit::PinExpired, is_over);
         if stored < Some(Revision(answer.revision)) && !is_harmed && !is_over {
             let (revision, at) = (answer.revision, answer.asked_at);
             return violation(
@@ -135,6 +136,14 @@ impl World {
         Ok(())
     }
 
+    /// Returns whether the leader is excused if it still reports a failure.
+    fn awaits_retry(&self, status: &Status) -> bool {
+        // Failed snapshots have long pauses, and a leader may be unable to commit.
+        let is_retrying = self.options.has(Fault::SnapshotRefusal)
+            || status.fault.is_some() && status.until.is_some();
+        self.limits.excuses(Limit::RetryPending, is_retrying)
+    }
+
     /// Returns whether the leader has repaired something.
     fn audit_leader(&self, site: &Site, status: &Status) -> Result<bool, crate::Violation> {
         let (now, settings) = (self.timers.now(), self.options.settings);
@@ -149,14 +158,9 @@ impl World {
         if status.until.is_some_and(is_old) && !is_slow {
             return fail("repairs", "it stores no changes".to_owned());
         }
+        let may_fail = self.awaits_retry(status) || is_slow;
         let Some(until) = status.until.filter(|_| !status.is_failing()) else {
-            // Failed snapshots have long pauses, and a leader may be unable to commit.
-            let may_fail = self.options.has(Fault::SnapshotRefusal) || is_slow;
-            return if may_fail || status.fault.is_some() && status.until.is_some() {
-                Ok(false)
-            } else {
-                fail("repairs", "it still fails".to_owned())
-            };
+            return if may_fail { Ok(false) } else { fail("repairs", "it still fails".to_owned()) };
         };
         // Old keys are needed until the snapshot with the new one arrives.
         if !self.limits.excuses(Limit::OldKeyNeeded, is_uploading) {
