@@ -22,6 +22,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use crate::command::cargo_command;
+use crate::released::{PREVIOUS, Release};
 use crate::workspace::{Workspace, output};
 
 /// Directory of the recorded listings.
@@ -50,7 +51,9 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> 
 fn check(workspace: &Workspace) -> Result<ExitCode> {
     let mut files = workspace.files()?;
     files.retain(|path| Path::new(path).starts_with(RECORDED));
-    ensure!(!files.is_empty(), "{RECORDED} is empty; restore it, or use `--record COMMIT`");
+    let Release { commit, version } = PREVIOUS;
+    let has_previous = files.iter().any(|path| path.contains(&commit[..7]));
+    ensure!(has_previous, "{RECORDED} lacks {version}; run `cargo xtask api --record {commit}`");
     let current = document(&workspace.root, &workspace.target.join("api"))?;
     let mut is_compatible = true;
     for path in files {

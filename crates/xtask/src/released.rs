@@ -20,7 +20,7 @@ pub struct Release {
 }
 
 /// The release before this one.
-pub const PREVIOUS: Release = Release { commit: "8539a95a", version: "0.2.0" };
+pub const PREVIOUS: Release = Release { commit: "f69280f8", version: "0.3.0" };
 
 impl Release {
     /// Returns its directory in the cache. The sources are in `sources` below it.
@@ -32,7 +32,10 @@ impl Release {
     pub fn program(self, name: &str) -> Result<PathBuf> {
         let path = self.directory()?.join(name);
         let version = self.version;
-        ensure!(path.is_file(), "{name} {version} is not built: run `cargo xtask ci` in a clone");
+        ensure!(
+            path.is_file(),
+            "{name} {version} is not built: run `cargo xtask ci --only upgrade`"
+        );
         Ok(path)
     }
 
@@ -66,6 +69,7 @@ impl Release {
         files::write(&manifest, with_profiles_of(&files::read_text(&manifest)?, &ours))?;
         let line = CommandLine::new(["cargo", "build", "--quiet", "--locked", "--workspace"])
             .with(["--examples", "--bin", name, "--target-dir", &output.display().to_string()])
+            .with_variable("CARGO_INCREMENTAL", "0")
             .with_variable("CARGO_BUILD_BUILD_DIR", &workspace.target.display().to_string());
         let status = step(&format!("building {name} {version}"), || line.status(&sources))?;
         ensure!(status.success(), "`{line}` failed with {status}");

@@ -16,10 +16,13 @@ use crate::e2e::target::{NAME, NAMESPACE, Target};
 const OLDER: Release = Release { commit: "b0c9229", version: "0.1.0" };
 /// What the names of its images begin with. The nodes get them from archives, and pull nothing.
 const OLDER_REGISTRY: &str = "ghcr.io/holdfast";
+/// The last release without RaftUsers.
+const WITHOUT_USERS: Release = Release { commit: "8539a95a", version: "0.2.0" };
 /// The images of earlier releases: release, registry and program.
-const IMAGES: [(Release, &str, &str); 3] = [
+const IMAGES: [(Release, &str, &str); 4] = [
     (OLDER, OLDER_REGISTRY, "holdfast"),
     (OLDER, OLDER_REGISTRY, "holdfast-operator"),
+    (WITHOUT_USERS, NO_REGISTRY, "holdfast"),
     (PREVIOUS, NO_REGISTRY, "holdfast"),
 ];
 
@@ -56,7 +59,7 @@ pub(super) fn upgraded(run: &TestRun<'_>) -> Result<Seen> {
     certified.ensure_not_restarted().context("the operator was upgraded again")?;
     ensure_runs(&target, &older)?;
 
-    for version in [PREVIOUS.version, VERSION] {
+    for version in [WITHOUT_USERS.version, PREVIOUS.version, VERSION] {
         let before = target.pods()?;
         target.patch(&format!(r#"{{"spec":{{"version":"{version}"}}}}"#))?;
         target.wait_until_whole(3, &before, ROLL_LIMIT)?;
@@ -69,16 +72,24 @@ pub(super) fn upgraded(run: &TestRun<'_>) -> Result<Seen> {
     Ok(seen)
 }
 
-/// `helm upgrade` from the last release installs the new kinds, and restarts no member.
+/// `helm upgrade` from the last two releases installs the new kinds, and restarts no member.
 pub(super) fn chart_upgraded(run: &TestRun<'_>) -> Result<Seen> {
+    let older = chart_upgraded_from(run, WITHOUT_USERS)?;
+    ensure!(older.lost + older.disordered == 0, "wrong answers during the upgrade: {older:?}");
+    run.target.remove()?;
+    run.cluster.sweep()?;
+    chart_upgraded_from(run, PREVIOUS)
+}
+
+fn chart_upgraded_from(run: &TestRun<'_>, release: Release) -> Result<Seen> {
     for name in ["holdfast", "holdfast-operator"] {
-        PREVIOUS.build(run.workspace, name)?;
-        load(run, PREVIOUS, NO_REGISTRY, name)?;
+        release.build(run.workspace, name)?;
+        load(run, release, NO_REGISTRY, name)?;
     }
     let target = run.target("{client: {auto: {}}, peer: {auto: {}}}".to_owned());
     target.helm.uninstall()?;
     target.kubectl.must(&["delete", "crd", "raftusers.raft.holdfast.dev", "--ignore-not-found"])?;
-    target.helm.install_from(&PREVIOUS.directory()?.join("sources/charts/holdfast-operator"))?;
+    target.helm.install_from(&release.directory()?.join("sources/charts/holdfast-operator"))?;
     target.create()?;
     target.patch(r#"{"spec":{"auth":{"enabled":false}}}"#)?;
     let [client, peer] = ["client", "peer"].map(|audience| format!("{NAME}-{audience}-tls"));
@@ -92,7 +103,7 @@ pub(super) fn chart_upgraded(run: &TestRun<'_>) -> Result<Seen> {
     target.ask(&["wait", "raftuser/app", reason, "--timeout=2m"])?;
     ensure_it_works(&target, 6)?;
     certified.ensure_not_restarted()?;
-    ensure_runs(&target, &format!("{NO_REGISTRY}/holdfast:{}", PREVIOUS.version))?;
+    ensure_runs(&target, &format!("{NO_REGISTRY}/holdfast:{}", release.version))?;
     certified.end()
 }
 
