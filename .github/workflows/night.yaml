@@ -34,7 +34,7 @@ jobs:
         with:
           name: soak
       - name: Try new seeds and inputs
-        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask soak --minutes 120
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" TESTS_SKIP_NOTHING=1 cargo xtask soak --minutes 120
       - name: Give root's files to the user that saves them
         if: ${{ !cancelled() }}
         run: |

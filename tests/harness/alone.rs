@@ -1,9 +1,9 @@
 //! Lets a test that measures a process run without other tests beside it.
 //!
 //! A process that gets less CPU time frees its memory later. So the name of a test that reads
-//! resident memory begins with `alone_`. The gate runs such tests in a step without compilers, and
-//! nextest runs one at a time. Under `cargo test`, where tests are threads with their names, each
-//! cluster takes a turn here.
+//! resident memory begins with `alone_`. The gate runs such tests one at a time, in a step without
+//! compilers. Under `cargo test`, where tests are threads with their names, each cluster takes a
+//! turn here.
 
 use std::sync::{Condvar, Mutex};
 use std::thread::{self, ThreadId};
@@ -16,7 +16,7 @@ static TURNS: Mutex<Vec<(ThreadId, bool)>> = Mutex::new(Vec::new());
 static TURN_ENDED: Condvar = Condvar::new();
 
 fn is_alone() -> bool {
-    thread::current().name().is_some_and(|name| name.contains("::alone_"))
+    thread::current().name().is_some_and(xtask::levels::runs_alone)
 }
 
 /// Returns the memory of a process.

@@ -10,7 +10,7 @@
 //! # Contract
 //!
 //! - A test chooses its server ([`Server`]). Both accept the same flags. If a program or a
-//!   permission is missing, [`programs`] reports it, and the test prints that it is skipped.
+//!   permission is missing, [`programs::require`] fails the test and names it.
 //! - Processes end when their value is dropped. If a test fails, the last log lines of every member
 //!   are printed.
 //! - Addresses are never shared: each cluster has its own network below 127.0.0.0/8, reserved by a

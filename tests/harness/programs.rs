@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use anyhow::{Context, Result, bail, ensure};
-use xtask::image;
+use xtask::levels::Level;
 use xtask::record::{self, Verdict};
 use xtask::released::PREVIOUS;
 use xtask::tools;
@@ -66,7 +66,7 @@ pub fn holdfast() -> Result<PathBuf> {
     if let Some(path) = xtask::programs::built_for_tests("holdfast")? {
         return Ok(path);
     }
-    let build = || image::server(&Workspace::find()?);
+    let build = || xtask::programs::program(&Workspace::find()?, "holdfast");
     let built = BUILT.get_or_init(|| build().map_err(|error| format!("{error:#}")));
     built.clone().map_err(anyhow::Error::msg)
 }
@@ -172,7 +172,7 @@ pub fn gcs() -> Result<PathBuf> {
 }
 
 /// Returns the path of a server like Azure Blob Storage: the one in `AZURITE_BIN`, or the one that
-/// `cargo xtask ci` installs.
+/// `cargo xtask ci --only clients` installs.
 ///
 /// # Errors
 ///
@@ -185,7 +185,7 @@ pub fn azurite() -> Result<PathBuf> {
     let path = target().join("npm/node_modules/.bin/azurite-blob");
     ensure!(
         path.is_file(),
-        "{} does not exist; `cargo xtask ci` installs it with npm",
+        "{} does not exist; `cargo xtask ci --only clients` installs it with npm",
         path.display()
     );
     Ok(path)
@@ -265,28 +265,21 @@ pub fn workspace() -> PathBuf {
     tests.parent().expect("the package of the tests lies in the workspace").to_path_buf()
 }
 
-/// Returns the value. If there was an error instead, prints on stderr that the test is skipped,
-/// with the reason, records that for `cargo xtask ci`, and returns `None`.
-///
-/// With `TESTS_SKIP_NOTHING=1`, fails the test instead.
+/// Returns a tool or a permission that the current test needs.
 ///
 /// # Panics
 ///
-/// If there was an error and tests must not be skipped.
-pub fn or_skip<T>(test: &str, found: Result<T>) -> Option<T> {
-    match found {
-        Ok(found) => Some(found),
-        Err(error) => {
-            let strict = record::skips_nothing();
-            assert!(!strict, "{test} cannot run, but TESTS_SKIP_NOTHING is set: {error:#}");
-            eprintln!("skipped: {test}: {error:#}");
-            // The test harness names each thread after its test.
-            let thread = std::thread::current();
-            record::add(thread.name().unwrap_or(test), Verdict::Skipped(format!("{error:#}")))
-                .expect("the record is writable");
-            None
-        }
-    }
+/// If it is missing; `cargo xtask ci` then counts the test as skipped. Also if the test is of the
+/// first level, which must run on every machine.
+pub fn require<T>(found: Result<T>) -> T {
+    // The test harness names each thread after its test.
+    let thread = std::thread::current();
+    let test = thread.name().expect("the test's own thread asks");
+    assert!(Level::of(test) != Level::First, "move {test} into a module `gate`: it needs a tool");
+    found.unwrap_or_else(|error| {
+        record::add(test, Verdict::Skipped(format!("{error:#}"))).expect("the record is writable");
+        panic!("the test cannot run: {error:#}")
+    })
 }
 
 /// Returns the path of an external program: the one that its environment variable names, or the one
@@ -303,4 +296,13 @@ fn existing(source: &str, path: PathBuf) -> Result<PathBuf> {
         path.display()
     );
     Ok(path)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    #[should_panic(expected = "into a module `gate`")]
+    fn first_level_cannot_require_even_a_tool_that_is_there() {
+        super::require(Ok(()));
+    }
 }

@@ -1,8 +1,8 @@
 //! Scripts whose output was recorded from etcd, and must be the same with Holdfast.
 //!
 //! ```text
-//! UPDATE_GOLDENFILES=1 cargo test -p tests conformance     records the output of etcd again
-//! CONFORMANCE_SERVER=etcd cargo test -p tests conformance  compares etcd with the recorded output
+//! UPDATE_GOLDENFILES=1 cargo xtask test conformance     records the output of etcd again
+//! CONFORMANCE_SERVER=etcd cargo xtask test conformance  compares etcd with the recorded output
 //! ```
 //!
 //! Each directory of `scripts` is a topic, and each file shows one fact. Each script has its own
@@ -15,7 +15,7 @@ use std::sync::Mutex;
 
 use anyhow::{Context, Result};
 use tests::Server;
-use tests::programs::{self, or_skip};
+use tests::programs::{self, require};
 
 mod admin;
 mod outside;
@@ -28,6 +28,9 @@ use stage::Stage;
 const STAGES: usize = 2;
 /// Maximum length of a script. Longer ones should be split.
 const LINES_MAX: usize = 100;
+
+/// The topic that needs etcd's own command.
+const ETCDCTL: &str = "etcdctl";
 
 fn is_recording() -> bool {
     env::var("UPDATE_GOLDENFILES").is_ok_and(|value| value != "0")
@@ -73,14 +76,7 @@ fn play(path: &Path, server: Server) -> Result<Option<String>> {
 
 /// Runs all scripts of a topic, several at a time, and reports each that differs.
 fn play_topic(topic: &str) {
-    let needed = match server() {
-        Server::Etcd | Server::EarlierEtcd(_) => programs::etcd(),
-        Server::Holdfast if topic == "etcdctl" => programs::etcdctl(),
-        Server::Holdfast | Server::PreviousRelease => {
-            Ok(programs::holdfast().expect("holdfast builds"))
-        }
-    };
-    let Some(_) = or_skip(&format!("conformance {topic}"), needed) else { return };
+    server().program().expect("the server is there");
     let scripts = Mutex::new(names_in(&root().join(topic)).expect("the topic has a directory"));
     let failures = Mutex::new(Vec::new());
     std::thread::scope(|scope| {
@@ -117,7 +113,7 @@ macro_rules! topics {
     };
 }
 
-topics! { cluster etcdctl http kv lease maintenance txn watch }
+topics! { cluster http kv lease maintenance txn watch }
 
 #[test]
 fn every_script_belongs_to_a_topic_and_is_short() {
@@ -126,10 +122,22 @@ fn every_script_belongs_to_a_topic_and_is_short() {
         .iter()
         .filter_map(|topic| topic.file_name())
         .map(|name| name.to_string_lossy().into_owned())
+        .filter(|name| name != ETCDCTL)
         .collect();
     assert_eq!(names, TOPICS, "each directory must be among the topics, in order");
     for path in topics.iter().flat_map(|topic| names_in(topic).expect("a directory")) {
         let lines = fs::read_to_string(&path).expect("a script is text").lines().count();
         assert!(lines <= LINES_MAX, "{} has {lines} lines; split it", path.display());
+    }
+}
+
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
+
+    #[test]
+    fn etcdctl() {
+        require(programs::etcdctl());
+        play_topic(ETCDCTL);
     }
 }

@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use anyhow::Result;
-use tests::programs::or_skip;
+use tests::programs::require;
 use tests::{Cluster, Options, Server};
 
 mod call;
@@ -180,7 +180,7 @@ fn report(pair: &Pair, seed: u64, ops: &[Op], found: &Difference) -> String {
     eprintln!("seed {seed} differs; shortening it, which takes a while: {found}");
     let upto = &ops[..ops.len().min(found.at + 1)];
     let differs = |ops: &[Op]| pair.run(ops).is_ok_and(|found| found.is_some());
-    let again = format!("DIFFERENTIAL_SEED={seed} cargo test -p tests differential -- --nocapture");
+    let again = format!("DIFFERENTIAL_SEED={seed} cargo xtask test differential");
     if !(0..TRIES).any(|_| differs(upto)) {
         return format!("seed {seed} differs: {found}\nbut not again in {TRIES} runs: {again}");
     }
@@ -207,48 +207,49 @@ fn first_seed() -> u64 {
         .unwrap_or_else(|| u64::from(xtask::sample::read().expect("the sample is valid")) * 1000)
 }
 
-#[test]
-fn differential_finds_nothing_between_etcd_and_holdfast() {
-    let name = "differential_finds_nothing_between_etcd_and_holdfast";
-    let Some(_) = or_skip(name, Server::Etcd.program()) else { return };
-    let pair = Pair::of(Options::new(Server::Etcd, 1), Options::new(Server::Holdfast, 1));
-    compare(&pair, first_seed(), number("DIFFERENTIAL_OPS").unwrap_or(OPS_MIN));
-}
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
 
-#[test]
-fn differential_finds_the_same_permissions_in_etcd_and_holdfast() {
-    let name = "differential_finds_the_same_permissions_in_etcd_and_holdfast";
-    let Some(_) = or_skip(name, Server::Etcd.program()) else { return };
-    let pair = Pair::of(Options::new(Server::Etcd, 1), Options::new(Server::Holdfast, 1));
-    let ops = number("DIFFERENTIAL_OPS").unwrap_or(OPS_MIN);
-    // Logins and waiting for locks make these operations slow.
-    compare(&pair.about(Topic::Users), first_seed(), ops / 25);
-}
+    #[test]
+    fn differential_finds_nothing_between_etcd_and_holdfast() {
+        require(Server::Etcd.program());
+        let pair = Pair::of(Options::new(Server::Etcd, 1), Options::new(Server::Holdfast, 1));
+        compare(&pair, first_seed(), number("DIFFERENTIAL_OPS").unwrap_or(OPS_MIN));
+    }
 
-#[test]
-fn differential_finds_nothing_between_one_etcd_and_three_holdfasts() {
-    let name = "differential_finds_nothing_between_one_etcd_and_three_holdfasts";
-    let Some(_) = or_skip(name, Server::Etcd.program()) else { return };
-    let pair = Pair::of(Options::new(Server::Etcd, 1), Options::new(Server::Holdfast, 3));
-    compare(&pair, first_seed(), number("DIFFERENTIAL_OPS").unwrap_or(OPS_MIN) / 10);
-}
+    #[test]
+    fn differential_finds_the_same_permissions_in_etcd_and_holdfast() {
+        require(Server::Etcd.program());
+        let pair = Pair::of(Options::new(Server::Etcd, 1), Options::new(Server::Holdfast, 1));
+        let ops = number("DIFFERENTIAL_OPS").unwrap_or(OPS_MIN);
+        // Logins and waiting for locks make these operations slow.
+        compare(&pair.about(Topic::Users), first_seed(), ops / 25);
+    }
 
-#[test]
-fn differential_finds_nothing_between_etcd_and_itself() {
-    let name = "differential_finds_nothing_between_etcd_and_itself";
-    let Some(_) = or_skip(name, Server::Etcd.program()) else { return };
-    let pair = Pair::of(Options::new(Server::Etcd, 1), Options::new(Server::Etcd, 1));
-    compare(&pair, first_seed(), number("DIFFERENTIAL_OPS").unwrap_or(OPS_MIN) / 50);
-}
+    #[test]
+    fn differential_finds_nothing_between_one_etcd_and_three_holdfasts() {
+        require(Server::Etcd.program());
+        let pair = Pair::of(Options::new(Server::Etcd, 1), Options::new(Server::Holdfast, 3));
+        compare(&pair, first_seed(), number("DIFFERENTIAL_OPS").unwrap_or(OPS_MIN) / 10);
+    }
 
-#[test]
-fn differential_finds_a_server_that_allows_fewer_operations() {
-    let name = "differential_finds_a_server_that_allows_fewer_operations";
-    let Some(_) = or_skip(name, Server::Etcd.program()) else { return };
-    let strict = Options::new(Server::Etcd, 1).flags(&["--max-txn-ops=2"]);
-    let pair = Pair::of(Options::new(Server::Etcd, 1), strict);
-    let ops = generate::sequence(1, 200);
-    let found = pair.run(&ops).expect("both start").expect("some transactions are larger");
-    let few = shrink::shrink(&ops[..=found.at], |ops| pair.run(ops).expect("both start").is_some());
-    assert_eq!(few.len(), 1, "one transaction is all that is needed, not {few:?}");
+    #[test]
+    fn differential_finds_nothing_between_etcd_and_itself() {
+        require(Server::Etcd.program());
+        let pair = Pair::of(Options::new(Server::Etcd, 1), Options::new(Server::Etcd, 1));
+        compare(&pair, first_seed(), number("DIFFERENTIAL_OPS").unwrap_or(OPS_MIN) / 50);
+    }
+
+    #[test]
+    fn differential_finds_a_server_that_allows_fewer_operations() {
+        require(Server::Etcd.program());
+        let strict = Options::new(Server::Etcd, 1).flags(&["--max-txn-ops=2"]);
+        let pair = Pair::of(Options::new(Server::Etcd, 1), strict);
+        let ops = generate::sequence(1, 200);
+        let found = pair.run(&ops).expect("both start").expect("some transactions are larger");
+        let few =
+            shrink::shrink(&ops[..=found.at], |ops| pair.run(ops).expect("both start").is_some());
+        assert_eq!(few.len(), 1, "one transaction is all that is needed, not {few:?}");
+    }
 }

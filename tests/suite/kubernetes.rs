@@ -1,7 +1,7 @@
 //! Scripts of `kubectl` commands for RaftCluster, with the recorded answers of a real API server.
 //!
 //! ```text
-//! TOOLS_FROM_SOURCE=1 UPDATE_GOLDENFILES=1 cargo test -p tests kubernetes
+//! TOOLS_FROM_SOURCE=1 UPDATE_GOLDENFILES=1 cargo xtask test server_says
 //! ```
 //!
 //! records the answers again, from the newest Kubernetes.
@@ -13,7 +13,7 @@ use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use tests::programs::or_skip;
+use tests::programs::require;
 
 mod alerts;
 mod argo;
@@ -75,24 +75,6 @@ fn answers_may_differ_only_in_how_they_show_the_value() {
 }
 
 #[test]
-fn server_says_what_is_recorded() {
-    let Some(programs) = or_skip("kubernetes", Programs::find()) else { return };
-    let mut stage = Stage::new(&programs).expect("an API server starts");
-    let is_recording = env::var("UPDATE_GOLDENFILES").is_ok_and(|value| value != "0");
-    let mut failures = Vec::new();
-    for path in scripts() {
-        let recorded = fs::read_to_string(&path).expect("a script is text");
-        match goldenscript::generate(&mut stage, &recorded) {
-            Ok(played) if agrees(&played, &recorded) => {}
-            Ok(played) if is_recording => fs::write(&path, played).expect("it can be written"),
-            Ok(played) => failures.push(format!("{}:\n{played}", path.display())),
-            Err(error) => failures.push(format!("{}: {error}", path.display())),
-        }
-    }
-    assert!(failures.is_empty(), "differ from what was recorded:\n{}", failures.join("\n\n"));
-}
-
-#[test]
 fn scripts_are_short_and_refuse_at_least_forty_specifications() {
     let mut refused = 0;
     for path in scripts() {
@@ -107,4 +89,27 @@ fn scripts_are_short_and_refuse_at_least_forty_specifications() {
         refused >= REFUSED_MIN,
         "only {refused} specifications are refused; there must be {REFUSED_MIN}"
     );
+}
+
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
+
+    #[test]
+    fn server_says_what_is_recorded() {
+        let programs = require(Programs::find());
+        let mut stage = Stage::new(&programs).expect("an API server starts");
+        let is_recording = env::var("UPDATE_GOLDENFILES").is_ok_and(|value| value != "0");
+        let mut failures = Vec::new();
+        for path in scripts() {
+            let recorded = fs::read_to_string(&path).expect("a script is text");
+            match goldenscript::generate(&mut stage, &recorded) {
+                Ok(played) if agrees(&played, &recorded) => {}
+                Ok(played) if is_recording => fs::write(&path, played).expect("it can be written"),
+                Ok(played) => failures.push(format!("{}:\n{played}", path.display())),
+                Err(error) => failures.push(format!("{}: {error}", path.display())),
+            }
+        }
+        assert!(failures.is_empty(), "differ from what was recorded:\n{}", failures.join("\n\n"));
+    }
 }

@@ -1,7 +1,8 @@
 //! Tests of whole processes, for everything that needs a real kernel, network or client.
 //!
-//! Tests that need etcd, Go or root are skipped with a message where these are missing.
-//! `TESTS_SKIP_NOTHING=1` makes that a failure.
+//! A test that needs etcd, Go or root is in the module of a higher level: see `xtask::levels`.
+
+#![cfg_attr(not(feature = "all-levels"), allow(unused, reason = "the higher levels use it"))]
 
 mod calls;
 mod cli;

@@ -142,41 +142,6 @@ fn fits(pattern: &str, line: &str) -> bool {
 
 // === The tutorial ===
 
-/// Each `sh` block must succeed, and print what the `text` block after it shows, or else nothing.
-#[test]
-fn tutorial_runs_as_written() -> Result<()> {
-    let needed = Network::check()
-        .and_then(|()| Ok((programs::on_path("unshare")?, programs::on_path("ip")?)));
-    let Some((unshare, ip)) = programs::or_skip("tutorial_runs_as_written", needed) else {
-        return Ok(());
-    };
-    let directory = tempfile::tempdir()?;
-    let root = directory.path();
-    fs::create_dir(root.join("bin"))?;
-    for (name, program) in [("holdfast", programs::holdfast()?), ("ip", ip)] {
-        symlink(fs::canonicalize(program)?, root.join("bin").join(name))?;
-    }
-    let page = Page::read("docs/start.md")?;
-    fs::write(root.join("script"), script(&page))?;
-    run_isolated(&unshare, root)?;
-
-    let mut compared = 0;
-    for (index, block) in page.blocks.iter().enumerate().filter(|(_, b)| b.language == "sh") {
-        let next = page.blocks.get(index + 1).filter(|next| next.language == "text");
-        let shown = next.map_or("", |next| &next.text);
-        let printed = fs::read_to_string(root.join(format!("{}.out", block.line)))?;
-        ensure!(
-            shown.lines().count() == printed.lines().count()
-                && shown.lines().zip(printed.lines()).all(|(shown, line)| fits(shown, line)),
-            "docs/start.md:{} prints\n{printed}but the page shows\n{shown}",
-            block.line
-        );
-        compared += shown.lines().count();
-    }
-    ensure!(compared > 0, "the tutorial shows no output");
-    Ok(())
-}
-
 /// Returns a script that runs all `sh` blocks in one shell, each with its output in `LINE.out`.
 fn script(page: &Page) -> String {
     let mut script = "set -e\ncd \"$1\"\nip link set lo up\n".to_owned();
@@ -333,4 +298,42 @@ fn source_lines() -> Result<Vec<String>> {
         lines.extend(joined.lines().filter(is_code).map(str::to_owned));
     }
     Ok(lines)
+}
+
+#[cfg(feature = "all-levels")]
+mod group_clients {
+    use super::*;
+
+    /// Each `sh` block must succeed, and print what the `text` block after it shows, or nothing.
+    #[test]
+    fn tutorial_runs_as_written() -> Result<()> {
+        let needed = Network::check()
+            .and_then(|()| Ok((programs::on_path("unshare")?, programs::on_path("ip")?)));
+        let (unshare, ip) = programs::require(needed);
+        let directory = tempfile::tempdir()?;
+        let root = directory.path();
+        fs::create_dir(root.join("bin"))?;
+        for (name, program) in [("holdfast", programs::holdfast()?), ("ip", ip)] {
+            symlink(fs::canonicalize(program)?, root.join("bin").join(name))?;
+        }
+        let page = Page::read("docs/start.md")?;
+        fs::write(root.join("script"), script(&page))?;
+        run_isolated(&unshare, root)?;
+
+        let mut compared = 0;
+        for (index, block) in page.blocks.iter().enumerate().filter(|(_, b)| b.language == "sh") {
+            let next = page.blocks.get(index + 1).filter(|next| next.language == "text");
+            let shown = next.map_or("", |next| &next.text);
+            let printed = fs::read_to_string(root.join(format!("{}.out", block.line)))?;
+            ensure!(
+                shown.lines().count() == printed.lines().count()
+                    && shown.lines().zip(printed.lines()).all(|(shown, line)| fits(shown, line)),
+                "docs/start.md:{} prints\n{printed}but the page shows\n{shown}",
+                block.line
+            );
+            compared += shown.lines().count();
+        }
+        ensure!(compared > 0, "the tutorial shows no output");
+        Ok(())
+    }
 }

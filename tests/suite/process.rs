@@ -42,6 +42,7 @@ mod memory_limit;
 mod names;
 mod observer;
 mod partitions;
+#[cfg(feature = "all-levels")]
 mod previous_release;
 mod progress;
 mod recovery;

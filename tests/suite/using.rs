@@ -10,7 +10,7 @@ use std::{env, fs};
 use anyhow::{Context, Result, ensure};
 use tests::go::Compiler;
 use tests::process::Process;
-use tests::programs::{self, or_skip};
+use tests::programs::{self, require};
 use tests::{Cluster, Options, Server, wait};
 
 use crate::consumers::python_program;
@@ -103,18 +103,21 @@ fn commands_print_what_the_page_shows() -> Result<()> {
     Ok(())
 }
 
-#[test]
-fn go_client_prints_what_the_page_shows() -> Result<()> {
-    let example = Example::of_file("go", GO)?;
-    let name = "go_client_prints_what_the_page_shows";
-    let Some(compiler) = or_skip(name, Compiler::find()) else { return Ok(()) };
-    example.check_client(&compiler.build("using")?, Vec::new())
-}
+#[cfg(feature = "all-levels")]
+mod group_clients {
+    use super::*;
 
-#[test]
-fn python_client_prints_what_the_page_shows() -> Result<()> {
-    let example = Example::of_file("python", PYTHON)?;
-    let name = "python_client_prints_what_the_page_shows";
-    let Some(python) = or_skip(name, python_program("python")) else { return Ok(()) };
-    example.check_client(&python, vec![programs::workspace().join(PYTHON).into()])
+    #[test]
+    fn go_client_prints_what_the_page_shows() -> Result<()> {
+        let example = Example::of_file("go", GO)?;
+        let compiler = require(Compiler::find());
+        example.check_client(&compiler.build("using")?, Vec::new())
+    }
+
+    #[test]
+    fn python_client_prints_what_the_page_shows() -> Result<()> {
+        let example = Example::of_file("python", PYTHON)?;
+        let python = require(python_program("python"));
+        example.check_client(&python, vec![programs::workspace().join(PYTHON).into()])
+    }
 }

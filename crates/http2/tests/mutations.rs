@@ -10,7 +10,7 @@ const PREFACE_BYTES: usize = 24;
 #[test]
 fn changed_frames_are_read_as_by_h2() {
     let mut accepted = 0;
-    for seed in 0..100 {
+    for seed in seeds::range(0..100) {
         let mut rng = Rng::with_seed(seed);
         let frames = converse(&mut rng, 4, 50).split_off(PREFACE_BYTES);
         assert_eq!(compare(&frames, 7), 4, "seed {seed}");

@@ -389,7 +389,7 @@ fn finish(store: &mut Store) {
 fn store_does_what_the_model_does() {
     let seeds = if cfg!(debug_assertions) { 40 } else { 4_000 };
     let mut cold = 0;
-    for seed in 0..seeds {
+    for seed in seeds::range(0..seeds) {
         let run = std::panic::catch_unwind(|| one_run(seed, 1000));
         cold += run.unwrap_or_else(|_| panic!("one_run({seed}, 1000) repeats the failure"));
     }

@@ -78,7 +78,7 @@ fn deleted_keys_count_as_history_until_they_are_compacted() {
 
 #[test]
 fn each_key_is_in_exactly_one_row() {
-    for seed in 0..300 {
+    for seed in seeds::range(0..300) {
         let mut random = fastrand::Rng::with_seed(seed);
         let mut store = Store::new();
         for _ in 0..random.usize(..200) {

@@ -61,7 +61,7 @@ impl World {
 #[test]
 fn model_of_operators_changes_the_owner_only_when_it_has_stopped() {
     let patience = CLAIM_PATIENCE.as_secs();
-    for seed in 0..200 {
+    for seed in seeds::range(0..200) {
         let mut random = fastrand::Rng::with_seed(seed);
         let mut world = World { versions: vec![RaftClusterStatus::default()], ..World::default() };
         let mut running = vec![0, 1, 2];

@@ -223,7 +223,7 @@ impl World {
 
 #[test]
 fn model_of_users_keeps_access_exactly_as_long_as_promised() {
-    for seed in 0..1500 {
+    for seed in seeds::range(0..1500) {
         println!("seed {seed}");
         let mut world = World { rng: Rng::with_seed(seed), ..World::default() };
         for _ in 0..20 {

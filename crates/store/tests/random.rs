@@ -191,7 +191,7 @@ impl Run {
 fn state_machine_answers_as_the_model_does() {
     let operations = std::env::var("STORE_OPERATIONS").ok().map(|text| text.parse().unwrap());
     let runs = operations.unwrap_or(OPERATIONS_DEFAULT).div_ceil(RUN_LEN);
-    for seed in 0..runs {
+    for seed in seeds::range(0..runs) {
         if catch_unwind(AssertUnwindSafe(|| one_run(seed))).is_err() {
             panic!("seed {seed} fails: one_run({seed}) repeats it");
         }

@@ -182,7 +182,7 @@ fn differences(earlier: &Keys, now: &Keys) -> BTreeMap<Bytes, Kind> {
 #[test]
 fn each_selected_key_returns_or_is_reported_and_no_other_changes() {
     let (mut conflicts, mut compacted) = (0, 0);
-    for seed in 0..600 {
+    for seed in seeds::range(0..600) {
         let random = &mut Rng::with_seed(seed);
         let (model, (selection, holds)) = (Model::random(random), random_selection(random));
         let revision = random.usize(1..=model.latest().1);
@@ -224,7 +224,7 @@ fn each_selected_key_returns_or_is_reported_and_no_other_changes() {
 
 #[test]
 fn history_has_the_last_revisions_up_to_its_end() {
-    for seed in 0..200 {
+    for seed in seeds::range(0..200) {
         let random = &mut Rng::with_seed(seed);
         let (states, (selection, holds)) =
             (Model::random(random).0.take().states, random_selection(random));

@@ -63,7 +63,7 @@ fn crashed_at(k: u64, seed: u64, ops: u64, survivors: Survivors) -> Option<(SimD
 
 #[test]
 fn power_fails_at_every_call() {
-    for seed in 1..=6 * effort() {
+    for seed in seeds::range(1..1 + 6 * effort()) {
         for survivors in Survivors::EACH {
             for k in 1.. {
                 let Some((disk, mut run)) = crashed_at(k, seed, 60, survivors) else {
@@ -82,7 +82,7 @@ fn power_fails_at_every_call() {
 
 #[test]
 fn power_fails_at_every_call_on_recycled_segments() {
-    for seed in 1..=2 * effort() {
+    for seed in seeds::range(1..1 + 2 * effort()) {
         let (old, old_run) = corpus(seed, 1500);
         let mut stale = 0;
         for survivors in Survivors::EACH {
@@ -109,7 +109,7 @@ fn power_fails_at_every_call_on_recycled_segments() {
 #[test]
 fn power_fails_again_during_recovery() {
     let survivors = [Survivors::Any, Survivors::None, Survivors::All];
-    for seed in 1..=2 * effort() {
+    for seed in seeds::range(1..1 + 2 * effort()) {
         for k in 1.. {
             let first = survivors[usize::try_from(k % 3).unwrap()];
             let Some((crashed, run)) = crashed_at(k, seed, 40, first) else {
@@ -176,7 +176,7 @@ fn write_on(disk: &SimDisk, run: &mut Run, what: &str) -> bool {
 #[test]
 fn power_fails_during_a_start_without_free_space() {
     let (mut starts, mut written) = (0, 0);
-    for seed in 1..=2 * effort() {
+    for seed in seeds::range(1..1 + 2 * effort()) {
         // The last run closes the log.
         for k in 1.. {
             let first = Survivors::EACH[usize::try_from(k % 4).unwrap()];
@@ -282,7 +282,7 @@ fn poisoned_log_refuses_everything() {
 #[test]
 fn power_fails_while_old_segments_wait_to_be_used_again() {
     let mut waited = 0;
-    for seed in 0..200 {
+    for seed in seeds::range(0..200) {
         let disk = disk(seed);
         let mut run = Run::of(Model::default());
         let mut rng = Rng::with_seed(seed);

@@ -12,7 +12,7 @@ use crate::workload::{DIR, Model, Op, Run, SEGMENT_BYTES, disk, effort, open, op
 
 #[test]
 fn log_holds_what_its_definition_holds() {
-    for seed in 1..=60 * effort() {
+    for seed in seeds::range(1..1 + 60 * effort()) {
         let disk = disk(seed);
         let mut rng = Rng::with_seed(seed);
         let mut run = Run::of(Model::default());

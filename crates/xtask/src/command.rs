@@ -55,7 +55,7 @@ impl CommandLine {
                 command
             }
             [program, args @ ..] => {
-                // It may run cargo, as nextest does.
+                // It may run cargo, as cargo-deny does.
                 let mut command = without_package(Command::new(program));
                 command.args(args);
                 command
@@ -142,7 +142,7 @@ pub fn step<T>(what: &str, work: impl FnOnce() -> Result<T>) -> Result<T> {
 }
 
 /// Quotes a word for a shell, if necessary.
-pub(crate) fn quoted(word: &str) -> String {
+pub fn quoted(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=:,+@%".contains(c);
     if !word.is_empty() && word.chars().all(plain) {
         word.to_owned()
@@ -158,8 +158,8 @@ mod tests {
     #[test]
     fn cargo_does_not_inherit_the_package_of_its_caller() {
         assert!(std::env::var_os("CARGO_PKG_NAME").is_some(), "cargo runs this test");
-        let nextest = CommandLine::new(["cargo-nextest"]).command(Path::new(".")).unwrap();
-        for command in [cargo_command(), nextest] {
+        let deny = CommandLine::new(["cargo-deny"]).command(Path::new(".")).unwrap();
+        for command in [cargo_command(), deny] {
             let removed =
                 |name: &str| command.get_envs().any(|(n, value)| n == name && value.is_none());
             assert!(removed("CARGO_PKG_NAME") && removed("CARGO_MANIFEST_DIR"));

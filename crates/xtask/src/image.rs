@@ -13,11 +13,11 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 
 use crate::arch::Arch;
-use crate::command::{CommandLine, step};
+use crate::command::step;
 use crate::dist::notices::Licences;
 use crate::dist::{self, Binary, OPERATOR, Profile, Recipe, SERVER};
 use crate::image::oci::Image;
-use crate::programs::{PROGRAMS, built_for_tests};
+use crate::programs::programs;
 use crate::tar::Archive;
 use crate::workspace::Workspace;
 use crate::{files, kubernetes};
@@ -108,8 +108,7 @@ impl Quality {
                 bail!("{obstacle}");
             }
             if self.fast {
-                build_fast(workspace, binaries, &[])?;
-                return binaries.iter().map(|binary| built_fast(workspace, *binary)).collect();
+                return programs(workspace, &names);
             }
             dist::programs(workspace, binaries, recipe)?.into_iter().map(ensure_static).collect()
         })
@@ -195,16 +194,6 @@ fn place(workspace: &Workspace, binary: Binary) -> PathBuf {
     workspace.target.join("images").join(format!("{}.tar", binary.name))
 }
 
-/// Builds the server for tests and returns its path.
-///
-/// Builds the operator too. Tests that need the server usually need both, and a build of one alone
-/// could not share its dependencies with the other.
-pub fn server(workspace: &Workspace) -> Result<PathBuf> {
-    // With `--examples`, dependencies get the features that they have in tests.
-    build_fast(workspace, &BINARIES, &["--examples"])?;
-    built_fast(workspace, SERVER)
-}
-
 /// Writes the image `name` of any program of this machine. Tests of the archive's form may declare
 /// it for other architectures.
 pub fn write_program(
@@ -231,26 +220,6 @@ fn selected(names: &[String]) -> Result<Vec<Binary>> {
             })
         })
         .collect()
-}
-
-/// Builds all binaries for tests in one run of cargo, so that they share the dependencies.
-fn build_fast(workspace: &Workspace, binaries: &[Binary], more: &[&str]) -> Result<()> {
-    if std::env::var_os(PROGRAMS).is_some() {
-        return Ok(());
-    }
-    let mut line = CommandLine::new(["cargo", "build", "--workspace"]).with(more.iter().copied());
-    for binary in binaries {
-        line = line.with(["--bin", binary.name]);
-    }
-    let status = line.status(&workspace.root)?;
-    ensure!(status.success(), "`{line}` failed with {status}");
-    Ok(())
-}
-
-/// Returns the path of a binary that was built for tests.
-fn built_fast(workspace: &Workspace, binary: Binary) -> Result<PathBuf> {
-    let built = built_for_tests(binary.name)?;
-    Ok(built.unwrap_or_else(|| workspace.target.join("debug").join(binary.name)))
 }
 
 /// Fails if a program needs a dynamic loader, because the image has none.

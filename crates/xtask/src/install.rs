@@ -84,10 +84,12 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<ExitCode> 
     ];
     let flag = |(name, value): (_, Option<String>)| Some(format!(" --{name} {}", quoted(&value?)));
     let kubectl = format!("kubectl{}", flags.into_iter().filter_map(flag).collect::<String>());
+    let path = crate::tools::path_command("kubectl")?.map(|line| format!("\n  {line}"));
     println!(
-        "The operator runs in the namespace {}. Create a cluster:\n  {kubectl} apply -f \
+        "The operator runs in the namespace {}. Create a cluster:{}\n  {kubectl} apply -f \
          manifests/examples/minimal.yaml\n  {kubectl} get raftclusters --watch",
-        options.namespace
+        options.namespace,
+        path.unwrap_or_default()
     );
     Ok(ExitCode::SUCCESS)
 }

@@ -14,6 +14,7 @@ pub mod files;
 pub mod image;
 pub mod install;
 pub mod kubernetes;
+pub mod levels;
 mod mutants;
 pub mod programs;
 pub mod record;
@@ -25,6 +26,7 @@ pub mod sample;
 mod simulator;
 mod suites;
 mod tar;
+mod testing;
 mod tidy;
 pub mod tools;
 pub mod workspace;
@@ -49,8 +51,8 @@ pub struct Task {
 #[derive(Debug, clap::Subcommand)]
 enum Subcommand {
     Ci(ci::Options),
-    /// Run all tests; ARGS are passed to `cargo test`
-    Test(Passed),
+    Test(ci::TestOptions),
+    Soak(ci::soak::Options),
     /// Check the rules of docs/CONTRIBUTING.md that a program can check
     Tidy,
     Api(api::Options),
@@ -87,14 +89,15 @@ impl Task {
         let workspace = Workspace::find;
         match self.command {
             Subcommand::Ci(options) => ci::run(&workspace()?, &options),
-            Subcommand::Test(_) => ci::test(&workspace()?, as_typed()),
+            Subcommand::Test(_) => ci::test(&workspace()?, &as_typed()),
+            Subcommand::Soak(options) => ci::soak::run(&workspace()?, &options),
             Subcommand::Tidy => tidy::run(&workspace()?),
             Subcommand::Api(options) => api::run(&workspace()?, &options),
             Subcommand::Sim(Passed { args }) => simulator::run(&workspace()?, args),
             Subcommand::Mutants(options) => mutants::run(&workspace()?, options),
             Subcommand::Tools(options) => tools::run(&options),
             Subcommand::Cluster(passed) => become_program(KUBERNETES, Some("cluster"), passed),
-            Subcommand::Demo(passed) => become_program(KUBERNETES, Some("demo"), passed),
+            Subcommand::Demo(passed) => demo(passed),
             Subcommand::E2e(passed) => become_program(KUBERNETES, Some("e2e"), passed),
             Subcommand::Suites(options) => suites::run(&workspace()?, &options),
             Subcommand::Dist(options) => dist::run(&workspace()?, &options),
@@ -110,6 +113,17 @@ impl Task {
 /// `cargo test` expects the arguments of the test executables.
 fn as_typed() -> Vec<String> {
     std::env::args().skip(2).collect()
+}
+
+/// Says how long the demo takes, before its own program is compiled, and runs it.
+fn demo(passed: Passed) -> Result<ExitCode> {
+    if !passed.args.iter().any(|word| ["--down", "--help", "-h"].contains(&word.as_str())) {
+        eprintln!(
+            "demo: the first run takes about 12 minutes on two cores, mostly to compile; later \
+             ones take about 3"
+        );
+    }
+    become_program(KUBERNETES, Some("demo"), passed)
 }
 
 /// Replaces this process by the program `name` of a package below `tests/`, and builds it first if

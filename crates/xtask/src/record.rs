@@ -1,11 +1,12 @@
 //! Results of single tests, which programs report to `cargo xtask ci`.
 //!
 //! The gate names a file in [`VARIABLE`]. A program appends one line for each result, with fields
-//! that are separated by tabs: the verdict, the name of the test, and seconds or a reason. Rust's
-//! test harness cannot report that a running test skips itself, so such a test appends a line too.
+//! that are separated by tabs: the verdict, the name of the test, and seconds or a reason. A Rust
+//! test that lacks a tool appends a line before it fails, and then counts as skipped.
 
 use std::fs::OpenOptions;
 use std::io::Write as _;
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
@@ -17,7 +18,7 @@ pub const VARIABLE: &str = "TESTS_RECORD";
 pub const SKIPPED_STATUS: u8 = 77;
 
 /// Environment variable. Unless it is unset or 0, a skipped test fails the run.
-const SKIP_NOTHING: &str = "TESTS_SKIP_NOTHING";
+pub(crate) const SKIP_NOTHING: &str = "TESTS_SKIP_NOTHING";
 
 /// The result of a test.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,6 +55,16 @@ pub fn add(name: &str, verdict: Verdict) -> Result<()> {
         .with_context(|| format!("cannot append to {}, which {VARIABLE} names", path.display()))
 }
 
+/// Reads the results in a file.
+pub(crate) fn read(path: &Path) -> Result<Vec<Entry>> {
+    crate::files::read_text(path)?.lines().map(Entry::parse).collect()
+}
+
+/// Writes results to a file.
+pub(crate) fn write(path: &Path, entries: &[Entry]) -> Result<()> {
+    crate::files::write(path, String::from_iter(entries.iter().map(Entry::line)))
+}
+
 impl Entry {
     pub(crate) fn new(name: impl Into<String>, verdict: Verdict) -> Entry {
         Entry { name: name.into(), verdict }
@@ -71,7 +82,7 @@ impl Entry {
     }
 
     /// Parses a line of the file.
-    pub(crate) fn parse(line: &str) -> Result<Entry> {
+    fn parse(line: &str) -> Result<Entry> {
         let (name, verdict) = match line.split('\t').collect::<Vec<_>>()[..] {
             ["passed", name, seconds] => {
                 (name, Verdict::Passed(Duration::try_from_secs_f64(seconds.parse()?)?))

@@ -18,8 +18,8 @@ use sha2::{Digest as _, Sha256};
 use crate::command::quoted;
 use crate::record::{self, Entry, Verdict};
 use crate::suites::results::Results;
+use crate::tools;
 use crate::workspace::Workspace;
-use crate::{image, tools};
 
 /// The server's environment variable for `--client-threads`.
 pub(crate) const CLIENT_THREADS: &str = "HOLDFAST_CLIENT_THREADS";
@@ -237,7 +237,7 @@ impl Suite {
 }
 
 /// Returns in which of `ways` ways a test runs. The next sample runs every test in the next way.
-fn way_of(test: &str, sample: u32, ways: usize) -> usize {
+pub(crate) fn way_of(test: &str, sample: u32, ways: usize) -> usize {
     (usize::from(Sha256::digest(test)[0]) + sample as usize) % ways
 }
 
@@ -309,7 +309,7 @@ fn whole_parts(tests: &str) -> String {
 
 /// Creates a directory in which `etcd` starts our server and the other programs are etcd's.
 fn programs(workspace: &Workspace, client_threads: Option<u16>) -> Result<PathBuf> {
-    let server = image::server(workspace)?;
+    let server = crate::programs::program(workspace, "holdfast")?;
     let directory = workspace.target.join("suites");
     if directory.exists() {
         fs::remove_dir_all(&directory)

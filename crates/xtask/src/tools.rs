@@ -28,7 +28,7 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::arch::Arch;
-use crate::command::on_path;
+use crate::command::{on_path, quoted};
 pub(crate) use crate::tools::build::check_go;
 pub use crate::tools::cache::directory as cache_directory;
 pub(crate) use crate::tools::cache::lock;
@@ -108,6 +108,17 @@ pub fn users_or_ours(name: &str) -> Result<PathBuf> {
     on_path(name).filter(|_| !is_named).map_or_else(|| path_or_build(name), Ok)
 }
 
+/// Returns the shell command that puts the tool `name` on `PATH`, unless it is the user's own.
+pub fn path_command(name: &str) -> Result<Option<String>> {
+    let program = users_or_ours(name)?;
+    if on_path(name).as_ref() == Some(&program) {
+        return Ok(None);
+    }
+    let program = std::path::absolute(program)?;
+    let directory = program.parent().context("a program is in a directory")?;
+    Ok(Some(format!("export PATH={}:\"$PATH\"", quoted(&directory.to_string_lossy()))))
+}
+
 /// Builds the tool `name` for Linux on an architecture, and returns its path.
 pub(crate) fn build_for(name: &str, arch: Arch) -> Result<PathBuf> {
     let (set, tool) = find(name)?;
@@ -132,10 +143,11 @@ pub(crate) fn check(name: &str) -> Result<()> {
     if needs_go { check_go() } else { Ok(()) }
 }
 
-/// Returns the programs that validate a CustomResourceDefinition like an API server: one for each
-/// supported version of Kubernetes, the oldest first.
+/// Returns the programs that validate a CustomResourceDefinition like an API server: those of the
+/// oldest and of the newest supported version of Kubernetes.
 pub fn crd_checkers() -> impl Iterator<Item = &'static str> {
-    SETS.iter().map(|set| set.name).filter(|name| name.starts_with("crdcheck-"))
+    let mut all = SETS.iter().map(|set| set.name).filter(|name| name.starts_with("crdcheck-"));
+    [all.next(), all.next_back()].into_iter().flatten()
 }
 
 /// Runs `go vet` on our own sources of tools.

@@ -150,13 +150,21 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
 mod tests {
     use super::*;
 
+    impl Workspace {
+        /// Creates an empty one in a temporary directory, which the caller removes.
+        pub(crate) fn for_test(name: &str) -> Workspace {
+            let root = std::env::temp_dir().join(format!("xtask-{name}-{}", std::process::id()));
+            crate::files::empty_directory(&root).unwrap();
+            Workspace { target: root.join("target"), root, packages: Vec::new() }
+        }
+    }
+
     #[test]
     fn archive_has_files_but_no_commit() {
-        let root = std::env::temp_dir().join(format!("xtask-archive-{}", std::process::id()));
+        let workspace = Workspace::for_test("archive");
         for path in [".ci/run", "crates/a/lib.rs", "target/debug/a"] {
-            crate::files::write(&root.join(path), "").unwrap();
+            crate::files::write(&workspace.root.join(path), "").unwrap();
         }
-        let workspace = Workspace { target: root.join("target"), root, packages: Vec::new() };
         assert_eq!(workspace.files().unwrap(), [".ci/run", "crates/a/lib.rs"]);
         assert!(workspace.commit().unwrap_err().to_string().contains("use a clone"));
         std::fs::remove_dir_all(workspace.root).unwrap();

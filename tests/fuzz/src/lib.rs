@@ -1,9 +1,9 @@
 //! The entry point of the fuzz targets in `fuzz_targets`.
 //!
-//! `cargo fuzz` compiles with `--cfg fuzzing`, and the macro `fuzz_target!` is then libFuzzer's. In
+//! A fuzzer is built with `--cfg fuzzing`, and the macro `fuzz_target!` is then libFuzzer's. In
 //! every other build it defines a program that checks the one input on its stdin. So the gate
 //! compiles the targets with the workspace's dependencies and without libFuzzer, and a finding can
-//! be repeated with `cargo run --bin TARGET < FILE`.
+//! be repeated with `cargo run -p fuzz -F server --bin TARGET < FILE`.
 
 #[cfg(fuzzing)]
 pub use libfuzzer_sys::fuzz_target;

@@ -30,8 +30,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
-use xtask::command::step;
-use xtask::image;
+use xtask::command::{quoted, step};
 use xtask::run::{Kubectl, wait_for};
 use xtask::tools;
 use xtask::workspace::Workspace;
@@ -171,7 +170,7 @@ pub(crate) fn up(
     let programs = Programs::find_or_build()?;
     let server = match store {
         Store::Etcd => tools::path_or_build("etcd")?,
-        Store::Holdfast => image::server(workspace)?,
+        Store::Holdfast => xtask::programs::program(workspace, "holdfast")?,
     };
     let foreign = FOREIGN.map(PathBuf::from).into_iter().filter(|path| !path.exists()).collect();
     let (is_ipv6, forwarding) = (layout::addresses().is_ipv6, network::forwarding()?);
@@ -184,8 +183,9 @@ pub(crate) fn up(
         return Err(error);
     }
     eprintln!("cluster: up after {:.1} s", began.elapsed().as_secs_f64());
-    println!("export KUBECONFIG={}", state.kubeconfig().display());
+    println!("export KUBECONFIG={}", quoted(&state.kubeconfig().to_string_lossy()));
     println!("# kubectl is {}", programs.kubectl.display());
+    tools::path_command("kubectl")?.inspect(|line| println!("{line}"));
     Ok(())
 }
 

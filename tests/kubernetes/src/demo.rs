@@ -1,20 +1,22 @@
 //! `cargo xtask demo`: installs the operator and a cluster, and shows failover and scaling.
 
 mod containers;
+mod next;
 
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use xtask::command::{on_path, step};
-use xtask::image::{self, Quality};
+use xtask::command::step;
+use xtask::image::Quality;
 use xtask::install::{self, Kubernetes, RELEASE, Source};
 use xtask::run::{must, wait_for};
 use xtask::tools;
 use xtask::workspace::Workspace;
 
 use crate::cluster::plane::Store;
+use crate::cluster::programs::Programs;
 use crate::cluster::{self, programs};
 use crate::demo::containers::Tool;
 
@@ -60,19 +62,14 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
         cluster::down(&cluster::state(state)?)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let kubeconfig = if context.is_none() { Some(start(workspace, state)?) } else { None };
+    let kubeconfig = if context.is_none() { Some(start(workspace, state.clone())?) } else { None };
     let demo = Demo(Kubernetes::open(kubeconfig.clone(), context.clone(), install::NAMESPACE)?);
     if down {
         demo.remove()?;
         return Ok(ExitCode::SUCCESS);
     }
-    let (select, remove) = match (&kubeconfig, &context) {
-        (Some(path), _) => (format!("export KUBECONFIG={}", path.display()), String::new()),
-        (None, name) => {
-            let name = name.as_deref().unwrap_or_default();
-            (format!("kubectl config use-context {name}"), format!(" --context {name}"))
-        }
-    };
+    let path = tools::path_command("kubectl")?;
+    let next = next::steps(path, kubeconfig.as_deref(), context.as_deref(), state.as_deref());
     if source.registry.is_some() || install::can_load(&demo.0)? {
         let (namespace, quality) = (install::NAMESPACE.to_owned(), Quality::FAST);
         let (arch, helm, no_test) = (Vec::new(), Vec::new(), true);
@@ -91,15 +88,7 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
         demo.0.install(&workspace.root.join("charts/holdfast-operator"), &[])?;
     }
     demo.tell(workspace)?;
-    let kubectl = tools::users_or_ours("kubectl")?;
-    let directory = kubectl.parent().filter(|_| on_path("kubectl").is_none());
-    let path = directory.map(|it| format!(" PATH=$PATH:{}", it.display())).unwrap_or_default();
-    println!(
-        "\nThe cluster keeps running. To try next:\n  {select}{}\n  kubectl get raftcluster {NAME} \
-         -o wide --watch\n  kubectl delete pod {NAME}-0\n  kubectl describe raftcluster {NAME}\n  \
-         cargo xtask demo --down{remove}",
-        if remove.is_empty() { &path } else { "" }
-    );
+    println!("{next}");
     Ok(ExitCode::SUCCESS)
 }
 
@@ -111,13 +100,39 @@ fn start(workspace: &Workspace, directory: Option<String>) -> Result<PathBuf> {
         return Ok(state.kubeconfig());
     }
     if !is_chosen && let Some(tool) = Tool::running()?.or_else(Tool::available) {
-        return tool.up();
+        return during_build(workspace, || tool.up());
     }
     programs::check(true).context("the demo needs Docker with kind or k3d, or root on Debian")?;
+    if !tools::is_prebuilt("kubelet")? && tools::path_if_there("kubelet")?.is_none() {
+        eprintln!("demo: without micromamba, Go builds Kubernetes; that adds 20 minutes");
+    }
     // A running Kubernetes would slow the build down. Its store is then built too, unlike etcd.
-    step("demo: building the server and the operator", || image::server(workspace))?;
+    during_build(workspace, Programs::find_or_build)?;
     cluster::up(workspace, &state, 3, Store::Holdfast, true)?;
     Ok(state.kubeconfig())
+}
+
+/// Builds the server and the operator. Meanwhile runs `download`, and gets the demo's tools.
+fn during_build<T: Send>(
+    workspace: &Workspace,
+    download: impl FnOnce() -> Result<T> + Send,
+) -> Result<T> {
+    std::thread::scope(|scope| {
+        let downloads = scope.spawn(|| {
+            let tools = tools::users_or_ours("helm").and_then(|_| etcdctl());
+            // The build takes minutes, so the user should not have to wait for it.
+            tools.and_then(|_| download()).inspect_err(|error| eprintln!("demo: {error:#}"))
+        });
+        step("demo: building the server and the operator", || {
+            xtask::programs::programs(workspace, &["holdfast", "holdfast-operator"])
+        })?;
+        downloads.join().expect("downloads do not panic")
+    })
+}
+
+/// Returns the path of etcdctl. That of conda-forge is old, but needs no Go.
+fn etcdctl() -> Result<PathBuf> {
+    tools::checker("etcdctl-3.4").or_else(|_| tools::users_or_ours("etcdctl"))
 }
 
 /// Prints how to use the current context of kubectl, if it leads to a Kubernetes that answers.
@@ -226,9 +241,7 @@ impl Demo {
 
     /// Runs etcdctl through a tunnel, with the client certificate that the operator created.
     fn etcdctl(&self, words: &[&str]) -> Result<String> {
-        // conda-forge's is old, but needs no Go.
-        let program = tools::checker("etcdctl-3.4").or_else(|_| tools::users_or_ours("etcdctl"))?;
-        let program = program.display().to_string();
+        let program = etcdctl()?.display().to_string();
         let files = Certificates::fetch(self)?;
         let endpoint = format!("--endpoints=https://127.0.0.1:{PORT}");
         let mut line = vec![program.as_str(), &endpoint, "--command-timeout=5s"];

@@ -62,9 +62,15 @@ pub(crate) struct Options {
     /// Behaviours to run (default: all)
     #[arg(value_name = "BEHAVIOUR")]
     names: Vec<String>,
-    /// Run only the short behaviours, as `cargo xtask ci` does
+    /// Run only the short behaviours
     #[arg(long)]
     quick: bool,
+    /// With --quick, also run the long behaviour that this number selects
+    #[arg(long, value_name = "N", requires = "quick", conflicts_with_all = ["names", "plain"])]
+    sample: Option<usize>,
+    /// Leave out these behaviours
+    #[arg(long, value_name = "BEHAVIOUR,…", value_delimiter = ',')]
+    except: Vec<String>,
     /// How often a majority or all members are lost
     #[arg(long, value_name = "N", default_value_t = 2)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..))]
@@ -94,10 +100,10 @@ fn behaviours() -> String {
 
 /// Runs the selected behaviours.
 pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
-    let Options { names, quick, rounds, plain, store, built, keep, state } = options;
+    let mut selected = selected(&options)?;
+    let Options { quick, rounds, plain, store, built, keep, state, .. } = options;
     let managed_by = if plain { ManagedBy::StatefulSet } else { ManagedBy::Operator };
     let state = cluster::state(state)?;
-    let mut selected = selected(&names, quick, managed_by)?;
     if layout::addresses().is_ipv6 {
         selected.retain(|one| one.name != "installed");
         record::add("installed", Verdict::LeftOut("its registry has no name in DNS".to_owned()))?;
@@ -111,8 +117,9 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
         return Ok(ExitCode::from(SKIPPED_STATUS));
     }
     if quick {
-        let long = BEHAVIOURS.iter().filter(|one| one.cost == Cost::Minutes);
-        let long: Vec<&str> = long.map(|one| one.name).collect();
+        let long = BEHAVIOURS.iter().filter(|one| one.cost != Cost::Seconds);
+        let mut long: Vec<&str> = long.map(|one| one.name).collect();
+        long.retain(|name| selected.iter().all(|one| one.name != *name));
         record::add(&long.join(", "), Verdict::LeftOut("--quick".to_owned()))?;
     }
     let images = match managed_by {
@@ -145,25 +152,23 @@ pub(crate) fn run(workspace: &Workspace, options: Options) -> Result<ExitCode> {
     result
 }
 
-fn selected(
-    names: &[String],
-    quick: bool,
-    managed_by: ManagedBy,
-) -> Result<Vec<&'static Behaviour>> {
-    if let Some(name) = names.iter().find(|name| !BEHAVIOURS.iter().any(|one| one.name == **name)) {
+fn selected(options: &Options) -> Result<Vec<&'static Behaviour>> {
+    let Options { names, quick, sample, except, plain, .. } = options;
+    let is_unknown = |name: &&String| BEHAVIOURS.iter().all(|one| one.name != *name);
+    if let Some(name) = names.iter().chain(except).find(is_unknown) {
         let known: Vec<&str> = BEHAVIOURS.iter().map(|one| one.name).collect();
         bail!("unknown behaviour `{name}`; the behaviours are {}", known.join(", "));
     }
+    let long = Vec::from_iter(BEHAVIOURS.iter().filter(|one| one.cost == Cost::Minutes));
+    let sampled = sample.map(|sample| long[sample % long.len()].name);
     let selected: Vec<_> = BEHAVIOURS
         .iter()
         .filter(|one| names.is_empty() || names.iter().any(|name| name == one.name))
-        .filter(|one| match one.cost {
-            Cost::Seconds => true,
-            Cost::Minutes => !quick,
-        })
-        .filter(|one| managed_by == ManagedBy::Operator || !one.needs_operator())
+        .filter(|one| except.iter().all(|name| name != one.name))
+        .filter(|one| !quick || one.cost == Cost::Seconds || sampled == Some(one.name))
+        .filter(|one| !plain || !one.needs_operator())
         .collect();
-    ensure!(!selected.is_empty(), "--quick or --plain leaves out all of the named behaviours");
+    ensure!(!selected.is_empty(), "the options leave out all of the named behaviours");
     Ok(selected)
 }
 
@@ -329,14 +334,32 @@ fn report(outcomes: &[Outcome], end: &Seen) -> String {
 
 #[cfg(test)]
 mod tests {
+    use clap::{Args, FromArgMatches};
+
     use super::*;
+
+    fn select(line: &str) -> Result<Vec<&'static Behaviour>> {
+        let command = Options::augment_args(clap::Command::new("e2e").no_binary_name(true));
+        selected(&Options::from_arg_matches(&command.try_get_matches_from(line.split(' '))?)?)
+    }
+
+    #[test]
+    fn samples_add_each_long_behaviour_in_turn() {
+        let long = BEHAVIOURS.iter().filter(|one| one.cost == Cost::Minutes);
+        for (sample, expected) in long.enumerate() {
+            let found = select(&format!("--quick --except rolled --sample {sample}")).unwrap();
+            let names = Vec::from_iter(found.iter().map(|one| one.name));
+            assert!(names.contains(&expected.name) && !names.contains(&"rolled"), "{names:?}");
+            assert_eq!(names.len(), select("--quick").unwrap().len());
+        }
+    }
 
     #[test]
     fn without_the_operator_only_what_kubernetes_does_is_tried() {
-        let all = selected(&[], false, ManagedBy::StatefulSet).unwrap();
+        let all = select("--plain").unwrap();
         assert!(all.iter().all(|one| !one.needs_operator()));
         assert!(all.iter().any(|one| one.name == "leader-deleted"));
-        let error = selected(&["leader".to_owned()], false, ManagedBy::Operator);
+        let error = select("leader");
         let error = error.expect_err("the name is incomplete").to_string();
         assert!(
             error.starts_with("unknown behaviour `leader`; the behaviours are follower-deleted")

@@ -10,7 +10,7 @@ use std::thread;
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use serde_json::Value;
-use tests::programs::{self, or_skip};
+use tests::programs::{self, require};
 use tests::{Cluster, Options, Server, wait};
 
 use super::{LIMIT, end_of, fails, holdfast, launch, must, signal, start_cluster};
@@ -165,22 +165,6 @@ fn login_without_a_leader_is_explained_and_status_shows_what_needs_none() -> Res
 }
 
 #[test]
-fn calls_that_etcd_lacks_go_to_the_next_member_or_are_explained() -> Result<()> {
-    if or_skip("commands against etcd", programs::etcd()).is_none() {
-        return Ok(());
-    }
-    let (etcd, ours) = (Cluster::start(Options::new(Server::Etcd, 1))?, start_cluster(1)?);
-    let (etcd_url, our_url) = (etcd.client_url(0), ours.client_url(0));
-    ensure!(must(&format!("{etcd_url},{our_url}"), "usage")?.contains("Total: 0 keys"));
-    ensure!(fails(&etcd_url, "usage")?.contains("name an upgraded member"));
-    for line in ["follow status", "follow promote"] {
-        let said = fails(&etcd_url, line)?;
-        ensure!(said.contains("this is etcd"), "{line}: {said}");
-    }
-    Ok(())
-}
-
-#[test]
 fn interrupted_promotion_is_shown_and_can_be_canceled() -> Result<()> {
     let mut source = start_cluster(1)?;
     let from = source.client_url(0);
@@ -221,4 +205,23 @@ fn decimal_lease_in_a_comparison_gets_a_hint() -> Result<()> {
     let output = holdfast("127.0.0.1:1", "txn")?.stdin(std::fs::File::open(input)?).output()?;
     ensure!(String::from_utf8(output.stderr)?.contains("hexadecimal ID"));
     Ok(())
+}
+
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
+
+    #[test]
+    fn calls_that_etcd_lacks_go_to_the_next_member_or_are_explained() -> Result<()> {
+        require(programs::etcd());
+        let (etcd, ours) = (Cluster::start(Options::new(Server::Etcd, 1))?, start_cluster(1)?);
+        let (etcd_url, our_url) = (etcd.client_url(0), ours.client_url(0));
+        ensure!(must(&format!("{etcd_url},{our_url}"), "usage")?.contains("Total: 0 keys"));
+        ensure!(fails(&etcd_url, "usage")?.contains("name an upgraded member"));
+        for line in ["follow status", "follow promote"] {
+            let said = fails(&etcd_url, line)?;
+            ensure!(said.contains("this is etcd"), "{line}: {said}");
+        }
+        Ok(())
+    }
 }

@@ -49,28 +49,6 @@ fn on_terminal(script: &Path, cluster: &Cluster, line: &str, prompts: &[&str]) -
 }
 
 #[test]
-fn terminal_gets_prompts_progress_and_escapes() -> Result<()> {
-    let name = "terminal_gets_prompts_progress_and_escapes";
-    let Some(script) = programs::or_skip(name, programs::on_path("script")) else { return Ok(()) };
-    let cluster = start_cluster(1)?;
-    let run = |line, prompts| on_terminal(&script, &cluster, line, prompts);
-    must(&cluster.client_url(0), "put k \u{1b}[2J")?;
-    for (line, activity) in [
-        ("snapshot save file", "Saving "),
-        ("snapshot restore file --data-dir restored", "Writing "),
-        ("verify restored", "Verifying "),
-    ] {
-        let shown = run(line, &[])?;
-        ensure!([activity, "B/s, ", " left"].iter().all(|part| shown.contains(part)), "{shown}");
-    }
-    let added = run("user add root", &["Password of root: ", "again: "])?;
-    must(&cluster.client_url(0), "auth enable")?;
-    let read = run("--user root get k", &["Password: "])?;
-    ensure!(read.contains("\\u{1b}[2J") && !(added + &read).contains("typed-secret"), "{read}");
-    Ok(())
-}
-
-#[test]
 fn commands_print_json_and_nothing_else() -> Result<()> {
     let cluster = start_cluster(1)?;
     let endpoint = cluster.client_url(0);
@@ -183,4 +161,33 @@ fn manual_page_has_synopses_and_exit_codes() -> Result<()> {
     let page = must("", "man")?;
     ensure!(page.contains(r"\fBholdfast put\fR [") && page.contains(".SH EXIT STATUS"), "{page}");
     Ok(())
+}
+
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
+
+    #[test]
+    fn terminal_gets_prompts_progress_and_escapes() -> Result<()> {
+        let script = programs::require(programs::on_path("script"));
+        let cluster = start_cluster(1)?;
+        let run = |line, prompts| on_terminal(&script, &cluster, line, prompts);
+        must(&cluster.client_url(0), "put k \u{1b}[2J")?;
+        for (line, activity) in [
+            ("snapshot save file", "Saving "),
+            ("snapshot restore file --data-dir restored", "Writing "),
+            ("verify restored", "Verifying "),
+        ] {
+            let shown = run(line, &[])?;
+            ensure!(
+                [activity, "B/s, ", " left"].iter().all(|part| shown.contains(part)),
+                "{shown}"
+            );
+        }
+        let added = run("user add root", &["Password of root: ", "again: "])?;
+        must(&cluster.client_url(0), "auth enable")?;
+        let read = run("--user root get k", &["Password: "])?;
+        ensure!(read.contains("\\u{1b}[2J") && !(added + &read).contains("typed-secret"), "{read}");
+        Ok(())
+    }
 }

@@ -21,13 +21,12 @@ const FLAGS: [&str; 3] = [
     "--bcrypt-cost=4",
 ];
 
-/// Returns the recordings whose names begin with `version`. There must be one.
+/// Returns the recordings whose names contain `version`. There must be one.
 fn recordings(version: &str) -> Result<Vec<PathBuf>> {
     let mut paths = Vec::new();
     for entry in fs::read_dir(programs::workspace().join("tests/suite/cli/released"))? {
         let entry = entry?;
-        paths
-            .extend(entry.file_name().to_string_lossy().starts_with(version).then(|| entry.path()));
+        paths.extend(entry.file_name().to_string_lossy().contains(version).then(|| entry.path()));
     }
     ensure!(!paths.is_empty(), "there is no recording of {version}");
     Ok(paths)
@@ -107,13 +106,14 @@ fn only_new_fields_of_json_are_compatible() {
     assert!(!agrees("a, b, c", "a, b") && !agrees("a\nb", "a") && !agrees("exit 1", "exit 0"));
 }
 
+#[cfg(feature = "all-levels")]
 mod previous_release {
     use super::*;
 
     #[test]
     fn recordings_are_those_of_the_released_program() -> Result<()> {
         let server = Server::PreviousRelease;
-        let Some(_) = programs::or_skip("recordings", server.program()) else { return Ok(()) };
+        programs::require(server.program());
         for path in recordings(xtask::released::PREVIOUS.version)? {
             if std::env::var("UPDATE_GOLDENFILES").is_ok_and(|it| it == "1") {
                 fs::write(&path, play(server, &fs::read_to_string(&path)?)?)?;

@@ -21,7 +21,8 @@ fn setup_refuses_mistakes_and_keeps_every_key() -> Result<()> {
         shell.says(&format!("! holdfast setup {words}"), refusal)?;
     }
     shell.run(
-        "cp c/a/peer.crt old; holdfast setup renew c; sha256sum -c sums; ! cmp old c/a/peer.crt",
+        "cp c/a/peer.crt old; holdfast setup renew c; sha256sum -c sums
+         test \"$(<old)\" != \"$(<c/a/peer.crt)\"",
     )?;
     shell.says("find c -perm /077 | wc -l", "0")?;
     shell.says("! holdfast auth enable --add-root", "nobody could log in").map(drop)

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
 use tests::process::Process;
-use tests::programs::{self, or_skip};
+use tests::programs::{self, require};
 use tests::{Client, Cluster, Options, Server, wait};
 
 use crate::process::run;
@@ -36,39 +36,44 @@ async fn copied(there: &Client, keys: usize) -> Result<()> {
     all.await.with_context(|| format!("{last:?} are there"))
 }
 
-#[test]
-fn mirror_follows_a_cluster() {
-    let Some(etcdctl) = or_skip("mirror_follows_a_cluster", programs::etcdctl()) else { return };
-    run(async {
-        let from = Cluster::start(Options::new(Server::Holdfast, 3).in_memory())?;
-        let to = Cluster::start(Options::new(Server::Holdfast, 1).in_memory())?;
-        let (here, there) = (from.client(0)?, to.client(0)?);
-        for key in 0..KEYS {
-            here.put(&format!("from/{key}"), "").await?;
-        }
-        let words = [
-            format!("--endpoints={}", from.client_urls().join(",")),
-            "make-mirror".to_owned(),
-            to.client_url(0).trim_start_matches("http://").to_owned(),
-        ];
-        let words: Vec<OsString> = words.into_iter().map(OsString::from).collect();
-        let log = from.directory().join("mirror.log");
-        let mut mirror = Process::start(&etcdctl, &words, &[], &log)?;
-        let result = async {
-            copied(&there, KEYS).await?;
-            here.put("from/last", "").await?;
-            copied(&there, KEYS + 1).await?;
-            let request = pb::DeleteRangeRequest {
-                key: "from/".into(),
-                range_end: "from/2".into(),
-                ..Default::default()
+#[cfg(feature = "all-levels")]
+mod group_clients {
+    use super::*;
+
+    #[test]
+    fn mirror_follows_a_cluster() {
+        let etcdctl = require(programs::etcdctl());
+        run(async {
+            let from = Cluster::start(Options::new(Server::Holdfast, 3).in_memory())?;
+            let to = Cluster::start(Options::new(Server::Holdfast, 1).in_memory())?;
+            let (here, there) = (from.client(0)?, to.client(0)?);
+            for key in 0..KEYS {
+                here.put(&format!("from/{key}"), "").await?;
+            }
+            let words = [
+                format!("--endpoints={}", from.client_urls().join(",")),
+                "make-mirror".to_owned(),
+                to.client_url(0).trim_start_matches("http://").to_owned(),
+            ];
+            let words: Vec<OsString> = words.into_iter().map(OsString::from).collect();
+            let log = from.directory().join("mirror.log");
+            let mut mirror = Process::start(&etcdctl, &words, &[], &log)?;
+            let result = async {
+                copied(&there, KEYS).await?;
+                here.put("from/last", "").await?;
+                copied(&there, KEYS + 1).await?;
+                let request = pb::DeleteRangeRequest {
+                    key: "from/".into(),
+                    range_end: "from/2".into(),
+                    ..Default::default()
+                };
+                let deleted = here.kv().delete_range(request).await?.into_inner().deleted;
+                copied(&there, KEYS + 1 - usize::try_from(deleted)?).await
             };
-            let deleted = here.kv().delete_range(request).await?.into_inner().deleted;
-            copied(&there, KEYS + 1 - usize::try_from(deleted)?).await
-        };
-        let result: Result<()> = result.await;
-        result.with_context(|| format!("it said:\n{}", mirror.last_words()))?;
-        ensure!(mirror.ended().is_none(), "the mirror ended: {}", mirror.last_words());
-        Ok(())
-    });
+            let result: Result<()> = result.await;
+            result.with_context(|| format!("it said:\n{}", mirror.last_words()))?;
+            ensure!(mirror.ended().is_none(), "the mirror ended: {}", mirror.last_words());
+            Ok(())
+        });
+    }
 }

@@ -4,13 +4,11 @@ use std::env;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
-use tests::programs::{self, or_skip};
-use xtask::command::cargo_command;
+use tests::programs::{self, require};
+use xtask::workspace::Workspace;
 
 use super::passes_without_any_member;
 use crate::process::run;
-
-const PROGRAM: &str = "client-in-rust";
 
 /// Checks whether `protoc` and its standard definitions are installed, which the crate needs for
 /// its build.
@@ -36,20 +34,16 @@ fn build() -> Result<PathBuf> {
     if let Some(path) = env::var_os("CLIENT_IN_RUST_BIN") {
         return Ok(path.into());
     }
-    // With `--workspace` and `--examples`, dependencies get the features that they have in tests.
-    let status = cargo_command()
-        .args(["build", "--quiet", "--workspace", "--features", "tests/etcd-client"])
-        .args(["--examples", "--bin", PROGRAM])
-        .current_dir(programs::workspace())
-        .status()
-        .context("cannot run cargo")?;
-    ensure!(status.success(), "cargo build --bin {PROGRAM} ended with {status}");
-    Ok(programs::target().join("debug").join(PROGRAM))
+    xtask::programs::rust_client(&Workspace::find()?)
 }
 
-#[test]
-fn program_in_rust_goes_on_when_a_member_is_killed() {
-    let name = "program_in_rust_goes_on_when_a_member_is_killed";
-    let Some(()) = or_skip(name, check()) else { return };
-    run(async { passes_without_any_member(&build()?).await });
+#[cfg(feature = "all-levels")]
+mod group_clients {
+    use super::*;
+
+    #[test]
+    fn program_in_rust_goes_on_when_a_member_is_killed() {
+        require(check());
+        run(async { passes_without_any_member(&build()?).await });
+    }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tests::process::Process;
-use tests::programs::{self, or_skip};
+use tests::programs::{self, require};
 use tests::{Cluster, Options, Server};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -64,39 +64,43 @@ fn passed(mut process: Process) -> Result<usize> {
     Ok(after.split(' ').next().unwrap_or_default().parse()?)
 }
 
-#[test]
-fn tests_of_etcd3gw_pass() {
-    let Some(python) = or_skip("tests_of_etcd3gw_pass", python_program("python")) else { return };
-    run(async {
-        let cluster = Cluster::start(Options::new(Server::Holdfast, 1))?;
-        let port = forward(&cluster).await?;
-        let log = |part| cluster.directory().join(format!("part{part}.log"));
-        let parts = PARTS.iter().enumerate();
-        let parts = parts.map(|(part, patterns)| start(&python, patterns, port, &log(part)));
-        let parts: Vec<Process> = parts.collect::<Result<_>>()?;
-        let passed: usize = parts.into_iter().map(passed).sum::<Result<_>>()?;
-        ensure!(passed == TESTS, "{passed} tests passed instead of {TESTS}");
-        Ok(())
-    });
-}
+#[cfg(feature = "all-levels")]
+mod group_clients {
+    use super::*;
 
-/// This client cannot log in, and etcd's gateway refuses certificates with a name.
-#[test]
-fn etcd3gw_is_the_user_of_its_certificate() {
-    let name = "etcd3gw_is_the_user_of_its_certificate";
-    let Some(python) = or_skip(name, python_program("python")) else { return };
-    run(async {
-        let options = Options::new(Server::Holdfast, 1).flags(&[FEW_ROUNDS]);
-        let secure = SecureCluster::start(options)?;
-        let url = &secure.urls()[0];
-        let root = Endpoint::secure(url, &secure.sign("root")?, "root")?;
-        add_users(&root, "openstack", "/openstack/")?;
-        let script = programs::workspace().join("tests/suite/consumers/with_certificate.py");
-        let words = [script.into(), url.into(), secure.sign("openstack")?.into()];
-        let log = secure.cluster.directory().join("client.log");
-        // If these are set, the client ignores the authority that the script names.
-        let unset = ["REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"];
-        let unset = unset.map(|name| (name.to_owned(), String::new()));
-        Process::start(&python, &words, &unset, &log)?.wait_for("passed", PASSED_MAX)
-    });
+    #[test]
+    fn tests_of_etcd3gw_pass() {
+        let python = require(python_program("python"));
+        run(async {
+            let cluster = Cluster::start(Options::new(Server::Holdfast, 1))?;
+            let port = forward(&cluster).await?;
+            let log = |part| cluster.directory().join(format!("part{part}.log"));
+            let parts = PARTS.iter().enumerate();
+            let parts = parts.map(|(part, patterns)| start(&python, patterns, port, &log(part)));
+            let parts: Vec<Process> = parts.collect::<Result<_>>()?;
+            let passed: usize = parts.into_iter().map(passed).sum::<Result<_>>()?;
+            ensure!(passed == TESTS, "{passed} tests passed instead of {TESTS}");
+            Ok(())
+        });
+    }
+
+    /// This client cannot log in, and etcd's gateway refuses certificates with a name.
+    #[test]
+    fn etcd3gw_is_the_user_of_its_certificate() {
+        let python = require(python_program("python"));
+        run(async {
+            let options = Options::new(Server::Holdfast, 1).flags(&[FEW_ROUNDS]);
+            let secure = SecureCluster::start(options)?;
+            let url = &secure.urls()[0];
+            let root = Endpoint::secure(url, &secure.sign("root")?, "root")?;
+            add_users(&root, "openstack", "/openstack/")?;
+            let script = programs::workspace().join("tests/suite/consumers/with_certificate.py");
+            let words = [script.into(), url.into(), secure.sign("openstack")?.into()];
+            let log = secure.cluster.directory().join("client.log");
+            // If these are set, the client ignores the authority that the script names.
+            let unset = ["REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"];
+            let unset = unset.map(|name| (name.to_owned(), String::new()));
+            Process::start(&python, &words, &unset, &log)?.wait_for("passed", PASSED_MAX)
+        });
+    }
 }

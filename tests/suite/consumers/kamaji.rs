@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Result;
 use tests::go::Compiler;
 use tests::process::Process;
-use tests::programs::or_skip;
+use tests::programs::require;
 use tests::{Options, Server};
 
 use super::SecureCluster;
@@ -29,9 +29,13 @@ pub(super) fn start_store(compiler: &Compiler) -> Result<SecureCluster> {
     Ok(secure)
 }
 
-#[test]
-fn kamaji_gives_each_tenant_only_its_own_keys() {
-    let name = "kamaji_gives_each_tenant_only_its_own_keys";
-    let Some(compiler) = or_skip(name, Compiler::find()) else { return };
-    run(async { start_store(&compiler).map(drop) });
+#[cfg(feature = "all-levels")]
+mod group_clients {
+    use super::*;
+
+    #[test]
+    fn kamaji_gives_each_tenant_only_its_own_keys() {
+        let compiler = require(Compiler::find());
+        run(async { start_store(&compiler).map(drop) });
+    }
 }

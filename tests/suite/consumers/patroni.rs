@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
-use tests::programs::or_skip;
+use tests::programs::require;
 use tests::{Cluster, Options, Server, wait};
 
 use self::instance::{Instance, Programs, Site};
@@ -73,38 +73,42 @@ fn survives_the_leader(cluster: &mut Cluster, primary: &Instance<'_>) -> Result<
     cluster.start_member(leader)
 }
 
-#[test]
-fn patroni_keeps_its_primary_when_the_leader_is_killed() {
-    let name = "patroni_keeps_its_primary_when_the_leader_is_killed";
-    let Some(programs) = or_skip(name, Programs::find()) else { return };
-    run(async {
-        let options = Options::new(Server::Holdfast, 3).flags(&[FEW_ROUNDS]);
-        let mut cluster = Cluster::start(options)?;
-        add_users(&Endpoint::plain(&cluster.client_url(0)), USER, "/service/")?;
-        let site = Site::create(programs, &cluster.client_urls())?;
-        let instances = [site.start(0)?, site.start(1)?];
-        // The copy with which a follower begins is a connection of its own, with another name.
-        let follows = "SELECT count(*) FROM pg_stat_replication \
-                       WHERE application_name LIKE 'instance_' AND state = 'streaming'";
-        let primary = wait::until("a primary and a follower", FOLLOWS_MAX, || {
-            (0..2).find(|at| instances[*at].query(follows).is_ok_and(|count| count == "1"))
+#[cfg(feature = "all-levels")]
+mod group_clients {
+    use super::*;
+
+    #[test]
+    fn patroni_keeps_its_primary_when_the_leader_is_killed() {
+        let programs = require(Programs::find());
+        run(async {
+            let options = Options::new(Server::Holdfast, 3).flags(&[FEW_ROUNDS]);
+            let mut cluster = Cluster::start(options)?;
+            add_users(&Endpoint::plain(&cluster.client_url(0)), USER, "/service/")?;
+            let site = Site::create(programs, &cluster.client_urls())?;
+            let instances = [site.start(0)?, site.start(1)?];
+            // The copy with which a follower begins is a connection of its own, with another name.
+            let follows = "SELECT count(*) FROM pg_stat_replication \
+                           WHERE application_name LIKE 'instance_' AND state = 'streaming'";
+            let primary = wait::until("a primary and a follower", FOLLOWS_MAX, || {
+                (0..2).find(|at| instances[*at].query(follows).is_ok_and(|count| count == "1"))
+            });
+            let said = || instances.each_ref().map(Instance::said).concat();
+            let primary = primary.with_context(said)?;
+            let (primary, follower) = (&instances[primary], &instances[1 - primary]);
+            primary.query("CREATE TABLE written (number serial)")?;
+            for round in 0..2 {
+                let survived = survives_the_leader(&mut cluster, primary);
+                survived.with_context(|| format!("in round {round}:\n{}", said()))?;
+            }
+            let count = "SELECT count(*) FROM written";
+            let written = primary.query(count)?;
+            wait::until("the follower to have all rows", FOLLOWS_MAX, || {
+                follower.query(count).is_ok_and(|rows| rows == written).then_some(())
+            })?;
+            // Each promotion begins a timeline.
+            let timeline = primary.query("SELECT timeline_id FROM pg_control_checkpoint()")?;
+            ensure!(timeline == "1", "the primary was replaced in between:\n{}", said());
+            Ok(())
         });
-        let said = || instances.each_ref().map(Instance::said).concat();
-        let primary = primary.with_context(said)?;
-        let (primary, follower) = (&instances[primary], &instances[1 - primary]);
-        primary.query("CREATE TABLE written (number serial)")?;
-        for round in 0..2 {
-            let survived = survives_the_leader(&mut cluster, primary);
-            survived.with_context(|| format!("in round {round}:\n{}", said()))?;
-        }
-        let count = "SELECT count(*) FROM written";
-        let written = primary.query(count)?;
-        wait::until("the follower to have all rows", FOLLOWS_MAX, || {
-            follower.query(count).is_ok_and(|rows| rows == written).then_some(())
-        })?;
-        // Each promotion begins a timeline.
-        let timeline = primary.query("SELECT timeline_id FROM pg_control_checkpoint()")?;
-        ensure!(timeline == "1", "the primary was replaced in between:\n{}", said());
-        Ok(())
-    });
+    }
 }

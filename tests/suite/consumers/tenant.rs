@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tests::address::Loopback;
 use tests::go::Compiler;
 use tests::process::Process;
-use tests::programs::{self, or_skip};
+use tests::programs::{self, require};
 use tests::wait;
 use xtask::kubernetes::ApiServer;
 
@@ -116,33 +116,39 @@ fn replace(secure: &mut SecureCluster, api: &Endpoint, at: usize) -> Result<()> 
     create(api, &format!("with-{at}"))
 }
 
-#[test]
-fn api_server_of_a_tenant_survives_the_replacement_of_every_member() {
-    let name = "api_server_of_a_tenant_survives_the_replacement_of_every_member";
-    let Some(compiler) = or_skip(name, Compiler::find()) else { return };
-    let Some(program) = or_skip(name, programs::kube_apiserver()) else { return };
-    run(async {
-        let mut secure = start_store(&compiler)?;
-        let network = Loopback::claim()?;
-        let (server, api) = start(&program, &secure, &network.member(0).to_string())?;
-        for at in 0..3 {
-            let replaced = replace(&mut secure, &api, at);
-            replaced.with_context(|| format!("{at}; the API server:\n{}", server.last_words()))?;
-        }
-        for at in 0..3 {
-            for name in [format!("without-{at}"), format!("with-{at}")] {
-                let found = api.send("GET", &format!("{OBJECTS}/{name}"), None, None)?;
-                ensure!(found.status == 200, "{name} is lost: {}", found.status);
-            }
-        }
+#[cfg(feature = "all-levels")]
+mod group_clients {
+    use super::*;
 
-        let root = Endpoint::secure(&secure.urls()[0], &secure.certificates, "root")?;
-        let count = |key: &str, end: &str| -> Result<Value> {
-            let range = json!({"key": encoded(key), "range_end": encoded(end), "count_only": true});
-            Ok(call(&root, "kv/range", &range)?["count"].clone())
-        };
-        let (own, all) = (count("/cp2/", "/cp20")?, count("\0", "\0")?);
-        ensure!(own.is_string() && own == all, "{own} of {all} keys are the tenant's");
-        Ok(())
-    });
+    #[test]
+    fn api_server_of_a_tenant_survives_the_replacement_of_every_member() {
+        let compiler = require(Compiler::find());
+        let program = require(programs::kube_apiserver());
+        run(async {
+            let mut secure = start_store(&compiler)?;
+            let network = Loopback::claim()?;
+            let (server, api) = start(&program, &secure, &network.member(0).to_string())?;
+            for at in 0..3 {
+                let replaced = replace(&mut secure, &api, at);
+                replaced
+                    .with_context(|| format!("{at}; the API server:\n{}", server.last_words()))?;
+            }
+            for at in 0..3 {
+                for name in [format!("without-{at}"), format!("with-{at}")] {
+                    let found = api.send("GET", &format!("{OBJECTS}/{name}"), None, None)?;
+                    ensure!(found.status == 200, "{name} is lost: {}", found.status);
+                }
+            }
+
+            let root = Endpoint::secure(&secure.urls()[0], &secure.certificates, "root")?;
+            let count = |key: &str, end: &str| -> Result<Value> {
+                let range =
+                    json!({"key": encoded(key), "range_end": encoded(end), "count_only": true});
+                Ok(call(&root, "kv/range", &range)?["count"].clone())
+            };
+            let (own, all) = (count("/cp2/", "/cp20")?, count("\0", "\0")?);
+            ensure!(own.is_string() && own == all, "{own} of {all} keys are the tenant's");
+            Ok(())
+        });
+    }
 }

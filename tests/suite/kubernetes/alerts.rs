@@ -7,7 +7,7 @@ use std::process::Command;
 
 use anyhow::Result;
 use serde_json::{Value, json};
-use tests::programs::{self, or_skip};
+use tests::programs::{self, require};
 use xtask::arch::Arch;
 use xtask::command::on_path;
 use xtask::tools::debian;
@@ -72,39 +72,47 @@ fn only(rules: &str, alert: &str) -> String {
     format!("groups:\n  - name: one\n    rules:\n{first}\n{}\n", rest.join("\n"))
 }
 
-#[test]
-fn every_alert_fires_and_is_quiet() {
-    let Some(promtool) = or_skip("alerts", promtool()) else { return };
-    let rules = programs::workspace().join("charts/holdfast-operator/files/alerts.yaml");
-    let (text, cases) = (fs::read_to_string(&rules).expect("there are rules"), cases());
-    let alerts = text.lines().filter_map(|line| line.trim().strip_prefix("- alert: Holdfast"));
-    let wanted: BTreeSet<_> = alerts.flat_map(|alert| [(alert, true), (alert, false)]).collect();
-    assert_eq!(wanted, cases.iter().map(|case| (case.alert, case.fires)).collect());
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
 
-    let checked = Command::new(&promtool).args(["check", "rules"]).arg(&rules).output();
-    let checked = checked.expect("promtool runs");
-    assert!(checked.status.success(), "{}", String::from_utf8_lossy(&checked.stderr));
+    #[test]
+    fn every_alert_fires_and_is_quiet() {
+        let promtool = require(promtool());
+        let rules = programs::workspace().join("charts/holdfast-operator/files/alerts.yaml");
+        let (text, cases) = (fs::read_to_string(&rules).expect("there are rules"), cases());
+        let alerts = text.lines().filter_map(|line| line.trim().strip_prefix("- alert: Holdfast"));
+        let wanted: BTreeSet<_> =
+            alerts.flat_map(|alert| [(alert, true), (alert, false)]).collect();
+        assert_eq!(wanted, cases.iter().map(|case| (case.alert, case.fires)).collect());
 
-    let directory = tempfile::tempdir().expect("there is a directory");
-    let mut command = Command::new(promtool);
-    command.args(["test", "rules"]);
-    for (at, Case { title, alert, fires, interval, series }) in cases.into_iter().enumerate() {
-        let firing = format!(r#"count(ALERTS{{alertname="Holdfast{alert}",alertstate="firing"}})"#);
-        let check = json!({
-            "expr": format!("{firing} or vector(0) # {title}"),
-            "eval_time": format!("{}s", SAMPLES * interval),
-            "exp_samples": [{"labels": "{}", "value": u8::from(fires)}],
-        });
-        let interval = format!("{interval}s");
-        let test =
-            json!({"interval": interval, "input_series": series, "promql_expr_test": [check]});
-        let rules = directory.path().join(format!("{alert}.yaml"));
-        fs::write(&rules, only(&text, alert)).expect("it can be written");
-        let file = json!({"rule_files": [rules], "evaluation_interval": interval, "tests": [test]});
-        let path = directory.path().join(format!("{at}.yaml"));
-        fs::write(&path, file.to_string()).expect("it can be written");
-        command.arg(path);
+        let checked = Command::new(&promtool).args(["check", "rules"]).arg(&rules).output();
+        let checked = checked.expect("promtool runs");
+        assert!(checked.status.success(), "{}", String::from_utf8_lossy(&checked.stderr));
+
+        let directory = tempfile::tempdir().expect("there is a directory");
+        let mut command = Command::new(promtool);
+        command.args(["test", "rules"]);
+        for (at, Case { title, alert, fires, interval, series }) in cases.into_iter().enumerate() {
+            let firing =
+                format!(r#"count(ALERTS{{alertname="Holdfast{alert}",alertstate="firing"}})"#);
+            let check = json!({
+                "expr": format!("{firing} or vector(0) # {title}"),
+                "eval_time": format!("{}s", SAMPLES * interval),
+                "exp_samples": [{"labels": "{}", "value": u8::from(fires)}],
+            });
+            let interval = format!("{interval}s");
+            let test =
+                json!({"interval": interval, "input_series": series, "promql_expr_test": [check]});
+            let rules = directory.path().join(format!("{alert}.yaml"));
+            fs::write(&rules, only(&text, alert)).expect("it can be written");
+            let file =
+                json!({"rule_files": [rules], "evaluation_interval": interval, "tests": [test]});
+            let path = directory.path().join(format!("{at}.yaml"));
+            fs::write(&path, file.to_string()).expect("it can be written");
+            command.arg(path);
+        }
+        let output = command.output().expect("promtool runs");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     }
-    let output = command.output().expect("promtool runs");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }

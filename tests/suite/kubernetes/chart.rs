@@ -11,7 +11,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use tests::programs::{self, or_skip};
+use tests::programs::{self, require};
 use tests::wait;
 use xtask::release::INSTALL_VALUES;
 
@@ -23,7 +23,7 @@ const NAMESPACE: &str = "holdfast-system";
 /// First part of `install.yaml`. The CustomResourceDefinition is not in the file, because `kubectl
 /// delete -f` would then delete all clusters. The operator installs it.
 const INSTALL_HEAD: &str = "\
-# Generated from charts/holdfast-operator by `UPDATE_GOLDENFILES=1 cargo test -p tests chart`.
+# Generated from charts/holdfast-operator by `UPDATE_GOLDENFILES=1 cargo xtask test chart`.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -152,8 +152,8 @@ fn assert_recorded(path: &Path, made: &str) {
     let line = differs.unwrap_or_else(|| recorded.lines().count().min(made.lines().count())) + 1;
     assert!(
         recorded == made,
-        "{}, line {line}, is not what the chart makes: run UPDATE_GOLDENFILES=1 cargo test -p \
-         tests chart, and read the difference",
+        "{}, line {line}, is not what the chart makes: run UPDATE_GOLDENFILES=1 cargo xtask \
+         test chart, and read the difference",
         path.display()
     );
 }
@@ -161,22 +161,6 @@ fn assert_recorded(path: &Path, made: &str) {
 fn text_of(path: &str) -> String {
     let path = programs::workspace().join(path);
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
-}
-
-#[test]
-fn chart_is_what_helm_likes_and_makes_what_is_recorded() {
-    let Some(helm) = or_skip("chart", Helm::find()) else { return };
-    let chart = helm.chart.to_str().expect("paths are text");
-    helm.run(&["lint", "--strict", chart]).expect("the chart passes");
-    for values in ["default", "namespaced", "everything"] {
-        let file = here().join(format!("values/{values}.yaml"));
-        let file = file.to_str().expect("paths are text");
-        let made = helm.on_chart("template", &["--values", file]).expect("it is rendered");
-        assert_recorded(&here().join(format!("rendered/{values}.yaml")), &made);
-    }
-    let rendered = helm.on_chart("template", &INSTALL_VALUES).expect("it is rendered");
-    let install = programs::workspace().join("manifests/install.yaml");
-    assert_recorded(&install, &format!("{INSTALL_HEAD}{rendered}{}", sources_line()));
 }
 
 /// Returns the last line of `install.yaml`: a checksum of all files from which it is rendered.
@@ -198,87 +182,8 @@ fn install_file_is_made_from_the_present_chart_also_where_helm_is_missing() {
     assert!(
         install.starts_with(INSTALL_HEAD) && install.ends_with(&sources_line()),
         "manifests/install.yaml is out of date: build helm with `cargo xtask tools helm`, and run \
-         UPDATE_GOLDENFILES=1 cargo test -p tests chart"
+         UPDATE_GOLDENFILES=1 cargo xtask test chart"
     );
-}
-
-#[test]
-fn chart_refuses_values_that_it_does_not_know() {
-    let Some(helm) = or_skip("chart", Helm::find()) else { return };
-    let bad = [
-        "replica=3",
-        "image.repo=x",
-        "scope=Everywhere",
-        "replicas=many",
-        "monitoring.rules.enable=true",
-        "extraArgs[0]=x",
-        "image.digest=latest",
-        "registry=holdfast",
-        "registry=https://r.example",
-    ];
-    for values in bad {
-        let refused = helm.on_chart("template", &["--set", values]);
-        let error = refused.expect_err(values).to_string();
-        assert!(error.contains("don't meet the specifications"), "{values}: {error}");
-    }
-}
-
-#[test]
-fn without_a_registry_nothing_is_pulled_or_linked() {
-    let Some(helm) = or_skip("chart", Helm::find()) else { return };
-    // As `helm upgrade --reuse-values` passes them from version 0.1.0.
-    let reused = "image.repository=ghcr.io/holdfast/holdfast-operator,registry=null,members=null,\
-                  networkPolicy=null,monitoring.rules.runbooks=\
-                  https://github.com/holdfast/holdfast/blob/main/charts/holdfast-operator/runbooks";
-    for values in ["replicas=2", reused] {
-        let values = ["--set", values, "--set", "monitoring.rules.enabled=true"];
-        let made = helm.on_chart("template", &values).expect("it is rendered");
-        assert_eq!(made.matches("imagePullPolicy: Never").count(), 2, "operator and test");
-        assert!(!made.contains("ghcr.io") && !made.contains("runbook_url"));
-        assert!(!made.contains("//holdfast.dev"));
-    }
-}
-
-#[test]
-fn chart_can_be_a_dependency_on_openshift() {
-    let Some(helm) = or_skip("chart", Helm::find()) else { return };
-    let parent = tempfile::tempdir().expect("there is a directory");
-    let description = "{apiVersion: v2, name: parent, version: 1.0.0, dependencies: \
-                       [{name: holdfast-operator, version: '*', alias: myStore, \
-                       condition: myStore.enabled}]}";
-    fs::write(parent.path().join("Chart.yaml"), description).expect("it can be written");
-    let [chart, charts] =
-        [&helm.chart, &parent.path().join("charts")].map(|path| path.display().to_string());
-    helm.run(&["package", &chart, "--destination", &charts]).expect("it is packed");
-    let parent = Helm { chart: parent.path().to_owned(), ..helm };
-    let render = |is_enabled: bool| {
-        let enabled = format!("--set=myStore.enabled={is_enabled},global.a=b");
-        let words = [&enabled, "--api-versions=security.openshift.io/v1", "--skip-crds"];
-        parent.on_chart("template", &words).expect("it is rendered")
-    };
-    let made = render(true);
-    assert!(made.contains("kind: Deployment") && made.contains("kind: Pod\n"));
-    assert!(!made.contains("65532"), "OpenShift refuses a fixed user");
-    assert!(made.contains("-mystore\n") && !made.contains("-myStore"), "names have no capitals");
-    assert_eq!(render(false).trim(), "");
-}
-
-#[test]
-fn images_of_a_release_are_neither_dropped_nor_forced() {
-    let Some(helm) = or_skip("chart", Helm::find()) else { return };
-    let (copy, digest) = (tempfile::tempdir().expect("there is a directory"), "1".repeat(64));
-    let [from, to] = [helm.chart.join("."), copy.path().to_owned()];
-    let copied = std::process::Command::new("cp").arg("-R").args([&from, &to]).status();
-    assert!(copied.expect("cp runs").success());
-    let description = text_of("charts/holdfast-operator/Chart.yaml");
-    let description = format!("{description}  raft.holdfast.dev/digest: sha256:{digest}\n");
-    fs::write(to.join("Chart.yaml"), description).expect("it can be written");
-    let release = Helm { chart: to, ..helm };
-    let reused = release.on_chart("template", &["--set=registry=null"]).expect_err("no registry");
-    assert!(reused.to_string().contains("--reset-then-reuse-values"), "{reused}");
-    let values = format!("--set=registry=r.example/a,image.digest=sha256:{digest},image.tag=9.9.9");
-    let made = release.on_chart("template", &[&values]).expect("it is rendered");
-    assert!(made.contains("image: r.example/a/holdfast-operator:9.9.9\n"));
 }
 
 #[test]
@@ -323,88 +228,197 @@ fn alerts_and_dashboard_use_metrics_that_there_are() {
     }
 }
 
-#[test]
-fn release_comes_changes_goes_and_comes_again_while_clusters_stay() {
-    let needed = Helm::find().and_then(|helm| Ok((helm, Programs::find()?)));
-    let Some((mut helm, programs)) = or_skip("release", needed) else { return };
-    let plane = ControlPlane::start(&programs).expect("an API server starts");
-    helm.config = Some(plane.config());
-    let kubectl = |arguments: &[&str], input: &str| {
-        plane.must(&programs, arguments, input).expect("kubectl succeeds")
-    };
-    let (namespace, _) = INSTALL_HEAD.split_once("\n---\n").expect("the namespace comes first");
-    let namespace = namespace.replace("enforce", "warn");
-    kubectl(&["apply", "--filename=-"], &namespace);
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
 
-    let notes = helm.on_chart("install", &[]).expect("it is installed");
-    for told in ["kubectl apply -n default", "kubectl get raftclusters -n default --watch"] {
-        assert!(notes.contains(told), "the notes lack `{told}`:\n{notes}");
+    #[test]
+    fn chart_is_what_helm_likes_and_makes_what_is_recorded() {
+        let helm = require(Helm::find());
+        let chart = helm.chart.to_str().expect("paths are text");
+        helm.run(&["lint", "--strict", chart]).expect("the chart passes");
+        for values in ["default", "namespaced", "everything"] {
+            let file = here().join(format!("values/{values}.yaml"));
+            let file = file.to_str().expect("paths are text");
+            let made = helm.on_chart("template", &["--values", file]).expect("it is rendered");
+            assert_recorded(&here().join(format!("rendered/{values}.yaml")), &made);
+        }
+        let rendered = helm.on_chart("template", &INSTALL_VALUES).expect("it is rendered");
+        let install = programs::workspace().join("manifests/install.yaml");
+        assert_recorded(&install, &format!("{INSTALL_HEAD}{rendered}{}", sources_line()));
     }
-    let examples = programs::workspace().join("manifests/examples");
-    let examples = format!("--filename={}", examples.display());
-    kubectl(&["apply", &examples], "");
-    let clusters = || kubectl(&["get", "raftclusters", "--output=name"], "").lines().count();
-    let made = clusters();
-    assert!(made >= 5, "{made} clusters are there");
 
-    let more = ["--set", "replicas=3,monitoring.dashboard.enabled=true"];
-    helm.on_chart("upgrade", &more).expect("it is upgraded");
-    let shown = ["get", "deployments,configmaps", "--output=name", "--namespace", NAMESPACE];
-    let names = kubectl(&shown, "");
-    assert!(names.contains("holdfast-operator-dashboard"), "{names}");
-
-    helm.run(&["uninstall", RELEASE, "--namespace", NAMESPACE]).expect("it is removed");
-    assert_eq!(kubectl(&shown, ""), "", "what was installed is gone");
-    let roles = kubectl(&["get", "clusterroles", "--output=name"], "");
-    assert!(!roles.contains("holdfast"), "{roles}");
-    assert_eq!(clusters(), made, "clusters outlive the release");
-
-    helm.on_chart("install", &[]).expect("it is installed again");
-    helm.run(&["uninstall", RELEASE, "--namespace", NAMESPACE]).expect("it is removed");
-    let install = programs::workspace().join("manifests/install.yaml");
-    let install = format!("--filename={}", install.display());
-    let applied = plane.kubectl(&programs, &["apply", &install], "").expect("kubectl runs");
-    let warned = String::from_utf8_lossy(&applied.stderr);
-    assert!(applied.status.success(), "install.yaml is refused: {warned}");
-    assert!(!warned.contains("PodSecurity"), "the operator's pods are not restricted: {warned}");
-    let said = kubectl(&["apply", &install], "");
-    assert!(!said.contains("created"), "the second time nothing is new:\n{said}");
-
-    kubectl(&["delete", "--wait=false", &install], "");
-    assert_eq!(clusters(), made, "clusters outlive what install.yaml has installed");
-}
-
-#[test]
-fn operator_may_do_what_it_does_and_no_more() {
-    let needed = Helm::find().and_then(|helm| Ok((helm, Programs::find()?)));
-    let Some((mut helm, programs)) = or_skip("rights", needed) else { return };
-    let plane = ControlPlane::start(&programs).expect("an API server starts");
-    helm.config = Some(plane.config());
-    let account = format!("--as=system:serviceaccount:{NAMESPACE}:{RELEASE}");
-    let may = |what: &str, namespace: &str| {
-        let words = ["auth", "can-i", &account, "--namespace", namespace];
-        let words: Vec<&str> = words.into_iter().chain(what.split(' ')).collect();
-        let asked = plane.kubectl(&programs, &words, "").expect("kubectl runs");
-        String::from_utf8_lossy(&asked.stdout).trim() == "yes"
-    };
-
-    // The API server's discovery and authorizer learn of new objects after they are written.
-    let until = |is_allowed: bool, what: &str, namespace: &str| {
-        let awaited = format!("`can-i {what}` to be {is_allowed} in {namespace}");
-        let is_so = || (may(what, namespace) == is_allowed).then_some(());
-        wait::until(awaited, Duration::from_secs(30), is_so).unwrap();
-    };
-
-    helm.on_chart("install", &["--create-namespace"]).expect("it is installed");
-    MAY.iter().for_each(|what| until(true, what, "default"));
-    for what in MAY_NOT {
-        assert!(!may(what, "default"), "may {what}");
+    #[test]
+    fn chart_refuses_values_that_it_does_not_know() {
+        let helm = require(Helm::find());
+        let bad = [
+            "replica=3",
+            "image.repo=x",
+            "scope=Everywhere",
+            "replicas=many",
+            "monitoring.rules.enable=true",
+            "extraArgs[0]=x",
+            "image.digest=latest",
+            "registry=holdfast",
+            "registry=https://r.example",
+        ];
+        for values in bad {
+            let refused = helm.on_chart("template", &["--set", values]);
+            let error = refused.expect_err(values).to_string();
+            assert!(error.contains("don't meet the specifications"), "{values}: {error}");
+        }
     }
-    assert!(may("create leases.coordination.k8s.io", NAMESPACE), "may make no lease");
-    assert!(!may("create leases.coordination.k8s.io", "default"), "may make leases anywhere");
 
-    let only_here = ["--set", "scope=Namespace,rbac.nodes=false"];
-    helm.on_chart("upgrade", &only_here).expect("it is upgraded");
-    MAY.iter().for_each(|what| until(false, what, "default"));
-    until(true, "delete pods", NAMESPACE);
+    #[test]
+    fn without_a_registry_nothing_is_pulled_or_linked() {
+        let helm = require(Helm::find());
+        // As `helm upgrade --reuse-values` passes them from version 0.1.0.
+        let reused = "image.repository=ghcr.io/holdfast/holdfast-operator,registry=null,\
+                      members=null,networkPolicy=null,monitoring.rules.runbooks=\
+                      https://github.com/holdfast/holdfast/blob/main/\
+                      charts/holdfast-operator/runbooks";
+        for values in ["replicas=2", reused] {
+            let values = ["--set", values, "--set", "monitoring.rules.enabled=true"];
+            let made = helm.on_chart("template", &values).expect("it is rendered");
+            assert_eq!(made.matches("imagePullPolicy: Never").count(), 2, "operator and test");
+            assert!(!made.contains("ghcr.io") && !made.contains("runbook_url"));
+            assert!(!made.contains("//holdfast.dev"));
+        }
+    }
+
+    #[test]
+    fn chart_can_be_a_dependency_on_openshift() {
+        let helm = require(Helm::find());
+        let parent = tempfile::tempdir().expect("there is a directory");
+        let description = "{apiVersion: v2, name: parent, version: 1.0.0, dependencies: \
+                           [{name: holdfast-operator, version: '*', alias: myStore, \
+                           condition: myStore.enabled}]}";
+        fs::write(parent.path().join("Chart.yaml"), description).expect("it can be written");
+        let [chart, charts] =
+            [&helm.chart, &parent.path().join("charts")].map(|path| path.display().to_string());
+        helm.run(&["package", &chart, "--destination", &charts]).expect("it is packed");
+        let parent = Helm { chart: parent.path().to_owned(), ..helm };
+        let render = |is_enabled: bool| {
+            let enabled = format!("--set=myStore.enabled={is_enabled},global.a=b");
+            let words = [&enabled, "--api-versions=security.openshift.io/v1", "--skip-crds"];
+            parent.on_chart("template", &words).expect("it is rendered")
+        };
+        let made = render(true);
+        assert!(made.contains("kind: Deployment") && made.contains("kind: Pod\n"));
+        assert!(!made.contains("65532"), "OpenShift refuses a fixed user");
+        assert!(
+            made.contains("-mystore\n") && !made.contains("-myStore"),
+            "names have no capitals"
+        );
+        assert_eq!(render(false).trim(), "");
+    }
+
+    #[test]
+    fn images_of_a_release_are_neither_dropped_nor_forced() {
+        let helm = require(Helm::find());
+        let (copy, digest) = (tempfile::tempdir().expect("there is a directory"), "1".repeat(64));
+        let [from, to] = [helm.chart.join("."), copy.path().to_owned()];
+        let copied = std::process::Command::new("cp").arg("-R").args([&from, &to]).status();
+        assert!(copied.expect("cp runs").success());
+        let description = text_of("charts/holdfast-operator/Chart.yaml");
+        let description = format!("{description}  raft.holdfast.dev/digest: sha256:{digest}\n");
+        fs::write(to.join("Chart.yaml"), description).expect("it can be written");
+        let release = Helm { chart: to, ..helm };
+        let reused =
+            release.on_chart("template", &["--set=registry=null"]).expect_err("no registry");
+        assert!(reused.to_string().contains("--reset-then-reuse-values"), "{reused}");
+        let values =
+            format!("--set=registry=r.example/a,image.digest=sha256:{digest},image.tag=9.9.9");
+        let made = release.on_chart("template", &[&values]).expect("it is rendered");
+        assert!(made.contains("image: r.example/a/holdfast-operator:9.9.9\n"));
+    }
+
+    #[test]
+    fn release_comes_changes_goes_and_comes_again_while_clusters_stay() {
+        let needed = Helm::find().and_then(|helm| Ok((helm, Programs::find()?)));
+        let (mut helm, programs) = require(needed);
+        let plane = ControlPlane::start(&programs).expect("an API server starts");
+        helm.config = Some(plane.config());
+        let kubectl = |arguments: &[&str], input: &str| {
+            plane.must(&programs, arguments, input).expect("kubectl succeeds")
+        };
+        let (namespace, _) = INSTALL_HEAD.split_once("\n---\n").expect("the namespace comes first");
+        let namespace = namespace.replace("enforce", "warn");
+        kubectl(&["apply", "--filename=-"], &namespace);
+
+        let notes = helm.on_chart("install", &[]).expect("it is installed");
+        for told in ["kubectl apply -n default", "kubectl get raftclusters -n default --watch"] {
+            assert!(notes.contains(told), "the notes lack `{told}`:\n{notes}");
+        }
+        let examples = programs::workspace().join("manifests/examples");
+        let examples = format!("--filename={}", examples.display());
+        kubectl(&["apply", &examples], "");
+        let clusters = || kubectl(&["get", "raftclusters", "--output=name"], "").lines().count();
+        let made = clusters();
+        assert!(made >= 5, "{made} clusters are there");
+
+        let more = ["--set", "replicas=3,monitoring.dashboard.enabled=true"];
+        helm.on_chart("upgrade", &more).expect("it is upgraded");
+        let shown = ["get", "deployments,configmaps", "--output=name", "--namespace", NAMESPACE];
+        let names = kubectl(&shown, "");
+        assert!(names.contains("holdfast-operator-dashboard"), "{names}");
+
+        helm.run(&["uninstall", RELEASE, "--namespace", NAMESPACE]).expect("it is removed");
+        assert_eq!(kubectl(&shown, ""), "", "what was installed is gone");
+        let roles = kubectl(&["get", "clusterroles", "--output=name"], "");
+        assert!(!roles.contains("holdfast"), "{roles}");
+        assert_eq!(clusters(), made, "clusters outlive the release");
+
+        helm.on_chart("install", &[]).expect("it is installed again");
+        helm.run(&["uninstall", RELEASE, "--namespace", NAMESPACE]).expect("it is removed");
+        let install = programs::workspace().join("manifests/install.yaml");
+        let install = format!("--filename={}", install.display());
+        let applied = plane.kubectl(&programs, &["apply", &install], "").expect("kubectl runs");
+        let warned = String::from_utf8_lossy(&applied.stderr);
+        assert!(applied.status.success(), "install.yaml is refused: {warned}");
+        assert!(
+            !warned.contains("PodSecurity"),
+            "the operator's pods are not restricted: {warned}"
+        );
+        let said = kubectl(&["apply", &install], "");
+        assert!(!said.contains("created"), "the second time nothing is new:\n{said}");
+
+        kubectl(&["delete", "--wait=false", &install], "");
+        assert_eq!(clusters(), made, "clusters outlive what install.yaml has installed");
+    }
+
+    #[test]
+    fn operator_may_do_what_it_does_and_no_more() {
+        let needed = Helm::find().and_then(|helm| Ok((helm, Programs::find()?)));
+        let (mut helm, programs) = require(needed);
+        let plane = ControlPlane::start(&programs).expect("an API server starts");
+        helm.config = Some(plane.config());
+        let account = format!("--as=system:serviceaccount:{NAMESPACE}:{RELEASE}");
+        let may = |what: &str, namespace: &str| {
+            let words = ["auth", "can-i", &account, "--namespace", namespace];
+            let words: Vec<&str> = words.into_iter().chain(what.split(' ')).collect();
+            let asked = plane.kubectl(&programs, &words, "").expect("kubectl runs");
+            String::from_utf8_lossy(&asked.stdout).trim() == "yes"
+        };
+
+        // The API server's discovery and authorizer learn of new objects after they are written.
+        let until = |is_allowed: bool, what: &str, namespace: &str| {
+            let awaited = format!("`can-i {what}` to be {is_allowed} in {namespace}");
+            let is_so = || (may(what, namespace) == is_allowed).then_some(());
+            wait::until(awaited, Duration::from_secs(30), is_so).unwrap();
+        };
+
+        helm.on_chart("install", &["--create-namespace"]).expect("it is installed");
+        MAY.iter().for_each(|what| until(true, what, "default"));
+        for what in MAY_NOT {
+            assert!(!may(what, "default"), "may {what}");
+        }
+        assert!(may("create leases.coordination.k8s.io", NAMESPACE), "may make no lease");
+        assert!(!may("create leases.coordination.k8s.io", "default"), "may make leases anywhere");
+
+        let only_here = ["--set", "scope=Namespace,rbac.nodes=false"];
+        helm.on_chart("upgrade", &only_here).expect("it is upgraded");
+        MAY.iter().for_each(|what| until(false, what, "default"));
+        until(true, "delete pods", NAMESPACE);
+    }
 }

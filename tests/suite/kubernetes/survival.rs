@@ -13,7 +13,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use tests::programs::{self, or_skip};
+use tests::programs::{self, require};
 use tests::{Cluster, Options, Server, wait};
 
 use super::control_plane::{ControlPlane, Programs};
@@ -249,42 +249,6 @@ async fn lose_each(cluster: &mut Cluster, done: &Done) -> Result<()> {
     done.wait_for(OBJECTS)
 }
 
-#[test]
-fn kubernetes_goes_on_when_any_member_is_killed() {
-    let name = "kubernetes_goes_on_when_any_member_is_killed";
-    let Some(programs) = or_skip(name, Programs::find()) else { return };
-    programs::holdfast().expect("holdfast builds");
-    run(async {
-        let mut cluster = Cluster::start(Options::new(Server::Holdfast, 3))?;
-        cluster.leader().await?;
-        let plane = ControlPlane::start_on(&programs, &cluster.client_urls())?;
-        let (_proxy, address) = plane.proxy(&programs)?;
-        let api = Api { address };
-        let begun = Instant::now();
-        let mut version = text(&api.get(PATH)?["metadata"]["resourceVersion"]);
-        let (sender, told) = mpsc::channel();
-        let watcher = api.clone();
-        // This thread ends with the proxy.
-        thread::spawn(move || while let Ok(()) = watcher.watch(&mut version, &sender) {});
-
-        let done = Done::default();
-        let result = thread::scope(|scope| {
-            (0..CLIENTS).for_each(|_| drop(scope.spawn(|| done.make(&api))));
-            scope.spawn(|| done.read(&api));
-            let result = tokio::task::block_in_place(|| {
-                tokio::runtime::Handle::current().block_on(lose_each(&mut cluster, &done))
-            });
-            done.is_over.store(true, Ordering::Relaxed);
-            result
-        });
-        result?;
-        let (repeated, lists) = (done.repeated.into_inner(), done.lists.into_inner());
-        println!("{repeated} writes were repeated, {lists} lists read in {:.1?}", begun.elapsed());
-
-        check_objects(&api, &told, 0)
-    });
-}
-
 /// Checks that all objects are listed, and that a watch got one event for each from `first` on.
 pub(super) fn check_objects(api: &Api, told: &mpsc::Receiver<String>, first: usize) -> Result<()> {
     let objects = |from: usize| (from..OBJECTS).map(object_name).collect::<BTreeSet<_>>();
@@ -302,4 +266,47 @@ pub(super) fn check_objects(api: &Api, told: &mpsc::Receiver<String>, first: usi
     }
     ensure!(seen == objects(first), "the watched objects differ from the created ones");
     Ok(())
+}
+
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
+
+    #[test]
+    fn kubernetes_goes_on_when_any_member_is_killed() {
+        let programs = require(Programs::find());
+        programs::holdfast().expect("holdfast builds");
+        run(async {
+            let mut cluster = Cluster::start(Options::new(Server::Holdfast, 3))?;
+            cluster.leader().await?;
+            let plane = ControlPlane::start_on(&programs, &cluster.client_urls())?;
+            let (_proxy, address) = plane.proxy(&programs)?;
+            let api = Api { address };
+            let begun = Instant::now();
+            let mut version = text(&api.get(PATH)?["metadata"]["resourceVersion"]);
+            let (sender, told) = mpsc::channel();
+            let watcher = api.clone();
+            // This thread ends with the proxy.
+            thread::spawn(move || while let Ok(()) = watcher.watch(&mut version, &sender) {});
+
+            let done = Done::default();
+            let result = thread::scope(|scope| {
+                (0..CLIENTS).for_each(|_| drop(scope.spawn(|| done.make(&api))));
+                scope.spawn(|| done.read(&api));
+                let result = tokio::task::block_in_place(|| {
+                    tokio::runtime::Handle::current().block_on(lose_each(&mut cluster, &done))
+                });
+                done.is_over.store(true, Ordering::Relaxed);
+                result
+            });
+            result?;
+            let (repeated, lists) = (done.repeated.into_inner(), done.lists.into_inner());
+            println!(
+                "{repeated} writes were repeated, {lists} lists read in {:.1?}",
+                begun.elapsed()
+            );
+
+            check_objects(&api, &told, 0)
+        });
+    }
 }

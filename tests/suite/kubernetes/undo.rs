@@ -34,11 +34,9 @@ struct Shop {
 }
 
 impl Shop {
-    fn start() -> Result<Option<Shop>> {
+    fn start() -> Result<Shop> {
         let found = programs::kube_controller_manager().and(Programs::find());
-        let Some(programs) = programs::or_skip("reverts of objects", found) else {
-            return Ok(None);
-        };
+        let programs = programs::require(found);
         let (dir, store) =
             (tempfile::tempdir()?, Cluster::start(Options::new(Server::Holdfast, 1))?);
         let config = dir.path().join("encryption").display().to_string();
@@ -48,7 +46,7 @@ impl Shop {
         let shop = Shop { plane, programs, store, dir };
         shop.create(include_str!("undo.yaml"))?;
         wait::until("the definition", LIMIT, || shop.create(WIDGET).ok())?;
-        Ok(Some(shop))
+        Ok(shop)
     }
 
     /// Starts the controller manager. It keeps its Lease however busy the machine is.
@@ -108,65 +106,74 @@ impl Shop {
     }
 }
 
-#[test]
-fn namespace_and_definition_return_with_their_uids_and_no_other_objects() -> Result<()> {
-    let Some(shop) = Shop::start()? else { return Ok(()) };
-    let controllers = shop.controllers("true")?;
-    let (uids, revision) = (shop.until_words(UIDS, 7)?, shop.revision()?);
-    let address = shop.kubectl("get service web -o=jsonpath={.spec.clusterIP}")?;
-    shop.kubectl(
-        r#"patch widget w --type=merge -p={"metadata":{"finalizers":["example.com/a"]}}"#,
-    )?;
-    shop.kubectl("delete namespace shop --wait=false")?;
-    let history = shop.holdfast("history --namespace shop", 0, "Namespace shop (terminating)")?;
-    let (_, revert) = history.trim().rsplit_once(": holdfast ").context("there is no command")?;
-    let revert = format!("{revert} --yes");
-    shop.holdfast(&revert, 1, "Namespace shop is still terminating")?;
-    shop.kubectl(r#"patch widget w --type=merge -p={"metadata":{"finalizers":null}}"#)?;
-    shop.kubectl(
-        "delete namespace/shop crd/widgets.example.com --ignore-not-found --timeout=180s",
-    )?;
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
 
-    shop.holdfast(&revert, 1, "--controllers-running")?;
-    shop.holdfast(&format!("{revert} --dry-run"), 0, "until it returns: Widget shop/w")?;
-    drop(controllers);
-    let definition =
-        format!("revert --prefix /registry/apiextensions.k8s.io/ --revision {revision} --yes");
-    std::thread::scope(|scope| {
-        let other = scope.spawn(|| shop.holdfast(&definition, 0, "1 key was put back"));
-        shop.holdfast(&revert, 0, "given away: Service shop/web")
-            .and(other.join().expect("no panic"))
-    })?;
+    #[test]
+    fn namespace_and_definition_return_with_their_uids_and_no_other_objects() -> Result<()> {
+        let shop = Shop::start()?;
+        let controllers = shop.controllers("true")?;
+        let (uids, revision) = (shop.until_words(UIDS, 7)?, shop.revision()?);
+        let address = shop.kubectl("get service web -o=jsonpath={.spec.clusterIP}")?;
+        shop.kubectl(
+            r#"patch widget w --type=merge -p={"metadata":{"finalizers":["example.com/a"]}}"#,
+        )?;
+        shop.kubectl("delete namespace shop --wait=false")?;
+        let history =
+            shop.holdfast("history --namespace shop", 0, "Namespace shop (terminating)")?;
+        let (_, revert) =
+            history.trim().rsplit_once(": holdfast ").context("there is no command")?;
+        let revert = format!("{revert} --yes");
+        shop.holdfast(&revert, 1, "Namespace shop is still terminating")?;
+        shop.kubectl(r#"patch widget w --type=merge -p={"metadata":{"finalizers":null}}"#)?;
+        shop.kubectl(
+            "delete namespace/shop crd/widgets.example.com --ignore-not-found --timeout=180s",
+        )?;
 
-    // Once these are collected, the controllers have seen everything else too.
-    let _controllers = shop.controllers("false")?;
-    shop.create_owned()?;
-    shop.kubectl("delete serviceaccount owner")?;
-    ensure!(shop.until_words(UIDS, 7)? == uids, "the objects have other UIDs");
-    shop.until_words(&format!("get ipaddress {address} -o=name"), 1).map(drop)
-}
+        shop.holdfast(&revert, 1, "--controllers-running")?;
+        shop.holdfast(&format!("{revert} --dry-run"), 0, "until it returns: Widget shop/w")?;
+        drop(controllers);
+        let definition =
+            format!("revert --prefix /registry/apiextensions.k8s.io/ --revision {revision} --yes");
+        std::thread::scope(|scope| {
+            let other = scope.spawn(|| shop.holdfast(&definition, 0, "1 key was put back"));
+            shop.holdfast(&revert, 0, "given away: Service shop/web")
+                .and(other.join().expect("no panic"))
+        })?;
 
-#[test]
-fn owner_returns_before_its_dependents_and_their_loss_is_reported() -> Result<()> {
-    let Some(shop) = Shop::start()? else { return Ok(()) };
-    let controllers = shop.controllers("false")?;
-    shop.create_owned()?;
-    let revert =
-        format!("revert --yes --revision {} --prefix /registry/configmaps/shop/", shop.revision()?);
-    shop.kubectl("delete serviceaccount owner")?;
-    shop.until_words("get configmaps -o=name", 0)?;
-    shop.holdfast(&revert, 1, "deleted again: /registry/configmaps/shop/c")?;
-    shop.until_words("get configmaps -o=name", 0)?;
+        // Once these are collected, the controllers have seen everything else too.
+        let _controllers = shop.controllers("false")?;
+        shop.create_owned()?;
+        shop.kubectl("delete serviceaccount owner")?;
+        ensure!(shop.until_words(UIDS, 7)? == uids, "the objects have other UIDs");
+        shop.until_words(&format!("get ipaddress {address} -o=name"), 1).map(drop)
+    }
 
-    // The garbage collector remembers an absent owner until it restarts.
-    drop(controllers);
-    let _controllers = shop.controllers("false")?;
-    shop.kubectl("delete deployment web")?;
-    shop.until_words("get pods -o=name", 0)?;
-    shop.holdfast(
-        &format!("{revert} --prefix /registry/serviceaccounts/shop/"),
-        0,
-        "21 keys were",
-    )?;
-    shop.until_words("get configmaps -o=name", 20).map(drop)
+    #[test]
+    fn owner_returns_before_its_dependents_and_their_loss_is_reported() -> Result<()> {
+        let shop = Shop::start()?;
+        let controllers = shop.controllers("false")?;
+        shop.create_owned()?;
+        let revert = format!(
+            "revert --yes --revision {} --prefix /registry/configmaps/shop/",
+            shop.revision()?
+        );
+        shop.kubectl("delete serviceaccount owner")?;
+        shop.until_words("get configmaps -o=name", 0)?;
+        shop.holdfast(&revert, 1, "deleted again: /registry/configmaps/shop/c")?;
+        shop.until_words("get configmaps -o=name", 0)?;
+
+        // The garbage collector remembers an absent owner until it restarts.
+        drop(controllers);
+        let _controllers = shop.controllers("false")?;
+        shop.kubectl("delete deployment web")?;
+        shop.until_words("get pods -o=name", 0)?;
+        shop.holdfast(
+            &format!("{revert} --prefix /registry/serviceaccounts/shop/"),
+            0,
+            "21 keys were",
+        )?;
+        shop.until_words("get configmaps -o=name", 20).map(drop)
+    }
 }

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
-use tests::programs::or_skip;
+use tests::programs::require;
 use tests::{Cluster, Options, Server, converge, wait};
 
 use super::history::{self, Did};
@@ -96,20 +96,6 @@ async fn until_full(cluster: &mut Cluster, work: &Workload) -> Result<()> {
     .await
 }
 
-#[test]
-fn full_disk_loses_nothing_that_was_acknowledged() {
-    let name = "full_disk_loses_nothing_that_was_acknowledged";
-    let Some(()) = or_skip(name, SmallDisk::check()) else { return };
-    run(async {
-        let mut cluster = Cluster::prepare(Options::new(server(), 1))?;
-        let disk = SmallDisk::mount(&cluster.data(0), DISK_MIB)?;
-        let result = fill_and_free(&mut cluster, &disk).await;
-        cluster.kill(0);
-        drop(disk);
-        result
-    });
-}
-
 async fn fill_and_free(cluster: &mut Cluster, disk: &SmallDisk) -> Result<()> {
     cluster.start_all()?;
     let urls = cluster.client_urls();
@@ -137,20 +123,6 @@ async fn fill_and_free(cluster: &mut Cluster, disk: &SmallDisk) -> Result<()> {
     let writes = history.iter().filter(|done| !matches!(done.did, Did::Read { .. })).count();
     println!("{} of {writes} writes are there", truth.len());
     history::check(&truth, &history)
-}
-
-#[test]
-fn keys_can_be_deleted_on_a_full_disk_and_make_space_for_others() {
-    let name = "keys_can_be_deleted_on_a_full_disk_and_make_space_for_others";
-    let Some(()) = or_skip(name, SmallDisk::check()) else { return };
-    run(async {
-        let mut cluster = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
-        let disk = SmallDisk::mount(&cluster.data(0), TINY_DISK_MIB)?;
-        let result = fill_and_delete(&mut cluster).await;
-        cluster.kill(0);
-        drop(disk);
-        result
-    });
 }
 
 async fn fill_and_delete(cluster: &mut Cluster) -> Result<()> {
@@ -199,27 +171,57 @@ async fn fill_and_delete(cluster: &mut Cluster) -> Result<()> {
     Ok(())
 }
 
-#[test]
-fn data_on_a_read_only_mount_is_verified_unless_its_member_runs() {
-    let name = "data_on_a_read_only_mount_is_verified_unless_its_member_runs";
-    let Some(()) = or_skip(name, SmallDisk::check()) else { return };
-    run(async {
-        let mut cluster = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
-        let disk = SmallDisk::mount(&cluster.data(0), DISK_MIB)?;
-        let read_only = disk.read_only(&cluster.directory().join("read-only"))?;
-        let mut verify = Command::new(tests::programs::holdfast()?);
-        verify.arg("verify").arg(&read_only.at);
-        cluster.start_all()?;
-        cluster.client(0)?.put("key", "value").await?;
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
 
-        let refused = verify.output()?;
-        ensure!(
-            String::from_utf8_lossy(&refused.stderr).contains("another process"),
-            "{refused:?}"
-        );
-        cluster.stop(0)?;
-        let verified = verify.output()?;
-        ensure!(verified.status.success(), "{verified:?}");
-        Ok(())
-    });
+    #[test]
+    fn full_disk_loses_nothing_that_was_acknowledged() {
+        require(SmallDisk::check());
+        run(async {
+            let mut cluster = Cluster::prepare(Options::new(server(), 1))?;
+            let disk = SmallDisk::mount(&cluster.data(0), DISK_MIB)?;
+            let result = fill_and_free(&mut cluster, &disk).await;
+            cluster.kill(0);
+            drop(disk);
+            result
+        });
+    }
+
+    #[test]
+    fn keys_can_be_deleted_on_a_full_disk_and_make_space_for_others() {
+        require(SmallDisk::check());
+        run(async {
+            let mut cluster = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
+            let disk = SmallDisk::mount(&cluster.data(0), TINY_DISK_MIB)?;
+            let result = fill_and_delete(&mut cluster).await;
+            cluster.kill(0);
+            drop(disk);
+            result
+        });
+    }
+
+    #[test]
+    fn data_on_a_read_only_mount_is_verified_unless_its_member_runs() {
+        require(SmallDisk::check());
+        run(async {
+            let mut cluster = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
+            let disk = SmallDisk::mount(&cluster.data(0), DISK_MIB)?;
+            let read_only = disk.read_only(&cluster.directory().join("read-only"))?;
+            let mut verify = Command::new(tests::programs::holdfast()?);
+            verify.arg("verify").arg(&read_only.at);
+            cluster.start_all()?;
+            cluster.client(0)?.put("key", "value").await?;
+
+            let refused = verify.output()?;
+            ensure!(
+                String::from_utf8_lossy(&refused.stderr).contains("another process"),
+                "{refused:?}"
+            );
+            cluster.stop(0)?;
+            let verified = verify.output()?;
+            ensure!(verified.status.success(), "{verified:?}");
+            Ok(())
+        });
+    }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
 use serde_json::Value;
-use tests::programs::or_skip;
+use tests::programs::require;
 use tests::wait::until;
 use tests::{Client, Cluster, Options, Random, Server, converge, programs};
 
@@ -176,73 +176,8 @@ async fn follow_under_faults(server: Server) -> Result<()> {
 }
 
 #[test]
-fn etcd_is_followed_under_faults_until_the_copy_is_promoted() {
-    if or_skip("following an etcd", programs::etcd()).is_some() {
-        run(follow_under_faults(Server::Etcd));
-    }
-}
-
-#[test]
 fn holdfast_is_followed_under_faults_until_the_copy_is_promoted() {
     run(follow_under_faults(Server::Holdfast));
-}
-
-#[test]
-fn source_that_was_restored_is_noticed_and_nothing_is_replaced_unasked() {
-    // A restored etcd has the same cluster ID as before.
-    let Some(etcdutl) = or_skip("following a restored etcd", programs::etcdutl()) else { return };
-    run(async {
-        let mut source = Cluster::start(Options::new(Server::Etcd, 1))?;
-        for at in 0..10 {
-            source.client(0)?.put("key1", &at.to_string()).await?;
-        }
-        let backup = source.directory().join("backup.db");
-        let url = source.client_url(0);
-        let save = ["snapshot", "save", "--endpoints", url.as_str()];
-        ensure!(Command::new(programs::holdfast()?).args(save).arg(&backup).status()?.success());
-        source.client(0)?.put("key1", "only here").await?;
-        let copy = Cluster::start(follower(&source, 1, &[]))?;
-        await_state(&copy, "following")?;
-        assert_same(&source.client(0)?, &copy.client(0)?).await?;
-
-        source.kill(0);
-        await_state(&copy, "cut off")?;
-        source.wipe(0)?;
-        let peer = source.peer_url(0);
-        let restored = Command::new(&etcdutl)
-            .args(["snapshot", "restore", "--name=m0", "--initial-cluster-token=tests"])
-            .arg(&backup)
-            .arg(format!("--data-dir={}", source.data(0).display()))
-            .arg(format!("--initial-cluster=m0={peer}"))
-            .arg(format!("--initial-advertise-peer-urls={peer}"))
-            .status()?;
-        ensure!(restored.success(), "the source is not restored");
-        source.start_member(0)?;
-        for _ in 0..5 {
-            source.client(0)?.put("key1", "after the restore").await?;
-        }
-        let parted = await_state(&copy, "parted")?;
-        println!("{}", parted["explanation"]);
-        let kept = copy.client(0)?.range("key1").await?;
-        ensure!(*kept.kvs[0].value == *b"only here", "{kept:?}");
-        let (said, is_promoted) = follow(&copy, &["promote"])?;
-        ensure!(!is_promoted, "{said}");
-        let (said, is_restarted) = follow(&copy, &["restart"])?;
-        ensure!(is_restarted, "{said}");
-        await_state(&copy, "following")?;
-        assert_same(&source.client(0)?, &copy.client(0)?).await?;
-        let (said, is_restarted) = follow(&copy, &["restart"])?;
-        ensure!(is_restarted, "a healthy copy cannot be restarted: {said}");
-        await_state(&copy, "following")?;
-
-        source.kill(0);
-        let (said, is_promoted) = follow(&copy, &["promote"])?;
-        ensure!(!is_promoted, "{said}");
-        let (said, is_promoted) = follow(&copy, &["promote", "--source-lost"])?;
-        ensure!(is_promoted, "{said}");
-        copy.client(0)?.put("key1", "goes on").await?;
-        Ok(())
-    });
 }
 
 #[test]
@@ -317,54 +252,6 @@ async fn put_many(client: &Client, keys: usize) -> Result<()> {
 }
 
 #[test]
-fn clients_that_write_through_the_copy_see_no_error_when_it_is_promoted() {
-    if or_skip("following an etcd", programs::etcd()).is_none() {
-        return;
-    }
-    run(async {
-        let source = Cluster::start(Options::new(Server::Etcd, 1))?;
-        source.client(0)?.put("key0", "x").await?;
-        let copy = Cluster::start(follower(&source, 3, &["--follow-forwards-writes"]))?;
-        await_state(&copy, "following")?;
-        let is_over = Arc::new(AtomicBool::new(false));
-        let writers = (0..6).map(|writer| {
-            let (client, is_over) = (copy.client(writer % 3), Arc::clone(&is_over));
-            tokio::spawn(async move {
-                let (client, key) = (client?, format!("writer{writer}"));
-                let (mut at, mut longest) = (0_u64, Duration::ZERO);
-                while !is_over.load(Ordering::Relaxed) {
-                    let begun = std::time::Instant::now();
-                    at += 1;
-                    client.put(&key, &at.to_string()).await?;
-                    longest = longest.max(begun.elapsed());
-                    let read = client.range(&key).await?;
-                    ensure!(*read.kvs[0].value == *at.to_string().as_bytes(), "{read:?}, not {at}");
-                }
-                let lease = pb::LeaseGrantRequest { id: 0, ttl: 100 };
-                client.lease().lease_grant(lease).await?;
-                Ok((at, longest))
-            })
-        });
-        let writers: Vec<_> = writers.collect();
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        let (said, is_promoted) = follow(&copy, &["promote"])?;
-        ensure!(is_promoted, "{said}");
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        is_over.store(true, Ordering::Relaxed);
-        for (writer, task) in writers.into_iter().enumerate() {
-            let (writes, longest) = task.await??;
-            println!("writer {writer}: {writes} writes, the longest took {longest:.1?}");
-            let last = copy.client(0)?.range(&format!("writer{writer}")).await?;
-            ensure!(
-                last.kvs[0].version == i64::try_from(writes)?,
-                "{last:?} after {writes} writes"
-            );
-        }
-        Ok(())
-    });
-}
-
-#[test]
 fn cluster_with_data_of_its_own_does_not_follow() {
     run(async {
         let source = Cluster::start(Options::new(Server::Holdfast, 1))?;
@@ -383,4 +270,124 @@ fn cluster_with_data_of_its_own_does_not_follow() {
         other.client(0)?.put("key1", "still mine").await?;
         Ok(())
     });
+}
+
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
+
+    #[test]
+    fn etcd_is_followed_under_faults_until_the_copy_is_promoted() {
+        require(programs::etcd());
+        run(follow_under_faults(Server::Etcd));
+    }
+
+    #[test]
+    fn source_that_was_restored_is_noticed_and_nothing_is_replaced_unasked() {
+        // A restored etcd has the same cluster ID as before.
+        let etcdutl = require(programs::etcdutl());
+        run(async {
+            let mut source = Cluster::start(Options::new(Server::Etcd, 1))?;
+            for at in 0..10 {
+                source.client(0)?.put("key1", &at.to_string()).await?;
+            }
+            let backup = source.directory().join("backup.db");
+            let url = source.client_url(0);
+            let save = ["snapshot", "save", "--endpoints", url.as_str()];
+            ensure!(
+                Command::new(programs::holdfast()?).args(save).arg(&backup).status()?.success()
+            );
+            source.client(0)?.put("key1", "only here").await?;
+            let copy = Cluster::start(follower(&source, 1, &[]))?;
+            await_state(&copy, "following")?;
+            assert_same(&source.client(0)?, &copy.client(0)?).await?;
+
+            source.kill(0);
+            await_state(&copy, "cut off")?;
+            source.wipe(0)?;
+            let peer = source.peer_url(0);
+            let restored = Command::new(&etcdutl)
+                .args(["snapshot", "restore", "--name=m0", "--initial-cluster-token=tests"])
+                .arg(&backup)
+                .arg(format!("--data-dir={}", source.data(0).display()))
+                .arg(format!("--initial-cluster=m0={peer}"))
+                .arg(format!("--initial-advertise-peer-urls={peer}"))
+                .status()?;
+            ensure!(restored.success(), "the source is not restored");
+            source.start_member(0)?;
+            for _ in 0..5 {
+                source.client(0)?.put("key1", "after the restore").await?;
+            }
+            let parted = await_state(&copy, "parted")?;
+            println!("{}", parted["explanation"]);
+            let kept = copy.client(0)?.range("key1").await?;
+            ensure!(*kept.kvs[0].value == *b"only here", "{kept:?}");
+            let (said, is_promoted) = follow(&copy, &["promote"])?;
+            ensure!(!is_promoted, "{said}");
+            let (said, is_restarted) = follow(&copy, &["restart"])?;
+            ensure!(is_restarted, "{said}");
+            await_state(&copy, "following")?;
+            assert_same(&source.client(0)?, &copy.client(0)?).await?;
+            let (said, is_restarted) = follow(&copy, &["restart"])?;
+            ensure!(is_restarted, "a healthy copy cannot be restarted: {said}");
+            await_state(&copy, "following")?;
+
+            source.kill(0);
+            let (said, is_promoted) = follow(&copy, &["promote"])?;
+            ensure!(!is_promoted, "{said}");
+            let (said, is_promoted) = follow(&copy, &["promote", "--source-lost"])?;
+            ensure!(is_promoted, "{said}");
+            copy.client(0)?.put("key1", "goes on").await?;
+            Ok(())
+        });
+    }
+
+    #[test]
+    fn clients_that_write_through_the_copy_see_no_error_when_it_is_promoted() {
+        require(programs::etcd());
+        run(async {
+            let source = Cluster::start(Options::new(Server::Etcd, 1))?;
+            source.client(0)?.put("key0", "x").await?;
+            let copy = Cluster::start(follower(&source, 3, &["--follow-forwards-writes"]))?;
+            await_state(&copy, "following")?;
+            let is_over = Arc::new(AtomicBool::new(false));
+            let writers = (0..6).map(|writer| {
+                let (client, is_over) = (copy.client(writer % 3), Arc::clone(&is_over));
+                tokio::spawn(async move {
+                    let (client, key) = (client?, format!("writer{writer}"));
+                    let (mut at, mut longest) = (0_u64, Duration::ZERO);
+                    while !is_over.load(Ordering::Relaxed) {
+                        let begun = std::time::Instant::now();
+                        at += 1;
+                        client.put(&key, &at.to_string()).await?;
+                        longest = longest.max(begun.elapsed());
+                        let read = client.range(&key).await?;
+                        ensure!(
+                            *read.kvs[0].value == *at.to_string().as_bytes(),
+                            "{read:?}, not {at}"
+                        );
+                    }
+                    let lease = pb::LeaseGrantRequest { id: 0, ttl: 100 };
+                    client.lease().lease_grant(lease).await?;
+                    Ok((at, longest))
+                })
+            });
+            let writers: Vec<_> = writers.collect();
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            let (said, is_promoted) = follow(&copy, &["promote"])?;
+            ensure!(is_promoted, "{said}");
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            is_over.store(true, Ordering::Relaxed);
+            for (writer, task) in writers.into_iter().enumerate() {
+                let (writes, longest) = task.await??;
+                println!("writer {writer}: {writes} writes, the longest took {longest:.1?}");
+                let last = copy.client(0)?.range(&format!("writer{writer}")).await?;
+                ensure!(
+                    last.kvs[0].version == i64::try_from(writes)?,
+                    "{last:?} after {writes} writes"
+                );
+            }
+            Ok(())
+        });
+    }
 }

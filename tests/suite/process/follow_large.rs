@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use etcd_api::etcdserverpb as pb;
-use tests::programs::or_skip;
+use tests::programs::require;
 use tests::wait::{until, until_async};
 use tests::{Cluster, Options, Server, alone};
 
@@ -79,30 +79,6 @@ fn alone_copy_of_a_large_source_takes_little_memory() {
 }
 
 #[test]
-fn copy_names_a_full_disk_and_is_made_when_there_is_space() {
-    let name = "copy_names_a_full_disk_and_is_made_when_there_is_space";
-    let Some(()) = or_skip(name, SmallDisk::check()) else { return };
-    run(async {
-        let source = source(30).await?;
-        let mut copy = Cluster::prepare(follower(&source, 1, &FLAGS))?;
-        let disk = SmallDisk::mount(&copy.data(0), 250)?;
-        fs::write(disk.ballast(), vec![0; 210 << 20])?;
-        let result = async {
-            copy.start_all()?;
-            copy.process_mut(0)?
-                .wait_for("the copy cannot be stored: the disk is full", PATIENCE)?;
-            disk.free()?;
-            await_state(&copy, "following")?;
-            assert_same(&source.client(0)?, &copy.client(0)?).await?;
-            await_one_copy(&copy, 0, 30)
-        };
-        let result = result.await;
-        copy.kill(0);
-        result
-    });
-}
-
-#[test]
 fn copy_is_made_again_when_the_source_has_compacted_what_it_lacks() {
     run(async {
         let source = source(5).await?;
@@ -141,4 +117,32 @@ fn copy_that_is_short_of_space_keeps_no_more_history_than_the_source() {
         .await
         .map(drop)
     });
+}
+
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
+
+    #[test]
+    fn copy_names_a_full_disk_and_is_made_when_there_is_space() {
+        require(SmallDisk::check());
+        run(async {
+            let source = source(30).await?;
+            let mut copy = Cluster::prepare(follower(&source, 1, &FLAGS))?;
+            let disk = SmallDisk::mount(&copy.data(0), 250)?;
+            fs::write(disk.ballast(), vec![0; 210 << 20])?;
+            let result = async {
+                copy.start_all()?;
+                copy.process_mut(0)?
+                    .wait_for("the copy cannot be stored: the disk is full", PATIENCE)?;
+                disk.free()?;
+                await_state(&copy, "following")?;
+                assert_same(&source.client(0)?, &copy.client(0)?).await?;
+                await_one_copy(&copy, 0, 30)
+            };
+            let result = result.await;
+            copy.kill(0);
+            result
+        });
+    }
 }

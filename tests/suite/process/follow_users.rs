@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use etcd_api::{authpb, etcdserverpb as pb};
-use tests::programs::{self, or_skip};
+use tests::programs::{self, require};
 use tests::wait::until_async;
 use tests::{Client, Cluster, Options, Server};
 use tonic::Request;
@@ -93,16 +93,6 @@ fn users_of_holdfast_are_followed() {
 }
 
 #[test]
-fn users_of_each_etcd_are_followed() {
-    let servers = [Server::Etcd, Server::EarlierEtcd("etcd-3.4")].into_iter();
-    for server in servers.chain(programs::built_earlier_etcds()) {
-        if or_skip(server.name(), server.program()).is_some() {
-            run(async { users_are_followed(server).await.context(server.name()) });
-        }
-    }
-}
-
-#[test]
 fn copy_takes_no_write_before_it_has_reached_its_source() {
     run(async {
         let mut source = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
@@ -161,4 +151,18 @@ fn dry_run_warns_of_clients_that_still_watch_the_source() {
         ensure!(is_ready && said.contains("clients still watch the source"), "{said}");
         Ok(())
     });
+}
+
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
+
+    #[test]
+    fn users_of_each_etcd_are_followed() {
+        let servers = [Server::Etcd, Server::EarlierEtcd("etcd-3.4")].into_iter();
+        for server in servers.chain(programs::built_earlier_etcds()) {
+            require(server.program());
+            run(async { users_are_followed(server).await.context(server.name()) });
+        }
+    }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
 use tests::network::Network;
-use tests::programs::or_skip;
+use tests::programs::require;
 use tests::{Cluster, Options, Server, wait};
 
 use super::crashes::FEW_ENTRIES;
@@ -32,45 +32,6 @@ async fn serves(cluster: &Cluster, at: usize) -> Result<()> {
     Ok(())
 }
 
-#[test]
-fn member_returns_while_the_name_of_the_leader_is_missing() {
-    let name = "member_returns_while_the_name_of_the_leader_is_missing";
-    let Some(()) = or_skip(name, Network::check()) else { return };
-    run(async {
-        let mut cluster = Cluster::start(options(3))?;
-        let leader = cluster.leader().await?;
-        (0..3).try_for_each(|at| cluster.resolve_all_but(at, &[leader]))?;
-        let follower = (leader + 1) % 3;
-        cluster.kill(follower);
-        cluster.start_member(follower)?;
-        ensure!(cluster.leader().await? == leader, "another member leads, which proves nothing");
-        serves(&cluster, follower).await
-    });
-}
-
-#[test]
-fn peer_is_reached_at_the_second_address_of_its_name() {
-    let name = "peer_is_reached_at_the_second_address_of_its_name";
-    let Some(()) = or_skip(name, Network::check()) else { return };
-    run(async {
-        let mut cluster = Cluster::start(options(4))?;
-        // The first address of each name is that of a fifth member, which does not exist, so that
-        // connecting to it takes seconds. The resolver sorts it first because it is close to the
-        // address of the fourth member.
-        let network = cluster.network()?;
-        let places = |at| vec![network.address(4), network.address(at)];
-        let names = (0..4).map(|at| (Network::name(at), places(at)));
-        network.resolve(3, &names.collect::<Vec<_>>())?;
-        cluster.kill(3);
-        cluster.start_member(3)?;
-        let process = cluster.process_mut(3)?;
-        wait::until("the last member to reach its peers", REACHED_MAX, || {
-            let connected = process.said().matches("connected to a peer").count();
-            (connected == 3).then_some(())
-        })
-    });
-}
-
 /// Replaces the last of three members by one without data. `missing` contains for each member the
 /// members whose names it cannot resolve.
 async fn is_replaced(missing: [&[usize]; 3]) -> Result<()> {
@@ -91,16 +52,59 @@ async fn is_replaced(missing: [&[usize]; 3]) -> Result<()> {
     scene.finish().await
 }
 
-#[test]
-fn newcomer_joins_though_no_member_can_call_it() {
-    let name = "newcomer_joins_though_no_member_can_call_it";
-    let Some(()) = or_skip(name, Network::check()) else { return };
-    run(is_replaced([&[2], &[2], &[]]));
-}
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
 
-#[test]
-fn newcomer_joins_though_it_can_call_no_member() {
-    let name = "newcomer_joins_though_it_can_call_no_member";
-    let Some(()) = or_skip(name, Network::check()) else { return };
-    run(is_replaced([&[], &[], &[0, 1]]));
+    #[test]
+    fn member_returns_while_the_name_of_the_leader_is_missing() {
+        require(Network::check());
+        run(async {
+            let mut cluster = Cluster::start(options(3))?;
+            let leader = cluster.leader().await?;
+            (0..3).try_for_each(|at| cluster.resolve_all_but(at, &[leader]))?;
+            let follower = (leader + 1) % 3;
+            cluster.kill(follower);
+            cluster.start_member(follower)?;
+            ensure!(
+                cluster.leader().await? == leader,
+                "another member leads, which proves nothing"
+            );
+            serves(&cluster, follower).await
+        });
+    }
+
+    #[test]
+    fn peer_is_reached_at_the_second_address_of_its_name() {
+        require(Network::check());
+        run(async {
+            let mut cluster = Cluster::start(options(4))?;
+            // The first address of each name is that of a fifth member, which does not exist, so
+            // that connecting to it takes seconds. The resolver sorts it first because it is close
+            // to the address of the fourth member.
+            let network = cluster.network()?;
+            let places = |at| vec![network.address(4), network.address(at)];
+            let names = (0..4).map(|at| (Network::name(at), places(at)));
+            network.resolve(3, &names.collect::<Vec<_>>())?;
+            cluster.kill(3);
+            cluster.start_member(3)?;
+            let process = cluster.process_mut(3)?;
+            wait::until("the last member to reach its peers", REACHED_MAX, || {
+                let connected = process.said().matches("connected to a peer").count();
+                (connected == 3).then_some(())
+            })
+        });
+    }
+
+    #[test]
+    fn newcomer_joins_though_no_member_can_call_it() {
+        require(Network::check());
+        run(is_replaced([&[2], &[2], &[]]));
+    }
+
+    #[test]
+    fn newcomer_joins_though_it_can_call_no_member() {
+        require(Network::check());
+        run(is_replaced([&[], &[], &[0, 1]]));
+    }
 }

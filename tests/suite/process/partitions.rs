@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tests::network::Network;
-use tests::programs::or_skip;
+use tests::programs::require;
 use tests::{Client, Cluster, Options};
 use tokio::time::{Instant, timeout};
 
@@ -43,104 +43,104 @@ async fn acknowledges_nothing(client: &Client) -> Result<()> {
     Ok(())
 }
 
-#[test]
-fn leader_in_a_minority_acknowledges_nothing() {
-    let name = "leader_in_a_minority_acknowledges_nothing";
-    let Some(()) = or_skip(name, Network::check()) else { return };
-    run(async {
-        let scene = scene().await?;
-        for _ in 0..rounds(1) {
-            let leader = scene.cluster.leader().await?;
-            network(&scene.cluster)?.cut(&[leader], &others(leader))?;
-            acknowledges_nothing(&scene.cluster.client(leader)?).await?;
-            scene.work.progress(WRITES).await.context("among the majority")?;
-            network(&scene.cluster)?.heal()?;
-            scene.work.progress(WRITES).await.context("when the leader was back")?;
-        }
-        scene.finish().await
-    });
-}
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
 
-#[test]
-fn follower_that_is_cut_off_disturbs_nobody() {
-    let name = "follower_that_is_cut_off_disturbs_nobody";
-    let Some(()) = or_skip(name, Network::check()) else { return };
-    run(async {
-        let scene = scene().await?;
-        for _ in 0..rounds(1) {
-            let leader = scene.cluster.leader().await?;
-            let before = scene.cluster.client(leader)?.status().await?.raft_term;
-            let follower = others(leader)[0];
-            network(&scene.cluster)?.cut(&[follower], &others(follower))?;
-            acknowledges_nothing(&scene.cluster.client(follower)?).await?;
-            scene.work.progress(WRITES).await.context("without the follower")?;
-            network(&scene.cluster)?.heal()?;
-            scene.work.progress(WRITES).await.context("with the follower")?;
-            scene.cluster.leader().await?;
-            let after = scene.cluster.client(leader)?.status().await?.raft_term;
-            ensure!(before == after, "the term went from {before} to {after}");
-        }
-        scene.finish().await
-    });
-}
-
-#[test]
-fn leader_that_can_only_speak_or_only_hear_is_replaced() {
-    let name = "leader_that_can_only_speak_or_only_hear_is_replaced";
-    let Some(()) = or_skip(name, Network::check()) else { return };
-    run(async {
-        let scene = scene().await?;
-        for round in 0..2 * rounds(1) {
-            let leader = scene.cluster.leader().await?;
-            for other in others(leader) {
-                let (from, to) = if round % 2 == 0 { (leader, other) } else { (other, leader) };
-                network(&scene.cluster)?.cut_one_way(from, to)?;
+    #[test]
+    fn leader_in_a_minority_acknowledges_nothing() {
+        require(Network::check());
+        run(async {
+            let scene = scene().await?;
+            for _ in 0..rounds(1) {
+                let leader = scene.cluster.leader().await?;
+                network(&scene.cluster)?.cut(&[leader], &others(leader))?;
+                acknowledges_nothing(&scene.cluster.client(leader)?).await?;
+                scene.work.progress(WRITES).await.context("among the majority")?;
+                network(&scene.cluster)?.heal()?;
+                scene.work.progress(WRITES).await.context("when the leader was back")?;
             }
-            acknowledges_nothing(&scene.cluster.client(leader)?).await?;
-            scene.work.progress(WRITES).await.context("among the others")?;
-            network(&scene.cluster)?.heal()?;
-            scene.work.progress(WRITES).await.context("after the repair")?;
-        }
-        scene.finish().await
-    });
-}
+            scene.finish().await
+        });
+    }
 
-#[test]
-fn one_link_that_fails_stops_nobody() {
-    let name = "one_link_that_fails_stops_nobody";
-    let Some(()) = or_skip(name, Network::check()) else { return };
-    run(async {
-        let scene = scene().await?;
-        for round in 0..2 * rounds(1) {
-            let leader = scene.cluster.leader().await?;
-            // A bridge: one member reaches both others, which do not reach each other.
-            let (a, b) = match round % 2 {
-                0 => (leader, others(leader)[0]),
-                _ => (others(leader)[0], others(leader)[1]),
-            };
-            network(&scene.cluster)?.cut(&[a], &[b])?;
-            scene.work.progress(5 * WRITES).await.context("over the bridge")?;
-            network(&scene.cluster)?.heal()?;
-            scene.work.progress(WRITES).await.context("after the repair")?;
-        }
-        scene.finish().await
-    });
-}
+    #[test]
+    fn follower_that_is_cut_off_disturbs_nobody() {
+        require(Network::check());
+        run(async {
+            let scene = scene().await?;
+            for _ in 0..rounds(1) {
+                let leader = scene.cluster.leader().await?;
+                let before = scene.cluster.client(leader)?.status().await?.raft_term;
+                let follower = others(leader)[0];
+                network(&scene.cluster)?.cut(&[follower], &others(follower))?;
+                acknowledges_nothing(&scene.cluster.client(follower)?).await?;
+                scene.work.progress(WRITES).await.context("without the follower")?;
+                network(&scene.cluster)?.heal()?;
+                scene.work.progress(WRITES).await.context("with the follower")?;
+                scene.cluster.leader().await?;
+                let after = scene.cluster.client(leader)?.status().await?.raft_term;
+                ensure!(before == after, "the term went from {before} to {after}");
+            }
+            scene.finish().await
+        });
+    }
 
-#[test]
-fn large_put_over_a_slow_link_causes_no_election() {
-    let name = "large_put_over_a_slow_link_causes_no_election";
-    let Some(()) = or_skip(name, Network::check()) else { return };
-    run(async {
-        let cluster = Cluster::start(Options::new(server(), 3).in_namespaces())?;
-        let leader = cluster.leader().await?;
-        let client = cluster.client(leader)?;
-        let before = client.status().await?.raft_term;
-        // The two copies take almost three election timeouts.
-        network(&cluster)?.limit_rate(leader, 8)?;
-        client.put("large", &"v".repeat(1_400_000)).await?;
-        let after = client.status().await?.raft_term;
-        ensure!(after == before, "the term went from {before} to {after}");
-        Ok(())
-    });
+    #[test]
+    fn leader_that_can_only_speak_or_only_hear_is_replaced() {
+        require(Network::check());
+        run(async {
+            let scene = scene().await?;
+            for round in 0..2 * rounds(1) {
+                let leader = scene.cluster.leader().await?;
+                for other in others(leader) {
+                    let (from, to) = if round % 2 == 0 { (leader, other) } else { (other, leader) };
+                    network(&scene.cluster)?.cut_one_way(from, to)?;
+                }
+                acknowledges_nothing(&scene.cluster.client(leader)?).await?;
+                scene.work.progress(WRITES).await.context("among the others")?;
+                network(&scene.cluster)?.heal()?;
+                scene.work.progress(WRITES).await.context("after the repair")?;
+            }
+            scene.finish().await
+        });
+    }
+
+    #[test]
+    fn one_link_that_fails_stops_nobody() {
+        require(Network::check());
+        run(async {
+            let scene = scene().await?;
+            for round in 0..2 * rounds(1) {
+                let leader = scene.cluster.leader().await?;
+                // A bridge: one member reaches both others, which do not reach each other.
+                let (a, b) = match round % 2 {
+                    0 => (leader, others(leader)[0]),
+                    _ => (others(leader)[0], others(leader)[1]),
+                };
+                network(&scene.cluster)?.cut(&[a], &[b])?;
+                scene.work.progress(5 * WRITES).await.context("over the bridge")?;
+                network(&scene.cluster)?.heal()?;
+                scene.work.progress(WRITES).await.context("after the repair")?;
+            }
+            scene.finish().await
+        });
+    }
+
+    #[test]
+    fn large_put_over_a_slow_link_causes_no_election() {
+        require(Network::check());
+        run(async {
+            let cluster = Cluster::start(Options::new(server(), 3).in_namespaces())?;
+            let leader = cluster.leader().await?;
+            let client = cluster.client(leader)?;
+            let before = client.status().await?.raft_term;
+            // The two copies take almost three election timeouts.
+            network(&cluster)?.limit_rate(leader, 8)?;
+            client.put("large", &"v".repeat(1_400_000)).await?;
+            let after = client.status().await?.raft_term;
+            ensure!(after == before, "the term went from {before} to {after}");
+            Ok(())
+        });
+    }
 }

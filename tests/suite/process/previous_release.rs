@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
-use tests::programs::or_skip;
+use tests::programs::require;
 use tests::wait::until_async;
 use tests::{Cluster, Options, Server, converge, pages};
 use xtask::image::VERSION;
@@ -91,7 +91,7 @@ async fn lead(cluster: &Cluster, at: usize) -> Result<()> {
 }
 
 fn upgrade_and_go_back(format: &str) {
-    let Some(_) = or_skip("an upgrade", OLD.program()) else { return };
+    require(OLD.program());
     run(async {
         let repository = tempfile::tempdir()?;
         let url = format!("file://{}", repository.path().display());
@@ -125,7 +125,7 @@ fn members_with_snapshots_are_upgraded_under_load_and_taken_back() {
 
 #[test]
 fn members_that_began_with_data_of_the_first_release_are_equal_after_an_upgrade() {
-    let Some(_) = or_skip("an upgrade", OLD.program()) else { return };
+    require(OLD.program());
     run(async {
         let mut cluster = Cluster::prepare(Options::new(OLD, 1).flags(&[EVERY_SECOND]))?;
         formats::copy_version_1(&cluster)?;
@@ -219,7 +219,7 @@ async fn opens_all_files(writer: Server, reader: Server) -> Result<()> {
 
 #[test]
 fn each_version_opens_the_files_of_the_other() {
-    let Some(_) = or_skip("the files of the previous release", OLD.program()) else { return };
+    require(OLD.program());
     run(opens_all_files(NEW, OLD));
     run(opens_all_files(OLD, NEW));
 }

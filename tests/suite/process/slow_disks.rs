@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use tests::programs::{on_path, or_skip};
+use tests::programs::{on_path, require};
 use tests::{Options, wait};
 
 use super::{Scene, WRITES, run, server};
@@ -64,52 +64,55 @@ async fn term(scene: &Scene, among: &[usize]) -> Result<(usize, u64)> {
     Ok((leader, scene.cluster.client(leader)?.status().await?.raft_term))
 }
 
-#[test]
-fn stall_of_one_disk_changes_no_leader() {
-    let name = "stall_of_one_disk_changes_no_leader";
-    let Some(()) = or_skip(name, SlowDisk::check()) else { return };
-    run(async {
-        let mut scene = Scene::start(Options::new(server(), 3)).await?;
-        for is_leaders in [true, false] {
-            let before = term(&scene, &[0, 1, 2]).await?;
-            let victim = if is_leaders { before.0 } else { (before.0 + 1) % 3 };
-            let id = scene.cluster.process_mut(victim)?.id();
-            let disk = SlowDisk::begin(id, Duration::from_secs(5), true)?;
-            disk.delayed().await.with_context(|| format!("{victim} does not sync"))?;
-            drop(disk);
-            let after = term(&scene, &[0, 1, 2]).await?;
-            ensure!(
-                before == after,
-                "the leader changed after the disk of {victim} stalled: {before:?}, then {after:?}"
-            );
-            scene.work.progress(WRITES).await.context("after the stall")?;
-        }
-        scene.finish().await
-    });
-}
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
 
-#[test]
-fn members_with_slow_disks_replace_their_leader() {
-    let name = "members_with_slow_disks_replace_their_leader";
-    let Some(()) = or_skip(name, SlowDisk::check()) else { return };
-    run(async {
-        let mut scene = Scene::start(Options::new(server(), 3)).await?;
-        let (leader, before) = term(&scene, &[0, 1, 2]).await?;
-        let others: Vec<usize> = (0..3).filter(|at| *at != leader).collect();
-        let mut disks = Vec::new();
-        for other in &others {
-            let id = scene.cluster.process_mut(*other)?.id();
-            disks.push(SlowDisk::begin(id, Duration::from_millis(700), false)?);
-        }
-        for disk in &disks {
-            disk.delayed().await?;
-        }
-        scene.cluster.kill(leader);
-        let (next, after) = term(&scene, &others).await?;
-        ensure!(before < after, "{next} leads term {after}, and {leader} led term {before}");
-        scene.work.progress(SLOW_WRITES).await.context("with slow disks")?;
-        drop(disks);
-        scene.cluster.start_member(leader)?;
-        scene.finish().await
-    });
+    #[test]
+    fn stall_of_one_disk_changes_no_leader() {
+        require(SlowDisk::check());
+        run(async {
+            let mut scene = Scene::start(Options::new(server(), 3)).await?;
+            for is_leaders in [true, false] {
+                let before = term(&scene, &[0, 1, 2]).await?;
+                let victim = if is_leaders { before.0 } else { (before.0 + 1) % 3 };
+                let id = scene.cluster.process_mut(victim)?.id();
+                let disk = SlowDisk::begin(id, Duration::from_secs(5), true)?;
+                disk.delayed().await.with_context(|| format!("{victim} does not sync"))?;
+                drop(disk);
+                let after = term(&scene, &[0, 1, 2]).await?;
+                ensure!(
+                    before == after,
+                    "the leader changed after disk {victim} stalled: {before:?}, then {after:?}"
+                );
+                scene.work.progress(WRITES).await.context("after the stall")?;
+            }
+            scene.finish().await
+        });
+    }
+
+    #[test]
+    fn members_with_slow_disks_replace_their_leader() {
+        require(SlowDisk::check());
+        run(async {
+            let mut scene = Scene::start(Options::new(server(), 3)).await?;
+            let (leader, before) = term(&scene, &[0, 1, 2]).await?;
+            let others: Vec<usize> = (0..3).filter(|at| *at != leader).collect();
+            let mut disks = Vec::new();
+            for other in &others {
+                let id = scene.cluster.process_mut(*other)?.id();
+                disks.push(SlowDisk::begin(id, Duration::from_millis(700), false)?);
+            }
+            for disk in &disks {
+                disk.delayed().await?;
+            }
+            scene.cluster.kill(leader);
+            let (next, after) = term(&scene, &others).await?;
+            ensure!(before < after, "{next} leads term {after}, and {leader} led term {before}");
+            scene.work.progress(SLOW_WRITES).await.context("with slow disks")?;
+            drop(disks);
+            scene.cluster.start_member(leader)?;
+            scene.finish().await
+        });
+    }
 }

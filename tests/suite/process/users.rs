@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
 use etcd_api::v3lockpb::LockRequest;
 use etcd_api::v3lockpb::lock_client::LockClient;
-use tests::programs::or_skip;
+use tests::programs::require;
 use tests::{Client, Cluster, Options, Server, converge, programs, wait};
 use tonic::transport::Endpoint;
 use tonic::{Code, Request, Status};
@@ -241,24 +241,33 @@ fn token_in_use_stays_valid_on_a_member_that_it_never_called() {
     });
 }
 
-#[test]
-fn member_whose_clock_is_ahead_takes_tokens_and_tells_the_difference() {
-    let Some(library) = or_skip("a clock that is ahead", super::clock::library()) else { return };
-    run(async {
-        let mut cluster = Cluster::prepare(Options::new(Server::Holdfast, 3).flags(&FLAGS))?;
-        let library = library.display().to_string();
-        let ahead =
-            [("LD_PRELOAD", &*library), ("FAKETIME", "+1h"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")];
-        cluster.launch_with(0, &[], &ahead.map(|(name, value)| (name.into(), value.into())))?;
-        cluster.start_all()?;
-        let knows_both = || {
-            let log = cluster.process_mut(0).ok()?.said();
-            (log.matches("the clock of a peer differs").count() >= 2).then_some(())
-        };
-        wait::until("both differences", 3 * ELECTION_MAX, knows_both)?;
-        let urls = [cluster.client_url(0)];
-        converge::metric(&urls, "holdfast_peer_clock_skew_seconds", |skew| skew > 3500.0).await?;
-        enable(&cluster.client(0)?).await?;
-        Ok(put(&cluster.client(0)?, &log_in(&cluster.client(1)?).await?).await?)
-    });
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
+
+    #[test]
+    fn member_whose_clock_is_ahead_takes_tokens_and_tells_the_difference() {
+        let library = require(crate::process::clock::library());
+        run(async {
+            let mut cluster = Cluster::prepare(Options::new(Server::Holdfast, 3).flags(&FLAGS))?;
+            let library = library.display().to_string();
+            let ahead = [
+                ("LD_PRELOAD", &*library),
+                ("FAKETIME", "+1h"),
+                ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+            ];
+            cluster.launch_with(0, &[], &ahead.map(|(name, value)| (name.into(), value.into())))?;
+            cluster.start_all()?;
+            let knows_both = || {
+                let log = cluster.process_mut(0).ok()?.said();
+                (log.matches("the clock of a peer differs").count() >= 2).then_some(())
+            };
+            wait::until("both differences", 3 * ELECTION_MAX, knows_both)?;
+            let urls = [cluster.client_url(0)];
+            converge::metric(&urls, "holdfast_peer_clock_skew_seconds", |skew| skew > 3500.0)
+                .await?;
+            enable(&cluster.client(0)?).await?;
+            Ok(put(&cluster.client(0)?, &log_in(&cluster.client(1)?).await?).await?)
+        });
+    }
 }

@@ -192,7 +192,9 @@ impl Reverting {
         let Some(names) = &self.terminating else { return Ok(()) };
         bail!(
             "nothing was changed: {names} is still terminating, so what returns would be deleted \
-             again; wait until it is gone, which needs kube-controller-manager"
+             again; set persistentVolumeReclaimPolicy of its PersistentVolumes to Retain now, or \
+             Kubernetes may erase them; then wait until it is gone, which needs \
+             kube-controller-manager"
         )
     }
 

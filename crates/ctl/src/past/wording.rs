@@ -65,7 +65,10 @@ pub(crate) fn line_json(line: &Line) -> Value {
 
 pub(super) fn warning(concern: Concern, objects: &Sample<String>) -> String {
     let text = match concern {
-        Concern::Terminating => "still terminating, so what returns would be deleted again",
+        Concern::Terminating => {
+            "still terminating, so what returns would be deleted again (to keep its volumes, set \
+             their persistentVolumeReclaimPolicy to Retain now)"
+        }
         Concern::WasTerminating => {
             "already had a deletionTimestamp, so Kubernetes will finish the deletion unless you \
              choose an earlier moment"

@@ -125,7 +125,7 @@ fn random_changes<E: Subject>(seed: u64, rounds: u64, keys: u64) {
 
 #[test]
 fn tree_does_what_a_sorted_map_does() {
-    for seed in 0..4 {
+    for seed in seeds::range(0..4) {
         random_changes::<ByKey>(seed, 600, 60);
         random_changes::<ByKeyAndChange>(seed, 600, 60);
         random_changes::<ByChange>(seed, 600, 300);

@@ -123,8 +123,10 @@ fn conclude(copy: &Cluster, routes: &Routes) -> Result<()> {
     remind(&match &routes.record.release {
         Some(release) => format!(
             "In the Helm release {release}, turn etcd off, and set the external endpoint to {url}. \
-             Until then, an upgrade or a rollback can cut the clients off. `helm uninstall` \
-             deletes the old Services: keep the manifests that this command has printed."
+             Until then, an upgrade or a rollback can cut the clients off, and the pre-upgrade Job \
+             of Bitnami's chart removes the members of {name}: give `helm upgrade` the flag \
+             --no-hooks. `helm uninstall` deletes the old Services: \
+             keep the manifests that this command has printed."
         ),
         None => format!(
             "In your manifests, replace {source} and its Services by those that this command has \

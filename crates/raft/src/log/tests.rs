@@ -112,7 +112,7 @@ fn check_disk(bench: &Bench) {
 #[test]
 fn log_behaves_as_its_model() {
     let mut seen = [0; 12];
-    for seed in 0..400 {
+    for seed in seeds::range(0..400) {
         let mut random = Random::new(seed);
         let mut bench = Bench::new();
         let mut steps = 0;

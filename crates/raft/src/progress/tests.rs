@@ -170,7 +170,7 @@ impl Pair {
 #[test]
 fn progress_never_claims_more_than_the_follower_holds() {
     let mut kinds = std::collections::BTreeSet::new();
-    for seed in 0..2000 {
+    for seed in seeds::range(0..2000) {
         let mut random = Random::new(seed);
         let mut pair = Pair::draw(&mut random);
         let mut matched = pair.progress.matched();
@@ -187,7 +187,7 @@ fn progress_never_claims_more_than_the_follower_holds() {
 /// Whatever has happened before, heartbeats and a reliable link bring the follower up to date.
 #[test]
 fn follower_catches_up_over_a_link_that_is_whole_again() {
-    for seed in 0..2000 {
+    for seed in seeds::range(0..2000) {
         let mut random = Random::new(seed);
         let mut pair = Pair::draw(&mut random);
         for _ in 0..random.draw_below(100) {

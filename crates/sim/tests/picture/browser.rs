@@ -1,8 +1,7 @@
-//! Runs pages in a real browser, if there is one.
+//! Runs pages in a real browser.
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -30,19 +29,17 @@ pub(crate) struct Browser {
 
 impl Browser {
     /// Finds the browser in the environment variable `HOLDFAST_CHROMIUM` or on the search path. If
-    /// there is none, skips the test.
-    pub(crate) fn find() -> Option<Browser> {
+    /// there is none, fails the test.
+    pub(crate) fn find() -> Browser {
         if let Some(program) = std::env::var_os("HOLDFAST_CHROMIUM") {
-            return Some(Browser { program: program.into() });
+            return Browser { program: program.into() };
         }
         let path = std::env::var_os("PATH").unwrap_or_default();
         let places = std::env::split_paths(&path);
         let found =
             places.flat_map(|place| NAMES.map(|name| place.join(name))).find(|p| p.is_file());
-        if found.is_none() {
-            skip("no Chromium is on PATH, and HOLDFAST_CHROMIUM is not set");
-        }
-        found.map(|program| Browser { program })
+        let reason = "no Chromium is on PATH, and HOLDFAST_CHROMIUM is not set";
+        Browser { program: found.unwrap_or_else(|| cannot_run(reason)) }
     }
 
     /// Opens a page with `hash` in its address, runs `probe` in it, and returns the page's report.
@@ -72,19 +69,12 @@ impl Browser {
     }
 }
 
-/// Reports that the current test is skipped, as the tests of processes do: on stderr, and in the
-/// file that `cargo xtask ci` names. With `TESTS_SKIP_NOTHING=1`, fails the test instead.
-fn skip(reason: &str) {
-    let is_strict = std::env::var_os("TESTS_SKIP_NOTHING").is_some_and(|value| value != "0");
-    assert!(!is_strict, "the test cannot run, but TESTS_SKIP_NOTHING is set: {reason}");
-    let thread = std::thread::current();
-    let line = format!("skipped\t{}\t{reason}\n", thread.name().unwrap_or("picture"));
-    // Unlike `eprint!`, this is not captured.
-    std::io::stderr().write_all(line.as_bytes()).expect("standard error is open");
+/// Fails the current test, and tells `cargo xtask ci` that this machine lacks something.
+fn cannot_run(reason: &str) -> ! {
     if let Some(path) = std::env::var_os("TESTS_RECORD") {
-        let file = fs::OpenOptions::new().create(true).append(true).open(path);
-        file.and_then(|mut file| file.write_all(line.as_bytes())).expect("the record is writable");
+        fs::write(path, format!("skipped\tpicture\t{reason}\n")).expect("the record is writable");
     }
+    panic!("the test cannot run: {reason}");
 }
 
 /// Code around a probe. A browser that only dumps a page does not draw frames, so we simulate them.

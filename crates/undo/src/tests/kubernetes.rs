@@ -104,7 +104,7 @@ fn foundations_come_first_and_leases_never() {
 #[test]
 fn owners_come_before_dependents_and_cycles_together() {
     const LEN: usize = 12;
-    for seed in 0..200 {
+    for seed in seeds::range(0..200) {
         let random = &mut Rng::with_seed(seed);
         let owners =
             [(); LEN].map(|()| Vec::from_iter((0..random.u8(..3)).map(|_| random.usize(..LEN))));

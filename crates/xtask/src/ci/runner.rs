@@ -1,17 +1,22 @@
 //! Runs a step of the gate and collects its results.
 
+use std::fmt;
 use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, ensure};
 
-use crate::ci::output::{self, Format};
+use crate::ci::journal::Journal;
+use crate::ci::scope::{Group, Scope};
 use crate::ci::setup::{Need, Setup, text};
 use crate::command::CommandLine;
 use crate::record::{self, Entry, SKIPPED_STATUS, Verdict};
+use crate::testing::{Build, Test, Variables};
+use crate::tools;
 use crate::workspace::Workspace;
 
 /// Number of lines that are shown from the log of a failed background step.
@@ -23,8 +28,7 @@ pub(super) struct Step {
     /// Description for the help.
     pub(super) what: &'static str,
     pub(super) lane: Lane,
-    /// Whether it runs only with `--full` or `--only`.
-    pub(super) is_long: bool,
+    pub(super) when: When,
     /// Whether it runs what the step `build` has built.
     pub(super) needs_build: bool,
     /// What it is skipped without.
@@ -34,7 +38,7 @@ pub(super) struct Step {
     pub(super) work: fn(&mut Job<'_>) -> Result<()>,
 }
 
-/// When a step runs.
+/// The place of a step in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Lane {
     /// Before the others. A failure ends the run.
@@ -57,13 +61,22 @@ pub(super) struct Report {
     pub(super) entries: Vec<Entry>,
 }
 
-/// Which tests run, and with which seeds.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Scope {
-    /// Number from which all seeds follow, and the choice among the expensive tests.
-    pub(super) sample: u32,
-    /// Whether all expensive tests run.
-    pub(super) is_full: bool,
+/// The runs that have a step, apart from those that name it.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum When {
+    Always,
+    Group(Group),
+    Full,
+}
+
+impl fmt::Display for When {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            When::Always => write!(f, "in every run"),
+            When::Group(group) => write!(f, "only with --group {group}"),
+            When::Full => write!(f, "only with --full"),
+        }
+    }
 }
 
 /// What all steps of a run share.
@@ -73,6 +86,16 @@ pub(super) struct Gate<'a> {
     pub(super) scope: Scope,
     /// Directory for logs, records and programs.
     pub(super) directory: PathBuf,
+    /// Keeps other runs out of the directory.
+    _lock: File,
+    /// Set by the step `build`.
+    pub(super) built: OnceLock<Build>,
+    /// Where passed steps are kept, if the run can be resumed.
+    pub(super) journal: Option<Journal<'a>>,
+    /// The names after `cargo xtask test`.
+    pub(super) names: &'a [String],
+    /// Time for each step of `cargo xtask soak`.
+    pub(super) search_time: Duration,
 }
 
 /// A running step.
@@ -81,7 +104,7 @@ pub(super) struct Job<'a> {
     /// File for the output; `None` for the terminal.
     log: Option<File>,
     record: PathBuf,
-    /// Results that were read from the output.
+    /// Results that are not in the record.
     reported: Vec<Entry>,
 }
 
@@ -90,6 +113,11 @@ impl Report {
     pub(super) fn without_run(step: &Step, verdict: Verdict) -> Report {
         let entries = vec![Entry::new(step.what, verdict)];
         Report { step: step.name, lane: step.lane, took: None, entries }
+    }
+
+    /// Returns whether any of its tests has passed.
+    pub(super) fn has_passed(&self) -> bool {
+        self.entries.iter().any(|entry| matches!(entry.verdict, Verdict::Passed(_)))
     }
 
     pub(super) fn has_failed(&self) -> bool {
@@ -104,16 +132,29 @@ impl<'a> Gate<'a> {
         scope: Scope,
     ) -> Result<Gate<'a>> {
         let directory = workspace.target.join("ci");
-        fs::create_dir_all(&directory)
-            .with_context(|| format!("cannot create {}", directory.display()))?;
-        Ok(Gate { workspace, setup, scope, directory })
+        Ok(Gate {
+            workspace,
+            setup,
+            scope,
+            _lock: tools::lock(&directory)?,
+            directory,
+            built: OnceLock::new(),
+            journal: None,
+            names: &[],
+            search_time: Duration::ZERO,
+        })
+    }
+
+    /// Returns what the step `build` has built.
+    pub(super) fn build(&self) -> Result<&Build> {
+        self.built.get().context("the step `build` has not run")
     }
 
     /// Runs a step, or skips it if something that it needs is missing.
     pub(super) fn run(&self, step: &Step) -> Report {
         let name = step.name;
         // These come first, because the system's packages help to install the others.
-        step.wants.iter().for_each(|want| _ = self.setup.get(*want));
+        let missing = step.wants.iter().filter(|want| self.setup.get(**want).is_err()).count();
         if let Some(reason) = step.needs.iter().find_map(|need| self.setup.get(*need).err()) {
             println!("ci: {name} is skipped: {reason}");
             return Report::without_run(step, Verdict::Skipped(reason.to_owned()));
@@ -134,7 +175,9 @@ impl<'a> Gate<'a> {
             let end = log.as_deref().map(end_of).unwrap_or_default();
             println!("{end}ci: {name} FAILED: {error:#}");
             if !report.has_failed() {
-                report.entries.push(Entry::new(step.what, Verdict::Failed(None)));
+                report
+                    .entries
+                    .push(Entry::new(step.what, Verdict::Failed(Some(format!("{error:#}")))));
             }
         } else {
             println!("ci: {name} ended after {:.0} s", began.elapsed().as_secs_f64());
@@ -142,6 +185,12 @@ impl<'a> Gate<'a> {
                 // A check without single tests counts as one.
                 report.entries.push(Entry::new(step.what, Verdict::Passed(Duration::ZERO)));
             }
+        }
+        if missing == 0
+            && let Some(journal) = &self.journal
+            && let Err(error) = journal.keep(name, &report.entries)
+        {
+            println!("ci: --resume will repeat {name}: {error:#}");
         }
         report
     }
@@ -156,10 +205,9 @@ impl<'a> Gate<'a> {
         let log = log.map(create).transpose()?;
         let mut job = Job { gate: self, log, record, reported: Vec::new() };
         let result = (step.work)(&mut job);
-        let recorded = fs::read_to_string(&job.record)
-            .with_context(|| format!("cannot read {}", job.record.display()))?;
-        let recorded = recorded.lines().map(Entry::parse).collect::<Result<_>>()?;
-        *entries = output::merge(job.reported, recorded);
+        *entries = job.reported;
+        entries.extend(record::read(&job.record)?);
+        record::write(&job.record, entries)?;
         result
     }
 }
@@ -170,9 +218,26 @@ impl Job<'_> {
         self.gate.setup.get(need).map(Path::to_owned).map_err(|reason| anyhow!("{reason}"))
     }
 
-    /// Notes that the step leaves something out.
-    pub(super) fn leave_out(&mut self, what: &str, reason: &str) {
-        self.reported.push(Entry::new(what, Verdict::LeftOut(reason.to_owned())));
+    /// Notes that the step leaves something out, unless this is the full gate.
+    pub(super) fn leave_to_full(&mut self, what: &str) {
+        if !self.gate.scope.is_full {
+            self.reported.push(Entry::new(what, Verdict::LeftOut(When::Full.to_string())));
+        }
+    }
+
+    /// Returns whether one of its Rust tests could not run.
+    pub(super) fn has_skipped(&self) -> bool {
+        self.reported.iter().any(|entry| matches!(entry.verdict, Verdict::Skipped(_)))
+    }
+
+    /// Runs a command that counts as one test. The step continues if it fails.
+    pub(super) fn check_part(&mut self, name: &str, line: CommandLine) {
+        let began = Instant::now();
+        let verdict = match self.check(line) {
+            Ok(()) => Verdict::Passed(began.elapsed()),
+            Err(error) => Verdict::Failed(Some(format!("{error:#}"))),
+        };
+        self.reported.push(Entry::new(name, verdict));
     }
 
     /// Runs a command, which must succeed, or record why it cannot run here.
@@ -196,20 +261,27 @@ impl Job<'_> {
     }
 
     /// Runs Rust tests. There must be at least one, and all must pass.
-    pub(super) fn test(&mut self, line: CommandLine, format: Format) -> Result<()> {
-        let child = self.command(&line)?.stdout(Stdio::piped()).spawn();
-        let mut child = child.with_context(|| format!("cannot run `{line}`"))?;
-        let stdout = BufReader::new(child.stdout.take().expect("stdout is piped"));
+    pub(super) fn test(
+        &mut self,
+        is_selected: impl Fn(&Test) -> bool,
+        variables: Variables,
+    ) -> Result<()> {
+        let entries = self.gate.build()?.run(is_selected, variables)?;
+        let failed = entries.iter().filter(|it| matches!(it.verdict, Verdict::Failed(_))).count();
+        self.reported.extend(entries);
+        ensure!(failed == 0, "{failed} of its tests failed");
+        Ok(())
+    }
+
+    /// Runs `cargo test`. There must be at least one test, and all must pass.
+    pub(super) fn cargo_test(&mut self, line: CommandLine) -> Result<()> {
+        let output = self.command(&line)?.stdout(Stdio::piped()).output();
+        let output = output.with_context(|| format!("cannot run `{line}`"))?;
+        let printed = String::from_utf8_lossy(&output.stdout);
+        self.print(&printed)?;
         let before = self.reported.len();
-        for bytes in stdout.split(b'\n') {
-            let bytes = bytes.with_context(|| format!("cannot read the output of `{line}`"))?;
-            let printed = String::from_utf8_lossy(&bytes);
-            self.reported.extend(format.parse(&printed));
-            if format == Format::Libtest {
-                self.print(&printed)?;
-            }
-        }
-        ensure_success(&line, child.wait().with_context(|| format!("cannot wait for `{line}`"))?)?;
+        self.reported.extend(printed.lines().filter_map(result_in));
+        ensure_success(&line, output.status)?;
         ensure!(self.reported.len() > before, "`{line}` ran no test");
         Ok(())
     }
@@ -235,6 +307,18 @@ impl Job<'_> {
         command.stdin(Stdio::null()).env(record::VARIABLE, text(&self.record));
         Ok(command)
     }
+}
+
+/// Returns the result in a line of the output of `cargo test`, if it has one.
+fn result_in(line: &str) -> Option<Entry> {
+    let (name, result) = line.strip_prefix("test ")?.rsplit_once(" ... ")?;
+    let verdict = match result.split(',').next()? {
+        "ok" => Verdict::Passed(Duration::ZERO),
+        "FAILED" => Verdict::Failed(None),
+        "ignored" => Verdict::Skipped("it is marked `ignore`".to_owned()),
+        _ => return None,
+    };
+    Some(Entry::new(name, verdict))
 }
 
 fn at_lowest_priority(command: &Command) -> Command {
@@ -268,12 +352,19 @@ mod tests {
 
     /// Runs a step in a directory of its own, and returns the verdicts.
     fn verdicts(name: &'static str, work: fn(&mut Job<'_>) -> Result<()>) -> Vec<Verdict> {
-        let root = std::env::temp_dir().join(format!("xtask-{name}-{}", std::process::id()));
-        let workspace = Workspace { root: root.clone(), target: root, packages: Vec::new() };
+        let workspace = Workspace::for_test(name);
         let setup = Setup::new(&workspace, std::iter::empty(), false);
         let (lane, needs, wants) = (Lane::Background, &[], &[]);
-        let step =
-            Step { name, what: name, lane, is_long: false, needs_build: false, needs, wants, work };
+        let step = Step {
+            name,
+            what: name,
+            lane,
+            when: When::Always,
+            needs_build: false,
+            needs,
+            wants,
+            work,
+        };
         let report = Gate::new(&workspace, &setup, Scope::default()).unwrap().run(&step);
         fs::remove_dir_all(&workspace.root).unwrap();
         report.entries.into_iter().map(|entry| entry.verdict).collect()
@@ -285,18 +376,21 @@ mod tests {
 
     #[test]
     fn run_without_a_test_fails() {
-        let none = verdicts("none", |job| job.test(shell("echo running 0 tests"), Format::Libtest));
-        assert_eq!(none, [Verdict::Failed(None)]);
+        let none = verdicts("none", |job| job.cargo_test(shell("echo running 0 tests")));
+        assert!(matches!(none[..], [Verdict::Failed(_)]), "{none:?}");
+    }
+
+    #[test]
+    fn ignored_example_does_not_count_as_passed() {
+        let ignored = result_in("test a::b ... ignored, too slow").unwrap();
+        assert!(matches!(ignored.verdict, Verdict::Skipped(_)));
+        assert_eq!(result_in("test result: ok. 1 passed; 0 failed"), None);
     }
 
     #[test]
     fn runner_that_fails_after_its_tests_passed_fails_the_step() {
-        let work =
-            |job: &mut Job<'_>| job.test(shell("echo test a ... ok; exit 1"), Format::Libtest);
-        assert_eq!(
-            verdicts("crash", work),
-            [Verdict::Passed(Duration::ZERO), Verdict::Failed(None)]
-        );
+        let work = |job: &mut Job<'_>| job.cargo_test(shell("echo test a ... ok; exit 1"));
+        assert!(matches!(verdicts("crash", work)[..], [Verdict::Passed(_), Verdict::Failed(_)]));
     }
 
     #[test]
@@ -304,6 +398,7 @@ mod tests {
         const SKIP: &str = r#"printf 'skipped\ta\tneeds root\n' >>"$TESTS_RECORD"; exit 77"#;
         let skipped = verdicts("reason", |job| job.check(shell(SKIP)));
         assert_eq!(skipped, [Verdict::Skipped("needs root".to_owned())]);
-        assert_eq!(verdicts("silent", |job| job.check(shell("exit 77"))), [Verdict::Failed(None)]);
+        let silent = verdicts("silent", |job| job.check(shell("exit 77")));
+        assert!(matches!(silent[..], [Verdict::Failed(_)]), "{silent:?}");
     }
 }

@@ -10,16 +10,18 @@ use anyhow::{Context, Result, anyhow, ensure};
 
 use crate::ci::system::{self, Packages};
 use crate::command::CommandLine;
-use crate::record::{Entry, Verdict};
+use crate::record::{Entry, Verdict, skips_nothing};
 use crate::released::PREVIOUS;
 use crate::run::must;
-use crate::tools;
 use crate::workspace::Workspace;
+use crate::{programs, tools};
 
 /// Python packages: programs that use etcd, and the linters.
 const REQUIREMENTS: [&str; 2] = ["tests/suite/consumers/requirements.txt", ".config/linters.txt"];
-/// npm packages: a server like Azure Blob Storage, and the linters.
-const NPM_PACKAGES: [&str; 3] = ["azurite@3.37.0", "oxlint@1.99.0", "typescript@5.9.3"];
+/// npm packages of the linters.
+const NPM_LINTERS: [&str; 2] = ["oxlint@1.99.0", "typescript@5.9.3"];
+/// npm package of a server like Azure Blob Storage.
+const AZURITE: &str = "azurite@3.37.0";
 
 /// Something that a step needs. The set-up provides them in this order, the quick ones first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,18 +34,22 @@ pub(super) enum Need {
     Clone,
     /// Packages of the system.
     System(Packages),
-    /// A linter or test runner.
+    /// A linter, or etcd 3.4.
     Checker(&'static str),
     /// The Python packages. Its path is the directory of their programs.
     Python,
-    /// The npm packages. Its path is the directory of their programs.
+    /// The linters from npm. Its path is the directory of their programs.
     Npm,
+    /// A server like Azure Blob Storage.
+    Azurite,
     /// Go's compiler.
     Go,
     /// A program of `cargo xtask tools`.
     Tool(&'static str),
     /// The programs in `tests/suite/go`.
     GoClients,
+    /// The program in `tests/suite/rust`.
+    RustClient,
     /// The server of the previous release.
     Release,
 }
@@ -64,6 +70,8 @@ impl Need {
             Need::Release => "the previous release",
             Need::Python => "Python packages",
             Need::Npm => "npm packages",
+            Need::Azurite => "Azurite",
+            Need::RustClient => "the client in Rust",
             Need::Go => "Go",
             Need::GoClients => "clients in Go",
         }
@@ -71,8 +79,8 @@ impl Need {
 }
 
 impl<'a> Setup<'a> {
-    /// Prepares to provide `needs`. With `full`, it provides every version of `crdcheck` if one is
-    /// needed.
+    /// Prepares to provide `needs`. With `full`, the oldest `crdcheck` and the oldest etcd bring
+    /// their later versions.
     pub(super) fn new(
         workspace: &'a Workspace,
         needs: impl Iterator<Item = Need>,
@@ -80,15 +88,28 @@ impl<'a> Setup<'a> {
     ) -> Setup<'a> {
         let mut needs: Vec<Need> = needs.collect();
         if full && tools::crd_checkers().any(|name| needs.contains(&Need::Tool(name))) {
-            needs.extend(tools::crd_checkers().chain(["etcd-3.5", "etcd-3.6"]).map(Need::Tool));
+            needs.extend(tools::crd_checkers().map(Need::Tool));
+        }
+        if full && needs.contains(&Need::Checker("etcd-3.4")) {
+            needs.extend(["etcd-3.5", "etcd-3.6"].map(Need::Tool));
         }
         needs.sort_unstable();
         needs.dedup();
         Setup { workspace, needs: needs.into_iter().map(|need| (need, OnceLock::new())).collect() }
     }
 
+    /// Prints what cannot be provided. Fails instead if no test may be skipped.
+    pub(super) fn announce_obstacles(&self) -> Result<()> {
+        let missing = self.obstacles().join("\n  ");
+        if !missing.is_empty() {
+            ensure!(!skips_nothing(), "no test may be skipped, but this is missing:\n  {missing}");
+            println!("ci: some tests will be skipped, because this is missing:\n  {missing}");
+        }
+        Ok(())
+    }
+
     /// Returns what cannot be provided: a line for each reason. Takes seconds.
-    pub(super) fn obstacles(&self) -> Vec<String> {
+    fn obstacles(&self) -> Vec<String> {
         let mut names: BTreeMap<String, Vec<&str>> = BTreeMap::new();
         for (need, _) in &self.needs {
             if let Err(reason) = self.check(*need) {
@@ -136,7 +157,8 @@ impl<'a> Setup<'a> {
             Need::Python => must(&[python(), "-c", "import ensurepip"])
                 .map(drop)
                 .map_err(|_| anyhow!("install Python 3 with venv (Debian: python3-venv)")),
-            Need::Npm => system::check_node(),
+            Need::RustClient => Packages::Protoc.check(),
+            Need::Npm | Need::Azurite => system::check_node(),
             Need::Go | Need::GoClients => tools::check_go(),
             Need::Tool(name) => tools::check(name),
             Need::Release => PREVIOUS.check(self.workspace),
@@ -151,7 +173,9 @@ impl<'a> Setup<'a> {
             Need::System(packages) => packages.install().map(|()| PathBuf::new()),
             Need::Checker(name) => tools::checker(name),
             Need::Python => self.python(),
-            Need::Npm => self.npm(),
+            Need::Npm => self.npm("linters", &NPM_LINTERS),
+            Need::Azurite => self.npm("npm", &[AZURITE]),
+            Need::RustClient => programs::rust_client(self.workspace),
             Need::Tool(name) => tools::path_or_build(name),
             Need::GoClients => self.go_clients(),
             Need::Release => PREVIOUS.build(self.workspace, "holdfast"),
@@ -173,12 +197,12 @@ impl<'a> Setup<'a> {
         Ok(directory.join("bin"))
     }
 
-    fn npm(&self) -> Result<PathBuf> {
-        let directory = self.workspace.target.join("npm");
+    fn npm(&self, name: &str, packages: &[&str]) -> Result<PathBuf> {
+        let directory = self.workspace.target.join(name);
         let install = CommandLine::new(["npm", "install", "--prefix", &text(&directory)])
             .with(["--no-audit", "--no-fund", "--ignore-scripts"])
-            .with(NPM_PACKAGES);
-        self.install_once(&directory, &NPM_PACKAGES.join("\n"), &[install])?;
+            .with(packages.iter().copied());
+        self.install_once(&directory, &packages.join("\n"), &[install])?;
         Ok(directory.join("node_modules/.bin"))
     }
 

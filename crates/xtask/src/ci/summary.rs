@@ -2,9 +2,10 @@
 
 use std::cmp::Reverse;
 use std::fmt;
+use std::process::ExitCode;
 use std::time::Duration;
 
-use crate::ci::runner::{Lane, Report, Scope};
+use crate::ci::runner::{Lane, Report};
 use crate::record::Verdict;
 
 /// Number of slow tests that are listed.
@@ -14,7 +15,8 @@ const SLOWEST: usize = 10;
 pub(super) struct Summary {
     pub(super) reports: Vec<Report>,
     pub(super) took: Duration,
-    pub(super) scope: Scope,
+    /// What to run next.
+    pub(super) advice: String,
     /// A step that ran only because others need it.
     pub(super) implied: Option<&'static str>,
 }
@@ -29,8 +31,14 @@ struct Lists {
 }
 
 impl Summary {
+    /// Prints the summary, and returns the exit code of the run.
+    pub(super) fn conclude(&self, skips_nothing: bool) -> ExitCode {
+        print!("{self}");
+        if self.passes(skips_nothing) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    }
+
     /// Returns whether the run passes. With `skips_nothing`, a skipped test fails it.
-    pub(super) fn passes(&self, skips_nothing: bool) -> bool {
+    fn passes(&self, skips_nothing: bool) -> bool {
         let lists = Lists::of(&self.reports);
         self.has_checked()
             && lists.failed.is_empty()
@@ -39,8 +47,7 @@ impl Summary {
 
     /// Returns whether anything that was asked for has passed.
     fn has_checked(&self) -> bool {
-        let asked = self.reports.iter().filter(|report| Some(report.step) != self.implied);
-        asked.flat_map(|it| &it.entries).any(|it| matches!(it.verdict, Verdict::Passed(_)))
+        self.reports.iter().any(|report| Some(report.step) != self.implied && report.has_passed())
     }
 }
 
@@ -71,7 +78,7 @@ impl Lists {
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut lists = Lists::of(&self.reports);
-        section(f, "Left out on every machine, and not counted", &lists.left_out)?;
+        section(f, "Not part of this run, and not counted", &lists.left_out)?;
         section(f, "Skipped on this machine", &lists.skipped)?;
         let mut times: Vec<String> = self.reports.iter().filter_map(time).collect();
         times.push(format!("{:<20}{:>12}", "all", duration(self.took)));
@@ -82,16 +89,10 @@ impl fmt::Display for Summary {
         section(f, "Slowest tests", &slowest.collect::<Vec<_>>())?;
         section(f, "Failed", &lists.failed)?;
         writeln!(f)?;
-        let failed = self.reports.iter().filter(|report| report.has_failed());
-        let failed: String = failed.map(|report| format!(" {}", report.step)).collect();
-        let full = if self.scope.is_full { "--full " } else { "" };
-        let mode = format!("{full}--sample {}", self.scope.sample);
-        if failed.is_empty() && !self.has_checked() {
+        if lists.failed.is_empty() && !self.has_checked() {
             writeln!(f, "The run fails, because all that it should check was skipped.")?;
-        } else if failed.is_empty() {
-            writeln!(f, "To repeat this run: cargo xtask ci {mode}")?;
-        } else {
-            writeln!(f, "To repeat the failed steps: cargo xtask ci {mode} --only{failed}")?;
+        } else if !self.advice.is_empty() {
+            writeln!(f, "{}", self.advice)?;
         }
         writeln!(f, "{}", lists.counts())
     }
@@ -104,13 +105,14 @@ fn section(f: &mut fmt::Formatter<'_>, title: &str, lines: &[String]) -> fmt::Re
     lines.iter().try_for_each(|line| writeln!(f, "  {line}"))
 }
 
-/// Returns the line of a step in the table of times, if it ran.
+/// Returns the line of a step in the table of times, if it ran now or earlier.
 fn time(report: &Report) -> Option<String> {
     let mark = if report.lane == Lane::Background { " *" } else { "" };
     let name = format!("{}{mark}", report.step);
     let counts = Lists::of(std::slice::from_ref(report)).counts();
     let counts = if report.entries.is_empty() { String::new() } else { format!("  {counts}") };
-    Some(format!("{name:<20}{:>12}{counts}", duration(report.took?)))
+    let took = report.took.map(duration).or(report.has_passed().then(|| "earlier".to_owned()))?;
+    Some(format!("{name:<20}{took:>12}{counts}"))
 }
 
 /// Formats a duration in minutes and seconds.
@@ -131,8 +133,7 @@ mod tests {
         let entries = verdicts.into_iter().map(|verdict| Entry::new("a", verdict)).collect();
         let took = Duration::from_secs(3);
         let report = Report { step: "tests", lane: Lane::Foreground, took: Some(took), entries };
-        let scope = Scope { sample: 7, is_full: false };
-        Summary { reports: vec![report], took, scope, implied: None }
+        Summary { reports: vec![report], took, advice: "again".to_owned(), implied: None }
     }
 
     #[test]
@@ -163,10 +164,10 @@ mod tests {
     }
 
     #[test]
-    fn failed_test_fails_the_run_and_can_be_repeated() {
+    fn failed_test_fails_the_run() {
         let summary = summary(vec![Verdict::Failed(Some("wrong value".to_owned()))]);
         assert!(summary.to_string().contains("  tests: a\n    wrong value\n"), "{summary}");
-        let end = "cargo xtask ci --sample 7 --only tests\n0 passed, 1 failed, 0 skipped\n";
+        let end = "again\n0 passed, 1 failed, 0 skipped\n";
         assert!(summary.to_string().ends_with(end), "{summary}");
         assert!(!summary.passes(false));
     }

@@ -14,23 +14,25 @@ use crate::workspace::output;
 /// other vendors have other names, and conflict with Debian's. `docs/internals/testing.md` says
 /// which tests need which.
 const PACKAGES: &[(&str, Option<&str>)] = &[
-    ("chromium", Some("chromium")),
     ("conntrack", Some("conntrack")),
     ("containerd", Some("containerd")),
     ("containernetworking-plugins", None),
     ("iproute2", Some("ip")),
     ("iptables", Some("iptables")),
     ("libfaketime", None),
-    ("libprotobuf-dev", None),
     ("nftables", Some("nft")),
-    ("postgresql", None),
     ("procps", Some("pgrep")),
-    ("protobuf-compiler", Some("protoc")),
     ("python3-venv", None),
     ("runc", Some("runc")),
     ("strace", Some("strace")),
     ("util-linux", Some("unshare")),
 ];
+/// The packages with which the crate `etcd-client` compiles.
+const PROTOC_PACKAGES: &[(&str, Option<&str>)] =
+    &[("libprotobuf-dev", None), ("protobuf-compiler", Some("protoc"))];
+/// The packages of the group `clients`.
+const CLIENT_PACKAGES: &[(&str, Option<&str>)] =
+    &[("chromium", Some("chromium")), ("postgresql", None)];
 /// The packages with which a release is tested.
 const RELEASE_PACKAGES: &[(&str, Option<&str>)] = &[
     ("man-db", None),
@@ -43,6 +45,8 @@ const RELEASE_PACKAGES: &[(&str, Option<&str>)] = &[
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Packages {
     Tests,
+    Protoc,
+    Clients,
     Release,
 }
 
@@ -64,6 +68,8 @@ impl Packages {
     fn missing(self) -> Vec<&'static str> {
         let all = match self {
             Packages::Tests => PACKAGES,
+            Packages::Protoc => PROTOC_PACKAGES,
+            Packages::Clients => CLIENT_PACKAGES,
             Packages::Release => RELEASE_PACKAGES,
         };
         let is_there = |package, program: Option<&str>| {

@@ -244,6 +244,7 @@ const ALLOWED: &[Allowed] = &[
     },
     Allowed { name: "registry", workspace: &["xtask"], outside: Outside::Any },
     Allowed { name: "fleet", workspace: &["etcd-api", "launcher"], outside: Outside::Any },
+    Allowed { name: "seeds", workspace: &[], outside: Outside::Blocking },
     Allowed { name: "load", workspace: &[], outside: Outside::Blocking },
     Allowed { name: "tests", workspace: &["etcd-api", "launcher", "xtask"], outside: Outside::Any },
     Allowed {

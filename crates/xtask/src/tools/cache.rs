@@ -29,7 +29,7 @@ pub(crate) fn lock(directory: &Path) -> Result<File> {
     match file.try_lock() {
         Ok(()) => return Ok(file),
         Err(TryLockError::WouldBlock) => {
-            eprintln!("tools: waiting for another run that is working in {}", directory.display());
+            eprintln!("waiting for another run that is working in {}", directory.display());
         }
         Err(TryLockError::Error(error)) => {
             return Err(error).with_context(|| format!("cannot lock {}", path.display()));

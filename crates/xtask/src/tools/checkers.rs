@@ -1,4 +1,4 @@
-//! Linters, the test runner and etcd 3.4.
+//! Linters and etcd 3.4.
 //!
 //! They come from conda-forge. Without `micromamba`, one on `PATH` is used, or else one from the
 //! registry of its language or from Debian.

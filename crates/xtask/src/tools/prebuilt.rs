@@ -38,7 +38,6 @@ pub(super) const PACKAGES: &[Package] = &[
     package("kubernetes-helm", "4.2.0", &["helm"]),
     package("coredns", "1.8.4", &["coredns"]),
     package("etcd", "3.4.16", &["etcd-3.4", "etcdctl-3.4"]),
-    package("cargo-nextest", "0.9.132", &["cargo-nextest"]),
     package("cargo-deny", "0.19.0", &["cargo-deny"]),
     package("cargo-machete", "0.9.1", &["cargo-machete"]),
     package("actionlint", "1.7.12", &["actionlint"]),

@@ -48,8 +48,10 @@ pub(super) struct Behaviour {
 pub(super) enum Cost {
     /// Also runs with `--quick`.
     Seconds,
-    /// Runs only without `--quick`.
+    /// Runs with `--quick` only if the sample selects it.
     Minutes,
+    /// Compiles earlier releases, and never runs with `--quick`.
+    Builds,
 }
 
 /// A behaviour on an existing cluster.
@@ -277,13 +279,13 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
     of(
         "upgraded",
         "chart and images of b0c9229 are upgraded and rolled back, then their cluster is upgraded",
-        Cost::Minutes,
+        Cost::Builds,
         Stage::Own(upgraded::upgraded),
     ),
     of(
         "chart-upgraded",
         "the last release's operator is upgraded, and a RaftUser works without a restart",
-        Cost::Minutes,
+        Cost::Builds,
         Stage::Own(upgraded::chart_upgraded),
     ),
     of(
@@ -352,7 +354,7 @@ fn rolled(target: &Target, _: &Cluster) -> Result<()> {
 
 fn bad_image(target: &Target, _: &Cluster) -> Result<()> {
     let version = env!("CARGO_PKG_VERSION");
-    target.patch(r#"{"spec":{"version":"0.3.99"}}"#)?;
+    target.patch(r#"{"spec":{"version":"0.4.99"}}"#)?;
     wait_for("a pod to try the missing image", LIMIT, || {
         let format = "jsonpath={.items[*].status.containerStatuses[*].state.waiting.reason}";
         let reasons = target.ask(&["get", "pods", "-o", format])?;

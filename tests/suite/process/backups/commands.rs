@@ -171,37 +171,6 @@ fn revert_keeps_writes_from_before_its_time_that_are_not_uploaded() {
 }
 
 #[test]
-fn revert_asks_and_leaves_out_only_the_keys_that_are_written_meanwhile() {
-    let Some(script) = programs::or_skip("a prompt", programs::on_path("script")) else { return };
-    run(async {
-        let single = Single::start(&[]).await?;
-        let revision = single.put("a", 1).await?;
-        single.put("b", 200).await?;
-        single.stored().await?;
-        let line = r#""$PROGRAM" backup revert "$URL" "$ENDPOINTS" --revision "$REVISION""#;
-        // `script` gives the command a terminal.
-        let mut revert = Command::new(script);
-        revert.args(["--quiet", "--return", "--command", line, "/dev/null"]);
-        revert.env("SHELL", "/bin/sh").env("PROGRAM", programs::holdfast()?);
-        revert.env("URL", &single.url).env("ENDPOINTS", single.endpoints());
-        revert.env("REVISION", revision.to_string());
-        let mut revert = revert.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-        let mut output = BufReader::new(revert.stdout.take().context("it has no output")?);
-        let mut said = Vec::new();
-        while !said.ends_with(b"Revert? [y/N]") && output.read_until(b']', &mut said)? > 0 {}
-        let before = single.put("b", 3).await?;
-        revert.stdin.as_ref().context("it has no input")?.write_all(b"y\n")?;
-        output.read_to_end(&mut said)?;
-        let said = String::from_utf8(said)?;
-        ensure!(!revert.wait()?.success() && said.contains("written meanwhile: 3 keys"), "{said}");
-        ensure!(said.contains("197 deleted") && single.keys().await? == 4, "{said}");
-        let transactions = single.put("c", 1).await? - 1 - before;
-        ensure!(transactions == 2, "it took {transactions} transactions");
-        Ok(())
-    });
-}
-
-#[test]
 fn revert_keeps_to_the_limits_of_the_members() {
     run(async {
         let single = Single::start(&["--max-txn-ops=4", "--max-request-bytes=10000"]).await?;
@@ -242,4 +211,43 @@ fn verify_reads_the_predecessor_and_its_kept_snapshots() {
         fs::remove_file(kept)?;
         single.run("verify", &[])?.refuses("the kept snapshot kept is gone")
     });
+}
+
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
+
+    #[test]
+    fn revert_asks_and_leaves_out_only_the_keys_that_are_written_meanwhile() {
+        let script = programs::require(programs::on_path("script"));
+        run(async {
+            let single = Single::start(&[]).await?;
+            let revision = single.put("a", 1).await?;
+            single.put("b", 200).await?;
+            single.stored().await?;
+            let line = r#""$PROGRAM" backup revert "$URL" "$ENDPOINTS" --revision "$REVISION""#;
+            // `script` gives the command a terminal.
+            let mut revert = Command::new(script);
+            revert.args(["--quiet", "--return", "--command", line, "/dev/null"]);
+            revert.env("SHELL", "/bin/sh").env("PROGRAM", programs::holdfast()?);
+            revert.env("URL", &single.url).env("ENDPOINTS", single.endpoints());
+            revert.env("REVISION", revision.to_string());
+            let mut revert = revert.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+            let mut output = BufReader::new(revert.stdout.take().context("it has no output")?);
+            let mut said = Vec::new();
+            while !said.ends_with(b"Revert? [y/N]") && output.read_until(b']', &mut said)? > 0 {}
+            let before = single.put("b", 3).await?;
+            revert.stdin.as_ref().context("it has no input")?.write_all(b"y\n")?;
+            output.read_to_end(&mut said)?;
+            let said = String::from_utf8(said)?;
+            ensure!(
+                !revert.wait()?.success() && said.contains("written meanwhile: 3 keys"),
+                "{said}"
+            );
+            ensure!(said.contains("197 deleted") && single.keys().await? == 4, "{said}");
+            let transactions = single.put("c", 1).await? - 1 - before;
+            ensure!(transactions == 2, "it took {transactions} transactions");
+            Ok(())
+        });
+    }
 }

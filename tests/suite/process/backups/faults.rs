@@ -6,7 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tests::programs::or_skip;
+use tests::programs::require;
 use tests::{Client, Cluster, Options, Server, converge, programs, wait};
 
 use super::store::{Protocol, Store};
@@ -24,25 +24,8 @@ const VALUE_BYTES: usize = 1_000_000;
 
 const WORKS_AGAIN: &str = "backups work again";
 
-#[test]
-fn cluster_is_restored_from_s3() {
-    lost_and_restored(Protocol::S3);
-}
-
-#[test]
-fn cluster_is_restored_from_google() {
-    lost_and_restored(Protocol::Google);
-}
-
-#[test]
-fn cluster_is_restored_from_azure() {
-    lost_and_restored(Protocol::Azure);
-}
-
 fn lost_and_restored(protocol: Protocol) {
-    if or_skip("restoring from an object store", Store::program(protocol)).is_none() {
-        return;
-    }
+    require(Store::program(protocol));
     run(async {
         let mut store = Store::new(protocol)?;
         store.start()?;
@@ -162,32 +145,6 @@ impl Disturbed {
     }
 }
 
-#[test]
-fn faults_of_the_store_are_reported_and_delay_no_write() {
-    const ERROR: &str = "HTTP/1.1 500 Internal Server Error\r\ncontent-length: 0\r\n\r\n";
-    const TRUNCATED: &str = "HTTP/1.1 200 OK\r\ncontent-length: 999\r\n\r\n<?xml";
-    const FULL: &str = "HTTP/1.1 507 Insufficient Storage\r\ncontent-length: 68\r\n\r\n\
-                        <Error><Code>StorageFull</Code><Message>no space</Message></Error>\r\n";
-    if or_skip("faults of an object store", Store::program(Protocol::S3)).is_none() {
-        return;
-    }
-    let faults = [
-        (Fault::Closed, "cannot back up for now"),
-        (Fault::Silence, "the server does not answer"),
-        (Fault::Answer(ERROR), "500 Internal Server Error"),
-        (Fault::Answer(TRUNCATED), "cannot back up for now"),
-        (Fault::Answer(FULL), "507 Insufficient Storage: StorageFull: no space"),
-    ];
-    // Each has a thread, because the time of writes is measured.
-    thread::scope(|scope| {
-        for (fault, said) in faults {
-            scope.spawn(move || {
-                run(async { disturb(fault, said).await.with_context(|| format!("{fault:?}")) });
-            });
-        }
-    });
-}
-
 /// Disturbs the way between a cluster and its store, and checks that this is noticed.
 async fn disturb(fault: Fault, said: &str) -> Result<()> {
     let mut store = Store::new(Protocol::S3)?.without_tls();
@@ -201,55 +158,100 @@ async fn disturb(fault: Fault, said: &str) -> Result<()> {
     disturbed.recover().await
 }
 
-#[test]
-fn backups_go_on_if_old_ones_must_not_be_deleted() {
-    if or_skip("faults of an object store", Store::program(Protocol::S3)).is_none() {
-        return;
-    }
-    run(async {
-        let mut store = Store::new(Protocol::S3)?.without_tls();
-        store.start()?;
-        let way = store.open_way().await?;
-        let mut options = options(&store, "s3://backups");
-        options.flags.push("--backup-retention=1s".to_owned());
-        let cluster = Cluster::start(options)?;
-        let client = cluster.client(0)?;
-        let url = "s3://backups".to_owned();
-        let mut disturbed = Disturbed { cluster, client, store, url, faults: 0, recoveries: 0 };
-        disturbed.write_until_logged("stored a snapshot", 3).await?;
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
 
-        way.set(Fault::Forbidden("DELETE"));
-        disturbed.cluster.stop(0)?;
-        // It deletes old files when it begins to lead.
-        disturbed.cluster.start_member(0)?;
-        disturbed.write_until_logged("old backups are not deleted", 1).await?;
-        let revision = disturbed.client.range("k").await?.kvs[0].mod_revision;
-        until_stored(&disturbed.store, &disturbed.url, revision).await?;
-        disturbed.await_failing(false).await
-    });
+    #[test]
+    fn cluster_is_restored_from_s3() {
+        lost_and_restored(Protocol::S3);
+    }
+
+    #[test]
+    fn faults_of_the_store_are_reported_and_delay_no_write() {
+        const ERROR: &str = "HTTP/1.1 500 Internal Server Error\r\ncontent-length: 0\r\n\r\n";
+        const TRUNCATED: &str = "HTTP/1.1 200 OK\r\ncontent-length: 999\r\n\r\n<?xml";
+        const FULL: &str = "HTTP/1.1 507 Insufficient Storage\r\ncontent-length: 68\r\n\r\n\
+                            <Error><Code>StorageFull</Code><Message>no space</Message></Error>\r\n";
+        require(Store::program(Protocol::S3));
+        let faults = [
+            (Fault::Closed, "cannot back up for now"),
+            (Fault::Silence, "the server does not answer"),
+            (Fault::Answer(ERROR), "500 Internal Server Error"),
+            (Fault::Answer(TRUNCATED), "cannot back up for now"),
+            (Fault::Answer(FULL), "507 Insufficient Storage: StorageFull: no space"),
+        ];
+        // Each has a thread, because the time of writes is measured.
+        thread::scope(|scope| {
+            for (fault, said) in faults {
+                scope.spawn(move || {
+                    run(async { disturb(fault, said).await.with_context(|| format!("{fault:?}")) });
+                });
+            }
+        });
+    }
+
+    #[test]
+    fn backups_go_on_if_old_ones_must_not_be_deleted() {
+        require(Store::program(Protocol::S3));
+        run(async {
+            let mut store = Store::new(Protocol::S3)?.without_tls();
+            store.start()?;
+            let way = store.open_way().await?;
+            let mut options = options(&store, "s3://backups");
+            options.flags.push("--backup-retention=1s".to_owned());
+            let cluster = Cluster::start(options)?;
+            let client = cluster.client(0)?;
+            let url = "s3://backups".to_owned();
+            let mut disturbed = Disturbed { cluster, client, store, url, faults: 0, recoveries: 0 };
+            disturbed.write_until_logged("stored a snapshot", 3).await?;
+
+            way.set(Fault::Forbidden("DELETE"));
+            disturbed.cluster.stop(0)?;
+            // It deletes old files when it begins to lead.
+            disturbed.cluster.start_member(0)?;
+            disturbed.write_until_logged("old backups are not deleted", 1).await?;
+            let revision = disturbed.client.range("k").await?.kvs[0].mod_revision;
+            until_stored(&disturbed.store, &disturbed.url, revision).await?;
+            disturbed.await_failing(false).await
+        });
+    }
+
+    #[test]
+    fn missing_stores_buckets_and_rights_are_reported() {
+        require(Store::program(Protocol::S3));
+        run(async {
+            let store = Store::new(Protocol::S3)?;
+            let url = store.url("a");
+            let mut disturbed = Disturbed::start(store, url)?;
+            disturbed.notice("Connection refused").await?;
+            disturbed.store.start()?;
+            disturbed.recover().await?;
+
+            disturbed.store.set("AWS_SECRET_ACCESS_KEY", "wrong")?;
+            disturbed.notice("403 Forbidden: SignatureDoesNotMatch").await?;
+            disturbed.store.set("AWS_SECRET_ACCESS_KEY", "secret")?;
+            disturbed.recover().await?;
+
+            fs::remove_dir_all(disturbed.store.file("data/backups"))?;
+            disturbed.notice("404 Not Found: NoSuchBucket").await?;
+            fs::create_dir(disturbed.store.file("data/backups"))?;
+            disturbed.recover().await
+        });
+    }
 }
 
-#[test]
-fn missing_stores_buckets_and_rights_are_reported() {
-    if or_skip("faults of an object store", Store::program(Protocol::S3)).is_none() {
-        return;
+#[cfg(feature = "all-levels")]
+mod group_clients {
+    use super::*;
+
+    #[test]
+    fn cluster_is_restored_from_google() {
+        lost_and_restored(Protocol::Google);
     }
-    run(async {
-        let store = Store::new(Protocol::S3)?;
-        let url = store.url("a");
-        let mut disturbed = Disturbed::start(store, url)?;
-        disturbed.notice("Connection refused").await?;
-        disturbed.store.start()?;
-        disturbed.recover().await?;
 
-        disturbed.store.set("AWS_SECRET_ACCESS_KEY", "wrong")?;
-        disturbed.notice("403 Forbidden: SignatureDoesNotMatch").await?;
-        disturbed.store.set("AWS_SECRET_ACCESS_KEY", "secret")?;
-        disturbed.recover().await?;
-
-        fs::remove_dir_all(disturbed.store.file("data/backups"))?;
-        disturbed.notice("404 Not Found: NoSuchBucket").await?;
-        fs::create_dir(disturbed.store.file("data/backups"))?;
-        disturbed.recover().await
-    });
+    #[test]
+    fn cluster_is_restored_from_azure() {
+        lost_and_restored(Protocol::Azure);
+    }
 }

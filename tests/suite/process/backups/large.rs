@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
 use etcd_api::holdfast::{FormRequest, RestoredMoment};
-use tests::programs::or_skip;
+use tests::programs::require;
 use tests::{Client, Cluster, Options, Server, alone, programs, wait};
 
 use super::super::admission::{awaits, client, order};
@@ -184,26 +184,29 @@ fn snapshot_with_a_value_that_cannot_be_read_is_not_stored() {
     });
 }
 
-#[test]
-fn alone_files_of_etcd_are_restored_and_imported_with_little_memory() {
-    run(async {
-        let mut source = Cluster::start(Options::new(Server::Holdfast, 1))?;
-        fill(&source.client(0)?).await?;
-        let (expected, path) = (hash(&source).await?, source.directory().join("large.db"));
-        let file = shown(&path);
-        frugal(&["snapshot", "save", &file, "--endpoints", &source.client_url(0)])?;
-        source.kill(0);
-        let restored = created(&["snapshot", "restore", &file], &KEEP_HISTORY)?;
-        ensure!(hash(&restored).await? == expected, "the restore gives other contents");
-        drop(restored);
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
 
-        let Some(etcdutl) = or_skip("the import of a large store", programs::etcdutl()) else {
-            return Ok(());
-        };
-        let etcd = Cluster::prepare(Options::new(Server::Etcd, 1))?;
-        super::super::etcd_files::restore(&etcdutl, &path, &etcd, &[])?;
-        let imported = created(&["import", &shown(&etcd.data(0))], &[])?;
-        ensure!(hash(&imported).await? == expected, "the import gives other contents");
-        Ok(())
-    });
+    #[test]
+    fn alone_files_of_etcd_are_restored_and_imported_with_little_memory() {
+        run(async {
+            let mut source = Cluster::start(Options::new(Server::Holdfast, 1))?;
+            fill(&source.client(0)?).await?;
+            let (expected, path) = (hash(&source).await?, source.directory().join("large.db"));
+            let file = shown(&path);
+            frugal(&["snapshot", "save", &file, "--endpoints", &source.client_url(0)])?;
+            source.kill(0);
+            let restored = created(&["snapshot", "restore", &file], &KEEP_HISTORY)?;
+            ensure!(hash(&restored).await? == expected, "the restore gives other contents");
+            drop(restored);
+
+            let etcdutl = require(programs::etcdutl());
+            let etcd = Cluster::prepare(Options::new(Server::Etcd, 1))?;
+            crate::process::etcd_files::restore(&etcdutl, &path, &etcd, &[])?;
+            let imported = created(&["import", &shown(&etcd.data(0))], &[])?;
+            ensure!(hash(&imported).await? == expected, "the import gives other contents");
+            Ok(())
+        });
+    }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 use etcd_api::etcdserverpb::CompactionRequest;
-use tests::programs::or_skip;
+use tests::programs::require;
 
 use super::single::{Single, now};
 use super::{STORED_MAX, backup, rfc3339, run};
@@ -58,43 +58,6 @@ fn compaction_leaves_no_gap() {
 }
 
 #[test]
-fn clock_that_is_years_ahead_deletes_nothing_and_is_reported() {
-    let Some(library) = or_skip("backups with a wrong clock", library()) else { return };
-    run(async {
-        let mut single = Single::start(&["--backup-snapshot-interval=1s"]).await?;
-        single.put("a", 5).await?;
-        backup(&["create", "yearly", "--keep=365d", &single.endpoints()])?;
-        let time = rfc3339(single.stored().await?.into())?;
-        single.cluster.stop(0)?;
-
-        let variables = [
-            ("LD_PRELOAD", library.display().to_string()),
-            ("FAKETIME", "+730d".to_owned()),
-            ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
-        ];
-        single.cluster.launch_with(
-            0,
-            &[],
-            &variables.map(|(name, value)| (name.to_owned(), value)),
-        )?;
-        single.cluster.await_ready(0)?;
-        single.delete_all().await?;
-        let began = now()?;
-        let status = single.until("the survey", |status| {
-            status.ranges.first().is_some_and(|first| first.from_milliseconds < began)
-                && status.snapshot_revision == 7
-        });
-        let status = status.await?;
-        ensure!(status.warning.contains("730 days ahead"), "{status:?}");
-        ensure!(status.until_milliseconds < now()? + 60_000, "{status:?}");
-        single.cluster.stop(0)?;
-        single.restore(&["--time", &time])?.has_keys(5)?;
-        single.restore(&["--snapshot=yearly"])?.has_keys(5)?;
-        single.restore(&[])?.has_keys(0)
-    });
-}
-
-#[test]
 fn stop_under_load_stores_every_acknowledged_write() {
     run(async {
         let mut single = Single::start(&["--backup-max-loss=1h"]).await?;
@@ -116,4 +79,46 @@ fn stop_under_load_stores_every_acknowledged_write() {
         let acknowledged = writer.join().expect("the writer does not panic");
         single.restore(&[&format!("--revision={acknowledged}")])?.has_keys(1)
     });
+}
+
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
+
+    #[test]
+    fn clock_that_is_years_ahead_deletes_nothing_and_is_reported() {
+        let library = require(library());
+        run(async {
+            let mut single = Single::start(&["--backup-snapshot-interval=1s"]).await?;
+            single.put("a", 5).await?;
+            backup(&["create", "yearly", "--keep=365d", &single.endpoints()])?;
+            let time = rfc3339(single.stored().await?.into())?;
+            single.cluster.stop(0)?;
+
+            let variables = [
+                ("LD_PRELOAD", library.display().to_string()),
+                ("FAKETIME", "+730d".to_owned()),
+                ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
+            ];
+            single.cluster.launch_with(
+                0,
+                &[],
+                &variables.map(|(name, value)| (name.to_owned(), value)),
+            )?;
+            single.cluster.await_ready(0)?;
+            single.delete_all().await?;
+            let began = now()?;
+            let status = single.until("the survey", |status| {
+                status.ranges.first().is_some_and(|first| first.from_milliseconds < began)
+                    && status.snapshot_revision == 7
+            });
+            let status = status.await?;
+            ensure!(status.warning.contains("730 days ahead"), "{status:?}");
+            ensure!(status.until_milliseconds < now()? + 60_000, "{status:?}");
+            single.cluster.stop(0)?;
+            single.restore(&["--time", &time])?.has_keys(5)?;
+            single.restore(&["--snapshot=yearly"])?.has_keys(5)?;
+            single.restore(&[])?.has_keys(0)
+        });
+    }
 }

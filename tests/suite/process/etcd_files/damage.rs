@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use anyhow::{Context, Result, ensure};
-use tests::programs::or_skip;
+use tests::programs::require;
 use tests::{Cluster, Options, Server, programs};
 
 use super::save;
@@ -133,85 +133,91 @@ async fn start_etcd() -> Result<Cluster> {
     Ok(etcd)
 }
 
-#[test]
-fn damaged_snapshot_is_refused_with_the_place_that_is_wrong() {
-    if or_skip("damaged snapshots of etcd", programs::etcd()).is_none() {
-        return;
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
+
+    #[test]
+    fn damaged_snapshot_is_refused_with_the_place_that_is_wrong() {
+        require(programs::etcd());
+        run(async {
+            let etcd = start_etcd().await?;
+            let path = save(&etcd, "snapshot.db")?;
+            let file = File(fs::read(&path)?);
+            let len = file.0.len();
+            let value = (0..len).find(|at| file.0[*at..].starts_with(b"value 0"));
+            let value = value.context("there is no value in the file")?;
+            let mut damaged = file.damaged()?;
+            damaged.extend([
+                (file.flipped(16), "page 0 is damaged: its checksum".to_owned()),
+                (file.flipped(40), "page 0 is damaged: its checksum".to_owned()),
+                (
+                    file.flipped(file.page_bytes() + 40),
+                    "page 1 is damaged: its checksum".to_owned(),
+                ),
+                (file.flipped(value), "is damaged: its SHA-256 is".to_owned()),
+                (file.flipped(len - 1), "is damaged: its SHA-256 is".to_owned()),
+                (file.0[..len - 1].to_vec(), "its pages are followed by 31 bytes".to_owned()),
+            ]);
+            for (bytes, text) in damaged {
+                fs::write(&path, bytes)?;
+                check_refused(&["snapshot", "status"], &path, &text)?;
+                check_refused(&["snapshot", "restore"], &path, &text)?;
+            }
+            fs::write(&path, file.with(0, &[0x1f, 0x8b, 8]))?;
+            check_refused(&["snapshot", "restore"], &path, "is compressed: unpack it with gzip")?;
+            fs::write(&path, &file.0[..len - 32])?;
+            check_refused(&["snapshot", "restore"], &path, "has no SHA-256 at its end")?;
+            for words in
+                [&["snapshot", "status"][..], &["snapshot", "restore", "--skip-hash-check"]]
+            {
+                let output = holdfast(words, &path, &path.with_extension("data"))?;
+                ensure!(output.status.success(), "{words:?} needs the hash: {output:?}");
+            }
+            Ok(())
+        });
     }
-    run(async {
-        let etcd = start_etcd().await?;
-        let path = save(&etcd, "snapshot.db")?;
-        let file = File(fs::read(&path)?);
-        let len = file.0.len();
-        let value = (0..len).find(|at| file.0[*at..].starts_with(b"value 0"));
-        let value = value.context("there is no value in the file")?;
-        let mut damaged = file.damaged()?;
-        damaged.extend([
-            (file.flipped(16), "page 0 is damaged: its checksum".to_owned()),
-            (file.flipped(40), "page 0 is damaged: its checksum".to_owned()),
-            (file.flipped(file.page_bytes() + 40), "page 1 is damaged: its checksum".to_owned()),
-            (file.flipped(value), "is damaged: its SHA-256 is".to_owned()),
-            (file.flipped(len - 1), "is damaged: its SHA-256 is".to_owned()),
-            (file.0[..len - 1].to_vec(), "its pages are followed by 31 bytes".to_owned()),
-        ]);
-        for (bytes, text) in damaged {
-            fs::write(&path, bytes)?;
-            check_refused(&["snapshot", "status"], &path, &text)?;
-            check_refused(&["snapshot", "restore"], &path, &text)?;
-        }
-        fs::write(&path, file.with(0, &[0x1f, 0x8b, 8]))?;
-        check_refused(&["snapshot", "restore"], &path, "is compressed: unpack it with gzip")?;
-        fs::write(&path, &file.0[..len - 32])?;
-        check_refused(&["snapshot", "restore"], &path, "has no SHA-256 at its end")?;
-        for words in [&["snapshot", "status"][..], &["snapshot", "restore", "--skip-hash-check"]] {
-            let output = holdfast(words, &path, &path.with_extension("data"))?;
-            ensure!(output.status.success(), "{words:?} needs the hash: {output:?}");
-        }
-        Ok(())
-    });
-}
 
-#[test]
-fn damaged_data_of_a_member_is_refused_with_the_place_that_is_wrong() {
-    if or_skip("damaged data of etcd", programs::etcd()).is_none() {
-        return;
+    #[test]
+    fn damaged_data_of_a_member_is_refused_with_the_place_that_is_wrong() {
+        require(programs::etcd());
+        run(async {
+            let mut etcd = start_etcd().await?;
+            // The database has everything then.
+            etcd.stop(0)?;
+            let data = etcd.data(0);
+            let import = |text: &str| check_refused(&["import"], &data, text);
+            let path = data.join("member/snap/db");
+            let file = File(fs::read(&path)?);
+            for (bytes, text) in file.damaged()? {
+                fs::write(&path, bytes)?;
+                import(&text)?;
+            }
+            let both = File(file.flipped(40)).flipped(file.page_bytes() + 40);
+            fs::write(&path, both)?;
+            import("both pages at its beginning are damaged")?;
+
+            // etcd starts with one of both pages, as its log has what is missing. So does this.
+            fs::write(&path, file.flipped(40))?;
+            let imported = holdfast(&["import"], &data, &data.with_extension("one"))?;
+            let said = String::from_utf8_lossy(&imported.stdout);
+            ensure!(said.contains("revision 21, 20 keys"), "{said}{imported:?}");
+
+            fs::write(&path, &file.0)?;
+            let log = fs::read_dir(data.join("member/wal"))?.map(|entry| Ok(entry?.path()));
+            let mut log = log.collect::<Result<Vec<_>>>()?;
+            log.retain(|path| path.extension().is_some_and(|extension| extension == "wal"));
+            let [log] = &log[..] else { anyhow::bail!("the log has several files: {log:?}") };
+            let good = File(fs::read(log)?);
+            let value = (0..good.0.len()).find(|at| good.0[*at..].starts_with(b"value 0"));
+            let value = value.context("there is no value in the log")?;
+            for bytes in [good.flipped(value), good.0[..value].to_vec()] {
+                fs::write(log, bytes)?;
+                import(".wal is damaged or incomplete at offset")?;
+            }
+            fs::remove_file(log)?;
+            import("has no files of etcd's log")?;
+            Ok(())
+        });
     }
-    run(async {
-        let mut etcd = start_etcd().await?;
-        // The database has everything then.
-        etcd.stop(0)?;
-        let data = etcd.data(0);
-        let import = |text: &str| check_refused(&["import"], &data, text);
-        let path = data.join("member/snap/db");
-        let file = File(fs::read(&path)?);
-        for (bytes, text) in file.damaged()? {
-            fs::write(&path, bytes)?;
-            import(&text)?;
-        }
-        let both = File(file.flipped(40)).flipped(file.page_bytes() + 40);
-        fs::write(&path, both)?;
-        import("both pages at its beginning are damaged")?;
-
-        // etcd starts with one of both pages, because its log has what is missing. So does this.
-        fs::write(&path, file.flipped(40))?;
-        let imported = holdfast(&["import"], &data, &data.with_extension("one"))?;
-        let said = String::from_utf8_lossy(&imported.stdout);
-        ensure!(said.contains("revision 21, 20 keys"), "{said}{imported:?}");
-
-        fs::write(&path, &file.0)?;
-        let log = fs::read_dir(data.join("member/wal"))?.map(|entry| Ok(entry?.path()));
-        let mut log = log.collect::<Result<Vec<_>>>()?;
-        log.retain(|path| path.extension().is_some_and(|extension| extension == "wal"));
-        let [log] = &log[..] else { anyhow::bail!("the log has several files: {log:?}") };
-        let good = File(fs::read(log)?);
-        let value = (0..good.0.len()).find(|at| good.0[*at..].starts_with(b"value 0"));
-        let value = value.context("there is no value in the log")?;
-        for bytes in [good.flipped(value), good.0[..value].to_vec()] {
-            fs::write(log, bytes)?;
-            import(".wal is damaged or incomplete at offset")?;
-        }
-        fs::remove_file(log)?;
-        import("has no files of etcd's log")?;
-        Ok(())
-    });
 }

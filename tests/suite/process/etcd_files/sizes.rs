@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
 use tests::go::Compiler;
-use tests::programs::or_skip;
+use tests::programs::require;
 use tests::{Client, Cluster, Options, Server, programs};
 use tokio::task::JoinSet;
 
@@ -67,68 +67,76 @@ async fn hash(client: &Client) -> Result<(u32, i64)> {
     Ok((hash.hash, hash.hash_revision))
 }
 
-#[test]
-fn stores_of_all_sizes_go_to_etcd_and_come_back() {
-    let Some(etcdutl) = or_skip("round trips of etcd's files", programs::etcdutl()) else { return };
-    run(async {
-        for keys in [0, 1, keys_max()?] {
-            let source = Cluster::start(Options::new(Server::Holdfast, 1))?;
-            write(&source.client(0)?, keys).await?;
-            let expected = hash(&source.client(0)?).await?;
-            let file = save(&source, "out.db")?;
-            let mut command = Command::new(&etcdutl);
-            let status = tool(command.args(["snapshot", "status"]).arg(&file))?;
-            let last = if keys == 0 { 0 } else { expected.1 };
-            ensure!(status.contains(&format!(", {last}, {keys},")), "{keys} keys: {status}");
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
 
-            let mut etcd = Cluster::prepare(Options::new(Server::Etcd, 1))?;
-            restore(&etcdutl, &file, &etcd, &[])?;
-            etcd.start_member(0)?;
-            let theirs = hash(&etcd.client(0)?).await?;
-            ensure!(theirs == expected, "{keys} keys: {theirs:?} in etcd, not {expected:?}");
+    #[test]
+    fn stores_of_all_sizes_go_to_etcd_and_come_back() {
+        let etcdutl = require(programs::etcdutl());
+        run(async {
+            for keys in [0, 1, keys_max()?] {
+                let source = Cluster::start(Options::new(Server::Holdfast, 1))?;
+                write(&source.client(0)?, keys).await?;
+                let expected = hash(&source.client(0)?).await?;
+                let file = save(&source, "out.db")?;
+                let mut command = Command::new(&etcdutl);
+                let status = tool(command.args(["snapshot", "status"]).arg(&file))?;
+                let last = if keys == 0 { 0 } else { expected.1 };
+                ensure!(status.contains(&format!(", {last}, {keys},")), "{keys} keys: {status}");
 
-            let file = save(&etcd, "back.db")?;
-            let mut back = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
-            restore(&programs::holdfast()?, &file, &back, &KEEP_HISTORY)?;
-            back.start_member(0)?;
-            let ours = hash(&back.client(0)?).await?;
-            ensure!(ours == expected, "{keys} keys: {ours:?} at the end, not {expected:?}");
-        }
-        Ok(())
-    });
-}
+                let mut etcd = Cluster::prepare(Options::new(Server::Etcd, 1))?;
+                restore(&etcdutl, &file, &etcd, &[])?;
+                etcd.start_member(0)?;
+                let theirs = hash(&etcd.client(0)?).await?;
+                ensure!(theirs == expected, "{keys} keys: {theirs:?} in etcd, not {expected:?}");
 
-#[test]
-fn files_with_pages_of_64_kib_are_restored_and_imported() {
-    let tools = || anyhow::Ok((programs::etcd()?, Compiler::find()?));
-    let Some((_, compiler)) = or_skip("large pages in etcd's files", tools()) else { return };
-    run(async {
-        let enlarge = compiler.build("pages")?;
-        let mut etcd = Cluster::start(Options::new(Server::Etcd, 1))?;
-        fill(&etcd.client(0)?).await?;
-        let expected = hashes(&etcd.client(0)?).await?;
-        let file = save(&etcd, "small.db")?;
-        let large = etcd.directory().join("large.db");
-        tool(Command::new(&enlarge).args([&file, &large]))?;
-        let holdfast = programs::holdfast()?;
-        let status = tool(Command::new(&holdfast).args(["snapshot", "status"]).arg(&large))?;
-        ensure!(status.contains(", 303, "), "{status}");
-        let mut restored = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
-        // The copy has no hash at its end.
-        let flags = [&KEEP_HISTORY[..], &["--skip-hash-check"]].concat();
-        restore(&holdfast, &large, &restored, &flags)?;
-        restored.start_member(0)?;
-        ensure!(hashes(&restored.client(0)?).await? == expected, "a snapshot has other contents");
+                let file = save(&etcd, "back.db")?;
+                let mut back = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
+                restore(&programs::holdfast()?, &file, &back, &KEEP_HISTORY)?;
+                back.start_member(0)?;
+                let ours = hash(&back.client(0)?).await?;
+                ensure!(ours == expected, "{keys} keys: {ours:?} at the end, not {expected:?}");
+            }
+            Ok(())
+        });
+    }
 
-        etcd.kill(0);
-        let database = etcd.data(0).join("member/snap/db");
-        fs::remove_file(&large)?;
-        tool(Command::new(&enlarge).args([&database, &large]))?;
-        fs::rename(&large, &database)?;
-        let mut imported = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
-        import(&etcd, &imported)?;
-        imported.start_member(0)?;
-        ensure!(hashes(&imported.client(0)?).await? == expected, "a member has other contents");
-        Ok(())
-    });
+    #[test]
+    fn files_with_pages_of_64_kib_are_restored_and_imported() {
+        let tools = || anyhow::Ok((programs::etcd()?, Compiler::find()?));
+        let (_, compiler) = require(tools());
+        run(async {
+            let enlarge = compiler.build("pages")?;
+            let mut etcd = Cluster::start(Options::new(Server::Etcd, 1))?;
+            fill(&etcd.client(0)?).await?;
+            let expected = hashes(&etcd.client(0)?).await?;
+            let file = save(&etcd, "small.db")?;
+            let large = etcd.directory().join("large.db");
+            tool(Command::new(&enlarge).args([&file, &large]))?;
+            let holdfast = programs::holdfast()?;
+            let status = tool(Command::new(&holdfast).args(["snapshot", "status"]).arg(&large))?;
+            ensure!(status.contains(", 303, "), "{status}");
+            let mut restored = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
+            // The copy has no hash at its end.
+            let flags = [&KEEP_HISTORY[..], &["--skip-hash-check"]].concat();
+            restore(&holdfast, &large, &restored, &flags)?;
+            restored.start_member(0)?;
+            ensure!(
+                hashes(&restored.client(0)?).await? == expected,
+                "a snapshot has other contents"
+            );
+
+            etcd.kill(0);
+            let database = etcd.data(0).join("member/snap/db");
+            fs::remove_file(&large)?;
+            tool(Command::new(&enlarge).args([&database, &large]))?;
+            fs::rename(&large, &database)?;
+            let mut imported = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
+            import(&etcd, &imported)?;
+            imported.start_member(0)?;
+            ensure!(hashes(&imported.client(0)?).await? == expected, "a member has other contents");
+            Ok(())
+        });
+    }
 }

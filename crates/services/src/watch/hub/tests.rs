@@ -511,7 +511,7 @@ fn every_watcher_is_told_what_a_filter_over_the_history_tells() {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
     let mut met: BTreeMap<&str, usize> = BTreeMap::new();
     let first = number("WATCH_SEED").unwrap_or(0);
-    for seed in first..first + number("WATCH_SEEDS").unwrap_or(60) {
+    for seed in seeds::range(first..first + number("WATCH_SEEDS").unwrap_or(60)) {
         let outcome = std::panic::catch_unwind(|| {
             let mut met = BTreeMap::new();
             run(seed, 2_000, &mut met);
