@@ -36,7 +36,7 @@ pub(crate) struct Options {
     context: Option<String>,
     #[command(flatten)]
     source: Source,
-    /// Remove everything that the demo created
+    /// Remove what the demo has started; downloaded tools and the build stay
     #[arg(long)]
     down: bool,
     /// Run the Kubernetes on this machine, in this directory (default CACHE/cluster)

@@ -74,7 +74,7 @@ impl fmt::Display for When {
         match self {
             When::Always => write!(f, "in every run"),
             When::Group(group) => write!(f, "only with --group {group}"),
-            When::Full => write!(f, "only with --full"),
+            When::Full => write!(f, "only with `ci --full`"),
         }
     }
 }

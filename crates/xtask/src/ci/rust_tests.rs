@@ -20,7 +20,7 @@ const THREADS_PARTS: usize = 3;
 const DIFFERENTIAL_OPS: &str = "25000";
 
 pub(super) fn first_level(job: &mut Job<'_>) -> Result<()> {
-    job.leave_to_full("the operator's model with a fault at nine of ten writes");
+    job.leave_to_full("more seeds and faults in the operator's models");
     let mut variables = variables(job, "0");
     // A test that uses a tool must fail on every machine, also where the cache has it.
     // Only a recording needs etcd.
