@@ -3448,8 +3448,13 @@ spec:
                 - message: "clients is set, but the operator issues their certificates only with tls.client.auto: issue them as you issue that of the members, and remove clients"
                   rule: "!has(self.clients) || self.clients.size() == 0 || !(has(self.tls.client.secretRef) || has(self.tls.client.certManager) || has(self.tls.client.disabled))"
             status:
+              default:
+                observedGeneration: 0
               description: "Status of the cluster. 64-bit numbers are strings, because JSON would round them."
               properties:
+                alarm:
+                  description: "An alarm of a cluster, in the order of severity."
+                  type: "string"
                 backup:
                   description: "The moments that can be restored, and the newest snapshot. Absent without `spec.backup`."
                   properties:
@@ -3657,6 +3662,27 @@ spec:
                   items:
                     type: "string"
                   type: "array"
+                heldChange:
+                  description: "A change that is held back. All pods get the last template that worked."
+                  properties:
+                    cause:
+                      description: "Explanation of the reason."
+                      type: "string"
+                    digest:
+                      description: "Digest of the pod template that is held back."
+                      type: "string"
+                    ordinal:
+                      description: "Ordinal of the member on which the change failed."
+                      minimum: 0.0
+                      type: "integer"
+                    reason:
+                      description: "`Refused`, `TooSmall`, `Failed` or `NoNode`."
+                      type: "string"
+                  required:
+                    - "cause"
+                    - "digest"
+                    - "reason"
+                  type: "object"
                 image:
                   description: "The image that the members run, or with which the first changed member has started."
                   properties:
@@ -3750,6 +3776,9 @@ spec:
                         type: "boolean"
                       role:
                         description: "Raft role of the member."
+                        type: "string"
+                      storageCause:
+                        description: "Why a member cannot store entries, now or soon."
                         type: "string"
                       term:
                         description: "Raft term of the member."
@@ -3932,6 +3961,27 @@ spec:
                     - "memberID"
                     - "started"
                   type: "object"
+                remedies:
+                  description: "What you can do about the present problems of members and volumes, the most urgent first."
+                  items:
+                    description: "Something that the user can do about a problem."
+                    properties:
+                      action:
+                        description: "What to do, as a single word."
+                        type: "string"
+                      members:
+                        description: "The pods that the action is about."
+                        items:
+                          type: "string"
+                        type: "array"
+                      text:
+                        description: "The cause, the action, and what to make sure of first."
+                        type: "string"
+                    required:
+                      - "action"
+                      - "text"
+                    type: "object"
+                  type: "array"
                 replicas:
                   default: 0
                   description: "Number of pods, for the scale subresource."
@@ -3999,6 +4049,11 @@ spec:
                   default: ""
                   description: "Label selector of the pods, for the scale subresource."
                   type: "string"
+                staleLost:
+                  description: "Names in `spec.lost` that do not count, because a member may have served under them since they were added."
+                  items:
+                    type: "string"
+                  type: "array"
                 storageFormat:
                   description: "Format of the members' files."
                   type: "string"
@@ -4061,6 +4116,11 @@ spec:
                     desired:
                       description: "Requested size of each volume."
                       type: "string"
+                    empty:
+                      description: "UIDs of the claims of such volumes that were found empty. Only before the bootstrap."
+                      items:
+                        type: "string"
+                      type: "array"
                     growth:
                       description: "The last time that the volumes grew by themselves. Absent without `spec.storage.maxSize`."
                       properties:
@@ -4086,6 +4146,11 @@ spec:
                     storageClassName:
                       description: "StorageClass that the specification names. Empty if it names none."
                       type: "string"
+                    unchecked:
+                      description: "Pods whose volumes may hold data, and have not answered. The bootstrap waits for them."
+                      items:
+                        type: "string"
+                      type: "array"
                     whenDeleted:
                       description: "Whether a volume is kept."
                       type: "string"

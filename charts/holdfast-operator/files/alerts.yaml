@@ -13,8 +13,8 @@ groups:
         annotations:
           summary: 'RaftCluster {{ $labels.namespace }}/{{ $labels.name }} does not serve clients'
           description: >-
-            The operator gets no answer from a leader with a majority. Writes and
-            linearizable reads wait. Acknowledged writes are on the volumes of the
+            No leader with a majority answers, or the Service has no ready pod. Writes and
+            linearizable reads fail. Acknowledged writes are on the volumes of the
             missing members: nothing is lost while these exist.
           runbook_url: RUNBOOKS/HoldfastQuorumLost.md
       - alert: HoldfastNotReady
@@ -29,6 +29,18 @@ groups:
             A member is missing, or a change of size, version or pods does not finish.
             Until then the cluster tolerates fewer failures than it should.
           runbook_url: RUNBOOKS/HoldfastNotReady.md
+      - alert: HoldfastStandbyBehind
+        expr: |-
+          min by (namespace, name) (holdfast_cluster_condition{type="Following", reason=~"NotFollowing|Behind|CutOff|CopyingAgain|Parted"}) == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'RaftCluster {{ $labels.namespace }}/{{ $labels.name }} does not keep up with its source'
+          description: >-
+            Its copy is getting old. If the source is lost now, so are all writes since
+            the standby was last in step.
+          runbook_url: RUNBOOKS/HoldfastStandbyBehind.md
       - alert: HoldfastMemberMissing
         expr: |-
           holdfast_cluster_voters_healthy < holdfast_cluster_voters and on (namespace, name) holdfast_cluster_available == 1

@@ -9,6 +9,9 @@ local reasons = {
   AlarmRaised = "Degraded",
   CannotStore = "Degraded",
   Blocked = "Degraded",
+  NoEndpoints = "Degraded",
+  CutOff = "Degraded",
+  Parted = "Degraded",
 }
 local status = obj.status or {}
 if status.observedGeneration ~= obj.metadata.generation then

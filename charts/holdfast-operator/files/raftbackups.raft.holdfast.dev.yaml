@@ -52,11 +52,13 @@ spec:
                 - message: "spec.cluster cannot change, because the backup exists: create another RaftBackup"
                   rule: "self.cluster == oldSelf.cluster"
             status:
+              default:
+                observedGeneration: 0
               description: "Status of the backup."
               properties:
                 conditions:
                   default: []
-                  description: "The conditions `Complete` and `KeepDaysApplied`."
+                  description: "The conditions `Complete`, `KeepDaysApplied` and `Ready`, and `Stalled` if it is missing."
                   items:
                     description: "A condition of a backup."
                     properties:
@@ -78,7 +80,7 @@ spec:
                         description: "`True`, `False` or `Unknown`."
                         type: "string"
                       type:
-                        description: "`Complete` or `KeepDaysApplied`."
+                        description: "`Complete`, `KeepDaysApplied`, `Ready` or `Stalled`."
                         type: "string"
                     required:
                       - "lastTransitionTime"

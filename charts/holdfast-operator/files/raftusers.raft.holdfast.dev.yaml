@@ -137,6 +137,8 @@ spec:
                 - "permissions"
               type: "object"
             status:
+              default:
+                observedGeneration: 0
               description: "Status of the user."
               properties:
                 conditions:

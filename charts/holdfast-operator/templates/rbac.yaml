@@ -49,6 +49,10 @@ rules:
   - apiGroups: [""]
     resources: [pods, persistentvolumeclaims]
     verbs: [get, list, watch, patch, delete]
+  # So that the PodDisruptionBudget keeps an update and a drain from stopping two members.
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]
   {{- if ne (toString .Values.rbac.dryRuns) "false" }}
   # To check that a new pod or claim would be accepted, before one that works is given up.
   - apiGroups: [""]

@@ -44,7 +44,8 @@ mod storage;
 pub use codec::{Codec, Undecoded, decode, malformed};
 pub use encoded::{Encode, Encoded};
 pub use refusal::{Refusal, unknown};
-pub use storage::{DAMAGED, DISK_FULL};
+pub use storage::DISK_FULL;
+pub use versions::texts::DAMAGE_MARKER;
 
 /// Metadata key of `MemberAdd` requests: adds a learner without checking that enough members are
 /// healthy. The operator sets it, because it checks the health of all members itself.

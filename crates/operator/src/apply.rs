@@ -6,6 +6,7 @@
 
 mod auth;
 mod clients;
+mod evict;
 mod follow;
 mod jobs;
 mod metadata;
@@ -120,6 +121,8 @@ impl Executor<'_> {
                 self.ensure_current().await?;
                 self.delete::<Pod>(&ordinal.pod_name(&self.site.name), uid).await
             }
+            Step::EvictPod(ordinal, uid) => self.evict(*ordinal, uid).await,
+            Step::RecordTemplate => self.record_template().await,
             Step::DeleteVolume(ordinal, uid) => self.delete_volume(*ordinal, uid).await,
         }
     }

@@ -13,12 +13,14 @@
 pub(crate) mod fed;
 mod given;
 mod jobs;
-mod passwords;
+
+mod pod;
 mod problems;
 mod pull_secrets;
 mod row;
 mod storage;
 mod table;
+mod topology;
 mod usage;
 mod users;
 
@@ -41,7 +43,7 @@ use kube::runtime::reflector::ObjectRef;
 use kube::runtime::{WatchStreamExt as _, watcher};
 use kube::{Api, Client, Resource, ResourceExt as _};
 use planner::crd::RaftCluster;
-use planner::observed::{ObservedChild, ObservedStatefulSet};
+use planner::observed::ObservedChild;
 use serde::de::DeserializeOwned;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
@@ -53,16 +55,17 @@ use crate::names::ours;
 
 pub(crate) use given::UserSecrets;
 pub(crate) use jobs::{JobProblems, JobRow, lingering, newest_pod};
-pub(crate) use passwords::RootPasswords;
+
+pub(crate) use pod::{PodRow, own_status, resources_of};
 pub(crate) use problems::{Missing, Problems};
 pub(crate) use pull_secrets::{DOCKER_CONFIG, PullSecrets};
 pub(crate) use row::{
-    BudgetRow, ClaimRow, NodeRow, PodRow, RehearsalRow, Row, VolumeRow, error_line, one_line,
-    own_status,
+    BudgetRow, ClaimRow, NodeRow, RehearsalRow, Row, SetRow, VolumeRow, error_line, one_line,
 };
 pub(crate) use storage::ClassRow;
 use table::Writer;
 pub(crate) use table::{Stopped, Table};
+pub(crate) use topology::{HOSTNAME, nodes_of};
 pub(crate) use usage::VolumeUsage;
 
 /// Number of objects in one page of a list, which are in memory together.
@@ -80,7 +83,7 @@ pub(crate) type Triggers = mpsc::UnboundedSender<ObjectRef<RaftCluster>>;
 /// All caches.
 pub(crate) struct Caches {
     /// StatefulSets of clusters.
-    pub(crate) sets: Arc<Table<ObservedStatefulSet>>,
+    pub(crate) sets: Arc<Table<SetRow>>,
     /// Pods of clusters.
     pub(crate) pods: Arc<Table<PodRow>>,
     /// Volume claims of clusters.
@@ -107,12 +110,7 @@ pub(crate) struct Caches {
     pub(crate) given: UserSecrets,
     /// The operator's credentials for its registry.
     pub(crate) pull_secrets: PullSecrets,
-    /// Passwords that specifications name.
-    pub(crate) passwords: RootPasswords,
-    /// How full the volumes are.
-    pub(crate) usage: VolumeUsage,
-    /// Kubernetes' explanations for pods and volumes that do not appear.
-    pub(crate) problems: Problems,
+
     /// Kubernetes' explanations for Jobs that do not start.
     pub(crate) job_problems: JobProblems,
     /// Certificates of cert-manager: see [`Caches::certificates`].
@@ -145,9 +143,7 @@ impl Caches {
             classes: follow_all::<StorageClass, _>(&scope.client),
             given: UserSecrets::default(),
             pull_secrets: PullSecrets::default(),
-            passwords: RootPasswords::default(),
-            usage: VolumeUsage::default(),
-            problems: Problems::default(),
+
             job_problems: JobProblems::default(),
             certificates: OnceLock::new(),
             rehearsals: OnceLock::new(),

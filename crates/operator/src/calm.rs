@@ -4,16 +4,12 @@
 //! A pod that fails or restarts arrives as a watch event, and ends the pause at once. Only what
 //! Kubernetes does not see is shown late, such as a transfer of the leadership.
 
-use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
-use parking_lot::Mutex;
-use planner::crd::{ConditionType, RaftCluster};
 
-use crate::names::Site;
-use crate::observe::Answers;
+use planner::crd::{ConditionType, RaftCluster};
 
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 
@@ -32,44 +28,6 @@ pub(crate) const CONNECTED_MAX: Duration = Duration::from_secs(10);
 pub(crate) fn pause(clusters: usize) -> Duration {
     let clusters = u32::try_from(clusters).unwrap_or(u32::MAX);
     (SHARE * clusters).clamp(PAUSE_MIN, PAUSE_USUAL).max(SHARE_MIN * clusters)
-}
-
-/// Namespace and name of a cluster.
-type Key = (String, String);
-
-/// The clusters that this process has seen, with the answers of those that are calm.
-#[derive(Default)]
-pub(crate) struct CalmClusters {
-    clusters: Mutex<BTreeMap<Key, Option<Box<Answers>>>>,
-}
-
-impl CalmClusters {
-    /// Returns whether this is the first call for a cluster.
-    pub(crate) fn is_new(&self, site: &Site) -> bool {
-        let mut clusters = self.clusters.lock();
-        let before = clusters.len();
-        clusters.entry(key(site)).or_default();
-        before < clusters.len()
-    }
-
-    /// Keeps the answers of a calm cluster.
-    pub(crate) fn keep(&self, site: &Site, answers: Option<Answers>) {
-        self.clusters.lock().insert(key(site), answers.map(Box::new));
-    }
-
-    /// Removes and returns the answers of a cluster.
-    pub(crate) fn take(&self, site: &Site) -> Option<Answers> {
-        self.clusters.lock().get_mut(&key(site))?.take().map(|answers| *answers)
-    }
-
-    /// Forgets a deleted cluster.
-    pub(crate) fn forget(&self, namespace: &str, name: &str) {
-        self.clusters.lock().remove(&(namespace.to_owned(), name.to_owned()));
-    }
-}
-
-fn key(site: &Site) -> Key {
-    (site.namespace.clone(), site.name.clone())
 }
 
 /// Returns how long an operator that has just started may leave a cluster alone. The first looks

@@ -163,6 +163,11 @@ impl SecretSummary {
         }
     }
 
+    /// Returns whether the operator has created the Secret only for clients.
+    pub(crate) fn is_for_client(&self) -> bool {
+        self.client_labels.is_some()
+    }
+
     /// Returns the validity of the certificate, if there is one.
     #[must_use]
     pub(crate) fn leaf(&self) -> Option<Validity> {
@@ -211,6 +216,16 @@ pub(crate) fn identity(bundle: Option<&Secret>, leaf: &Secret) -> Option<Identit
         certificate: text(leaf, CERTIFICATE)?,
         key: text(leaf, KEY)?,
     })
+}
+
+/// Returns new credentials of the user `root`. `None` while the members may not trust the newest
+/// authority yet: it signs their own certificate, in `leaf`, once they do.
+pub(crate) fn root_identity(site: &Site, authority: &Secret, leaf: &Secret) -> Option<Identity> {
+    let bundle = text(authority, BUNDLE)?;
+    let signer = newest(&bundle).filter(|it| note(leaf, "authority") == Some(&fingerprint(it)))?;
+    let signer_key = text(authority, AUTHORITY_KEY)?;
+    let issued = clients::issue_for(site, "root", (&signer, &signer_key), SystemTime::now());
+    issued.ok().map(|(certificate, key)| Identity { bundle, certificate, key })
 }
 
 /// Builds the Secret that a step asks for.

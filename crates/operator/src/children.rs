@@ -28,6 +28,7 @@ use serde_json::{Value, json};
 
 use crate::names::{CLIENT_PORT, CertificateSource, METRICS_PORT, PEER_PORT, Site, source};
 
+pub(crate) use pod::generation;
 #[cfg(test)]
 pub(crate) use signature::digest_key;
 pub(crate) use signature::{digest, is_owned, others, sign, signed};
@@ -96,7 +97,7 @@ pub(crate) fn child_name(site: &Site, child: Child) -> String {
         Child::JobNetworkPolicy => format!("{}.jobs", site.name),
         Child::PullSecret => site.pull_secret(),
         Child::PeerService => site.peer_service(),
-        Child::ClientCertificate => site.leaf_secret(Audience::Client),
+        Child::ClientCertificate => site.shared_secret(),
         Child::PeerCertificate => site.leaf_secret(Audience::Peer),
         Child::Rehearsal => format!("{}-rehearsal", site.name),
         Child::Revert => format!("{}-revert", site.name),

@@ -9,9 +9,11 @@
 mod comparisons;
 mod on_demand;
 mod ownership;
+mod state;
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
@@ -26,25 +28,25 @@ use kube::runtime::watcher::Event as Change;
 use kube::runtime::{WatchStreamExt as _, reflector, watcher};
 use kube::{Client, ResourceExt as _};
 use planner::crd::{RaftCluster, RaftClusterSpec, RaftClusterStatus};
+use planner::observed::FailedStep;
 use planner::step::{Event, EventReason, PublishAfter, Severity};
 use planner::{Plan, unknown};
 use tokio::sync::mpsc;
 use tracing::{debug, info, warn};
 
 use crate::apply::{Executor, StaleObservation};
-use crate::backoff::{Backoffs, Retry};
+use crate::backoff::Retry;
 use crate::cache::{Caches, PAGE_LEN, error_line, one_line};
-use crate::calm::{self, CalmClusters};
+use crate::calm;
 use crate::errors::describe;
 use crate::image::DefaultImage;
-use crate::members::{Dialer, TooEarly};
+use crate::members::TooEarly;
 use crate::metrics::{Metrics, Refusal};
 use crate::names::{MANAGER, Site};
-use crate::observe::{Answers, View, observe};
+use crate::observe::{Answers, Observer, View, has_server_secret};
 use crate::preflight;
 use crate::recorder::Recorder;
-use comparisons::Comparisons;
-use ownership::Ownership;
+use state::{ClusterState, States};
 
 /// Pause after a step. Watch events about its result usually arrive within this time.
 const AFTER_STEP: Duration = Duration::from_millis(50);
@@ -77,12 +79,11 @@ pub struct Settings {
 struct Context {
     client: Client,
     caches: Caches,
-    dialer: Dialer,
     recorder: Recorder,
-    backoffs: Backoffs,
-    calm: CalmClusters,
-    comparisons: Comparisons,
-    ownership: Ownership,
+    states: States,
+    /// Name of this operator in `status.operator`.
+    installation: String,
+    started: Instant,
     clusters: Store<RaftCluster>,
     metrics: Arc<Metrics>,
     domain: String,
@@ -153,12 +154,10 @@ pub async fn run(client: Client, settings: Settings, metrics: Arc<Metrics>) {
     let (clusters, writer) = reflector::store();
     let context = Arc::new(Context {
         caches: Caches::start(&client, settings.namespace.as_deref(), &triggers),
-        dialer: Dialer::default(),
         recorder: Recorder::new(client.clone(), settings.identity),
-        backoffs: Backoffs::default(),
-        calm: CalmClusters::default(),
-        comparisons: Comparisons::default(),
-        ownership: Ownership::new(settings.installation),
+        states: States::new(metrics.clone()),
+        installation: settings.installation,
+        started: Instant::now(),
         clusters: clusters.clone(),
         metrics,
         domain: settings.domain,
@@ -186,7 +185,6 @@ pub async fn run(client: Client, settings: Settings, metrics: Arc<Metrics>) {
         .for_each(|outcome| {
             if let Err(Error::ObjectNotFound(cluster)) = outcome {
                 let namespace = cluster.namespace.as_deref().unwrap_or_default();
-                gone.forget(namespace, &cluster.name);
                 comparisons::on_missing_cluster(&gone, namespace, &cluster.name);
             }
             std::future::ready(())
@@ -221,7 +219,8 @@ fn readable(change: Change<DeserializeGuard<RaftCluster>>) -> Option<Change<Raft
 fn left_alone(InvalidObject { metadata, error }: InvalidObject) -> RaftCluster {
     let mut cluster = RaftCluster::new("", RaftClusterSpec::default());
     cluster.metadata = metadata;
-    let (namespace, name) = (cluster.namespace().unwrap_or_default(), cluster.name_any());
+    let namespace = cluster.namespace().unwrap_or_default();
+    let name = cluster.name_any();
     warn!(namespace, name, error, "ignoring a RaftCluster that cannot be read");
     cluster
 }
@@ -235,7 +234,7 @@ fn slim(cluster: &mut RaftCluster) {
 impl Context {
     /// Returns names and surroundings of a cluster.
     fn site(&self, cluster: &RaftCluster) -> Site {
-        Site {
+        let site = Site {
             name: cluster.name_any(),
             namespace: cluster.namespace().unwrap_or_default(),
             uid: cluster.uid().unwrap_or_default(),
@@ -244,41 +243,43 @@ impl Context {
             inherited: cluster.spec.inherited_metadata.clone(),
             extra_names: cluster.spec.service.extra_names.clone(),
             lifetimes: Site::lifetimes_in(&cluster.spec.tls),
+            has_server_secret: false,
+        };
+        Site { has_server_secret: has_server_secret(&self.caches, cluster, &site), ..site }
+    }
+
+    fn observer<'a>(
+        &'a self,
+        cluster: &'a RaftCluster,
+        site: &'a Site,
+        state: &'a ClusterState,
+    ) -> Observer<'a> {
+        Observer {
+            client: &self.client,
+            caches: &self.caches,
+            polled: &state.polled,
+            default_image: &self.image,
+            cluster,
+            site,
+            now: Timestamp::now(),
         }
     }
 
-    /// Forgets a deleted cluster. Kubernetes deletes its objects through their owner references;
-    /// volumes only if they have one.
-    fn forget(&self, namespace: &str, name: &str) {
-        self.dialer.forget(namespace, name);
-        self.caches.passwords.forget(namespace, name);
-        self.caches.problems.forget(namespace, name);
-        self.caches.usage.forget(namespace, name);
-        self.metrics.forget(namespace, name);
-        self.backoffs.forget(namespace, name);
-        self.calm.forget(namespace, name);
-        self.ownership.forget(namespace, name);
-    }
-
-    async fn observe(
+    /// Observes a cluster and plans. Asks all members again before a step or a new status.
+    async fn plan(
         &self,
         cluster: &RaftCluster,
         site: &Site,
-        earlier: Option<Answers>,
-    ) -> Result<View> {
-        let known = (self.backoffs.failure(&site.namespace, &site.name), earlier);
-        observe(&self.client, &self.caches, &self.dialer, (cluster, site, &self.image), known).await
-    }
-
-    /// Observes a cluster and plans. Asks all members again before a step or a new status.
-    async fn plan(&self, cluster: &RaftCluster, site: &Site) -> Result<(View, Plan)> {
-        let mut earlier = self.calm.take(site);
+        state: &ClusterState,
+    ) -> Result<(View, Plan)> {
+        let mut earlier = state.answers.lock().take().map(|answers| *answers);
         loop {
-            let mut view = self.observe(cluster, site, earlier.take()).await?;
-            view.observed.platform.operator = Some(self.ownership.name.clone());
-            view.observed.auth.comparison = self.comparisons.result(site);
-            let kubernetes = (&self.client, &self.caches, site);
-            let plan = preflight::plan(kubernetes, &cluster.spec, &mut view).await?;
+            let observer = self.observer(cluster, site, state);
+            let mut view = observer.observe(earlier.take()).await?;
+            view.observed.failures = state.backoff.lock().failures();
+            view.observed.platform.operator = Some(self.installation.clone());
+            view.observed.auth.comparison.clone_from(&state.comparison.lock().result);
+            let plan = preflight::plan(&observer, &mut view).await?;
             if plan.is_calm || !view.answers.as_ref().is_some_and(Answers::are_reused) {
                 return Ok((view, plan));
             }
@@ -286,28 +287,38 @@ impl Context {
     }
 
     /// Returns the delay before this process observes a cluster for the first time.
-    fn first_delay(&self, cluster: &RaftCluster, site: &Site) -> Option<Duration> {
-        let status = cluster.status.as_ref().filter(|_| self.calm.is_new(site))?;
+    fn first_delay(
+        &self,
+        cluster: &RaftCluster,
+        site: &Site,
+        state: &ClusterState,
+    ) -> Option<Duration> {
+        if state.is_known.swap(true, Ordering::Relaxed) {
+            return None;
+        }
+        let status = cluster.status.as_ref()?;
         // A RaftUser may have been deleted while no operator ran.
-        let status = Some(status).filter(|it| !it.users.as_ref().is_some_and(|it| it.managed))?;
+        if status.users.as_ref().is_some_and(|users| users.managed) {
+            return None;
+        }
         let pods = self.caches.pods.of_cluster(site).into_iter().map(|(_, pod)| pod.observed);
-        let ready: Vec<_> = pods.map(|pod| pod.ready_since.filter(|_| !pod.is_deleting)).collect();
+        let ready =
+            Vec::from_iter(pods.map(|pod| if pod.is_deleting { None } else { pod.ready_since }));
         let delay = calm::first_delay(cluster, &ready, calm::pause(self.clusters.len()))?;
         self.metrics.show(&site.namespace, &site.name, &cluster.spec, status);
         Some(delay)
     }
 
     /// Returns the pause after a plan without a step.
-    fn pause(&self, site: &Site, view: View, plan: &Plan) -> Duration {
-        let (Site { namespace, name, .. }, fingerprint) = (site, view.observed.fingerprint());
-        let usual = self.backoffs.after_observation(namespace, name, fingerprint, plan.again);
+    fn pause(&self, state: &ClusterState, view: View, plan: &Plan) -> Duration {
+        let usual = state.backoff.lock().after_observation(view.observed.fingerprint(), plan.again);
         if !plan.is_calm {
             return usual;
         }
-        self.calm.keep(site, view.answers);
+        *state.answers.lock() = view.answers.map(Box::new);
         let pause = calm::pause(self.clusters.len()).max(usual);
         if calm::CONNECTED_MAX < pause {
-            self.dialer.disconnect(site);
+            state.polled.dialer.disconnect();
         }
         pause
     }
@@ -315,19 +326,32 @@ impl Context {
 
 async fn reconcile(cluster: Arc<RaftCluster>, context: Arc<Context>) -> Result<Action, Infallible> {
     let started = Instant::now();
-    let outcome = reconcile_cluster(&cluster, &context).await;
+    let site = context.site(&cluster);
+    if cluster.metadata.deletion_timestamp.is_some() {
+        context.states.remove(&site.namespace, &site.name);
+        return Ok(Action::await_change());
+    }
+    let state = context.states.of(&site.namespace, &site.name, &site.uid);
+    let outcome = reconcile_cluster(&cluster, &context, &site, &state).await;
     context.metrics.reconciled(started.elapsed());
     Ok(match outcome {
         Ok(action) => action,
-        Err(failure) => retry_later(&cluster, &context, &failure).await,
+        Err(failure) => retry_later(&cluster, &context, &state, &failure).await,
     })
 }
 
 /// Reports an error, and returns when to try again. A temporary refusal that persists counts as an
 /// error.
-async fn retry_later(cluster: &RaftCluster, context: &Context, failure: &Failure) -> Action {
-    let (namespace, name) = (cluster.namespace().unwrap_or_default(), cluster.name_any());
-    let refusal = failure.transient().filter(|_| !context.backoffs.is_stuck(&namespace, &name));
+async fn retry_later(
+    cluster: &RaftCluster,
+    context: &Context,
+    state: &ClusterState,
+    failure: &Failure,
+) -> Action {
+    let namespace = cluster.namespace().unwrap_or_default();
+    let name = cluster.name_any();
+    let refusal = if state.backoff.lock().is_stuck() { None } else { failure.transient() };
+    let has_lasted = FAILURES_UNREPORTED <= state.backoff.lock().retries();
     let retry = match refusal {
         Some(refusal) => {
             context.metrics.refused(refusal);
@@ -338,14 +362,13 @@ async fn retry_later(cluster: &RaftCluster, context: &Context, failure: &Failure
             context.metrics.failed(&namespace, &name, failure.kind());
             warn!(namespace, name, error = %failure, "reconcile failed");
             match failure {
-                Failure::Observe(_) => report_unknown(cluster, context, failure).await,
-                Failure::Status(_) => {}
-                Failure::Step(..) => {
-                    context.backoffs.note_failure(
-                        &namespace,
-                        &name,
-                        error_line(&failure.to_string()),
-                    );
+                Failure::Observe(_) if has_lasted => {
+                    report_unknown(cluster, context, failure).await
+                }
+                Failure::Observe(_) | Failure::Status(_) => {}
+                Failure::Step(step, error) => {
+                    let error = error_line(&describe(&**error));
+                    state.backoff.lock().note_failure(FailedStep { step: step.clone(), error });
                 }
             }
             // Users of the cluster see its events, but not the operator's log.
@@ -353,15 +376,14 @@ async fn retry_later(cluster: &RaftCluster, context: &Context, failure: &Failure
             Retry::Failed
         }
     };
-    Action::requeue(context.backoffs.after_failure(&namespace, &name, retry))
+    Action::requeue(state.backoff.lock().after_failure(retry))
 }
 
 /// Marks the status as out of date once observations have failed several times in a row.
 async fn report_unknown(cluster: &RaftCluster, context: &Context, failure: &Failure) {
-    let (namespace, name) = (cluster.namespace().unwrap_or_default(), cluster.name_any());
-    if context.backoffs.retries(&namespace, &name) < FAILURES_UNREPORTED {
-        return;
-    }
+    let namespace = cluster.namespace().unwrap_or_default();
+    let name = cluster.name_any();
+
     let before = cluster.status.clone().unwrap_or_default();
     let generation = cluster.metadata.generation.unwrap_or_default();
     let text = one_line(&failure.to_string());
@@ -386,48 +408,45 @@ fn failed(failure: &Failure) -> Event {
 async fn reconcile_cluster(
     cluster: &RaftCluster,
     context: &Arc<Context>,
+    site: &Site,
+    state: &Arc<ClusterState>,
 ) -> Result<Action, Failure> {
-    let site = context.site(cluster);
-    if cluster.metadata.deletion_timestamp.is_some() {
-        context.forget(&site.namespace, &site.name);
-        return Ok(Action::await_change());
-    }
-    let Context { client, backoffs, .. } = &**context;
-    let Site { namespace, name, .. } = &site;
+    let client = &context.client;
+    let Site { namespace, name, .. } = site;
     let version = cluster.resource_version();
-    if backoffs.is_replaced(namespace, name, version.as_deref()) {
+    if state.backoff.lock().is_replaced(version.as_deref()) {
         return Ok(Action::requeue(AFTER_WRITE));
     }
-    let waiting = ownership::wait(context, cluster, &site).await?;
-    if let Some(delay) = waiting.or_else(|| context.first_delay(cluster, &site)) {
+    let waiting = ownership::wait(context, cluster, site, state).await?;
+    if let Some(delay) = waiting.or_else(|| context.first_delay(cluster, site, state)) {
         return Ok(Action::requeue(delay));
     }
-    let (view, plan) = context.plan(cluster, &site).await.map_err(Failure::Observe)?;
+    let (view, plan) = context.plan(cluster, site, state).await.map_err(Failure::Observe)?;
     context.metrics.show(namespace, name, &cluster.spec, &plan.status);
 
     if cluster.status.as_ref() != Some(&plan.status) {
         let written = write_status(client, cluster, namespace, plan.status.clone()).await?;
         // The API server does not store an unchanged object, so no watch event follows.
         if written != version {
-            backoffs.after_write(namespace, name, version);
+            state.backoff.lock().after_write(version);
         }
     }
     publish(context, cluster, &plan.events, PublishAfter::Status).await;
     // Steps for the members come first, but one that keeps failing must not keep a user valid.
-    if plan.step.is_none() || backoffs.retries(namespace, name) > 0 {
-        comparisons::maybe_start(context, cluster, &site, &view);
+    if plan.step.is_none() || state.backoff.lock().retries() > 0 {
+        comparisons::maybe_start(context, cluster, site, state, &view);
     }
     let Some(step) = &plan.step else {
         context.metrics.succeeded(namespace, name);
-        return Ok(Action::requeue(context.pause(&site, view, &plan)));
+        return Ok(Action::requeue(context.pause(state, view, &plan)));
     };
 
-    let executor = Executor { client, cluster, site: &site, view: &view };
+    let executor = Executor { client, cluster, site, view: &view };
     let done = executor.execute(step).await;
     done.map_err(|error| Failure::Step(step.to_string(), error))?;
     context.metrics.stepped();
     context.metrics.succeeded(namespace, name);
-    backoffs.after_step(namespace, name);
+    state.backoff.lock().after_step(&step.to_string());
     info!(namespace, name, %step, "step done");
     publish(context, cluster, &plan.events, PublishAfter::Step).await;
     Ok(Action::requeue(AFTER_STEP))

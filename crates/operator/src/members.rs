@@ -6,8 +6,8 @@ mod follow;
 pub(crate) mod recover;
 mod users;
 
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::time::Duration;
 
@@ -50,7 +50,7 @@ const RESTORE_LIMIT: Duration = Duration::from_secs(20);
 /// member that must know about users has not connected.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct TooEarly(String);
+pub(crate) struct TooEarly(pub(crate) String);
 
 /// Authentication is on, and the member refuses the operator.
 #[derive(Debug, thiserror::Error)]
@@ -106,15 +106,18 @@ pub(crate) struct Login {
     pub(crate) token: Option<AsciiMetadataValue>,
 }
 
-/// Keeps the credentials of each cluster until their Secrets change, and connections to members as
+/// Keeps the credentials of a cluster until their Secrets change, and connections to members as
 /// long as address and certificate stay the same.
 #[derive(Default)]
 pub(crate) struct Dialer {
-    clusters: Mutex<HashMap<(String, String), Connections>>,
-    /// The model's connections, which take the place of the network.
+    known: Mutex<Option<Connections>>,
+    /// Connects to the model's members, in place of the network.
     #[cfg(test)]
-    pub(crate) modelled: Option<BTreeMap<Ordinal, Member>>,
+    pub(crate) modelled: Option<Connect>,
 }
+
+#[cfg(test)]
+type Connect = Box<dyn Fn(Ordinal, Option<&Identity>) -> Channel + Send + Sync>;
 
 struct Connections {
     access: Access,
@@ -149,55 +152,47 @@ impl Dialer {
         access: &Access,
         read: impl Future<Output = Result<Login>>,
     ) -> Result<BTreeMap<Ordinal, Member>> {
-        #[cfg(test)]
-        if let Some(all) = &self.modelled {
-            return Ok(addresses.keys().map(|at| (*at, all[at].clone())).collect());
-        }
-        let key = (site.namespace.clone(), site.name.clone());
         if addresses.is_empty() {
-            self.clusters.lock().remove(&key);
+            *self.known.lock() = None;
             return Ok(BTreeMap::new());
         }
-        if let Some(known) = self.clusters.lock().get_mut(&key).filter(|it| it.access == *access) {
-            return Ok(known.members(site, addresses));
+        if let Some(known) = self.known.lock().as_mut().filter(|it| it.access == *access) {
+            return Ok(self.members(known, site, addresses));
         }
         let login = read.await?;
         if login.identity.is_none() && access.credentials != Credentials::None {
             return Ok(BTreeMap::new());
         }
-        let mut clusters = self.clusters.lock();
-        let before = clusters.remove(&key).filter(|before| before.login.identity == login.identity);
+        let mut known = self.known.lock();
+        let before = known.take().filter(|before| before.login.identity == login.identity);
         let open = before.map(|before| before.open).unwrap_or_default();
-        let mut connections = Connections { access: access.clone(), login, open };
-        let members = connections.members(site, addresses);
-        clusters.insert(key, connections);
-        Ok(members)
+        let connections = known.insert(Connections { access: access.clone(), login, open });
+        Ok(self.members(connections, site, addresses))
     }
 
     /// Closes the connections to a cluster. Each takes 60 KB.
-    pub(crate) fn disconnect(&self, site: &Site) {
-        let key = (site.namespace.clone(), site.name.clone());
-        if let Some(known) = self.clusters.lock().get_mut(&key) {
+    pub(crate) fn disconnect(&self) {
+        if let Some(known) = &mut *self.known.lock() {
             known.open = BTreeMap::new();
         }
     }
 
-    /// Forgets the connections of a deleted cluster.
-    pub(crate) fn forget(&self, namespace: &str, name: &str) {
-        self.clusters.lock().remove(&(namespace.to_owned(), name.to_owned()));
-    }
-}
-
-impl Connections {
     fn members(
-        &mut self,
+        &self,
+        known: &mut Connections,
         site: &Site,
         addresses: &BTreeMap<Ordinal, String>,
     ) -> BTreeMap<Ordinal, Member> {
-        self.open.retain(|ordinal, open| addresses.get(ordinal) == Some(&open.address));
+        known.open.retain(|ordinal, open| addresses.get(ordinal) == Some(&open.address));
         for (ordinal, address) in addresses {
-            let Entry::Vacant(place) = self.open.entry(*ordinal) else { continue };
-            match connect(site, *ordinal, address, self.login.identity.as_ref()) {
+            let Entry::Vacant(place) = known.open.entry(*ordinal) else { continue };
+            #[cfg(test)]
+            if let Some(connect) = &self.modelled {
+                let channel = connect(*ordinal, known.login.identity.as_ref());
+                place.insert(Connection { address: address.clone(), channel });
+                continue;
+            }
+            match connect(site, *ordinal, address, known.login.identity.as_ref()) {
                 Ok(connection) => drop(place.insert(connection)),
                 Err(error) => {
                     let pod = ordinal.pod_name(&site.name);
@@ -207,9 +202,9 @@ impl Connections {
         }
         let member = |open: &Connection| Member {
             channel: open.channel.clone(),
-            token: self.login.token.clone(),
+            token: known.login.token.clone(),
         };
-        self.open.iter().map(|(ordinal, open)| (*ordinal, member(open))).collect()
+        known.open.iter().map(|(ordinal, open)| (*ordinal, member(open))).collect()
     }
 }
 
@@ -411,7 +406,7 @@ impl Member {
         match within(CHANGE_LIMIT, client.member_remove(request)).await {
             // The leader counts a member only when it has been connected for some seconds.
             Err(error) if error.to_string().ends_with("unhealthy cluster") => {
-                Err(TooEarly("the leader has not heard enough of the others yet".to_owned()).into())
+                Err(TooEarly("waiting for stable peer connections".to_owned()).into())
             }
             removed => removed.map(drop),
         }

@@ -3,37 +3,45 @@
 //!
 //! A seed edits and breaks a cluster, while oracles judge every step and status. Then the user
 //! corrects the specification and follows the advice in the status, and the cluster must heal.
-//! Recoveries, users and following are left to the planner's model, which is faster.
+//! The planner's own models have the members' logs, and the steps of a comparison of users.
 //!
 //! `MODEL_SEEDS=100..200 cargo test -p operator model::sampled` runs other seeds.
 
+mod accidents;
+mod advice;
 mod api;
+mod cases;
 mod kubernetes;
 mod members;
+mod nodes;
 mod oracles;
 mod rpc;
+mod store;
 mod user;
 mod world;
 
-use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
+use etcd_api::holdfast::FollowState;
 use fastrand::Rng;
 use kube::{Client, ResourceExt as _};
 use parking_lot::Mutex;
-use planner::crd::RaftCluster;
-use planner::observed::Ordinal;
+use planner::crd::{RaftCluster, UsersStatus};
+use planner::observed::FailedStep;
+use planner::step::Step;
+use planner::users::{Gate, gate};
 use serde_json::json;
 
-use crate::apply::Executor;
+use crate::apply::{Executor, StaleObservation};
+use crate::backoff::Backoff;
 use crate::cache::Caches;
 use crate::cache::fed::Feed;
 use crate::image::DefaultImage;
-use crate::members::Dialer;
-use crate::names::Site;
-use crate::observe::observe;
+use crate::names::{Site, ours};
+use crate::observe::{Observer, Polled, View, has_server_secret};
 use crate::preflight;
-use world::{CLUSTERS, Faults, ORDINALS, Platform, Space, World};
+use world::{CLUSTERS, Faults, ORDINALS, PODS, Platform, World, pod_name};
 
 /// Rounds without a step after which the operator is at rest. Its longest wait is shorter.
 const REST_ROUNDS: u32 = 7;
@@ -43,14 +51,15 @@ struct Run {
     /// Chooses when the operator runs and crashes. It is separate from `rng`, so that an extra step
     /// of the operator does not shift the random numbers for edits and faults.
     pace: Rng,
-    /// Chooses among [`user::ADDITIONS`]. Seeds below 1,000 have none.
+    /// Chooses among [`user::ADDITIONS`] and the accidents. Seeds below 1,000 have none.
     additions: Option<Rng>,
     world: Arc<Mutex<World>>,
     client: Client,
     feed: Feed,
     caches: Caches,
-    dialer: Dialer,
-    last_error: Option<String>,
+    polled: Polled,
+    backoff: Backoff,
+    comparison: Option<UsersStatus>,
 }
 
 impl Run {
@@ -60,15 +69,18 @@ impl Run {
             has_local_volumes: rng.bool(),
             grows_offline: rng.u8(..4) == 0,
             has_tight_quota: rng.bool(),
+            ..Platform::default()
         };
         world.install();
         world.create_first(&mut rng);
         println!("seed {seed}: {:?} {}", world.platform, world.cluster()["spec"]);
         let world = Arc::new(Mutex::new(world));
-        let (client, mut feed, mut dialer) =
-            (api::client(world.clone()), Feed::default(), Dialer::default());
-        dialer.modelled =
-            Some(ORDINALS.map(|at| (Ordinal(at), rpc::connect(world.clone(), at))).collect());
+        let client = api::client(world.clone());
+        let mut feed = Feed::default();
+        let mut polled = Polled::default();
+        let members = world.clone();
+        polled.dialer.modelled =
+            Some(Box::new(move |at, identity| rpc::connect(members.clone(), at.0, identity)));
         let additions = (seed >= 1000).then(|| Rng::with_seed(!seed));
         Run {
             pace: rng.fork(),
@@ -78,27 +90,46 @@ impl Run {
             caches: feed.caches(&client),
             client,
             feed,
-            dialer,
-            last_error: None,
+            polled,
+            backoff: Backoff::default(),
+            comparison: None,
         }
     }
 
     /// Reconciles once. Returns whether there was a step or a new status.
     async fn reconcile(&mut self, is_fresh: bool) -> (bool, bool) {
-        if is_fresh {
-            for (kind, object, is_gone) in std::mem::take(&mut self.world.lock().changes) {
-                self.feed.deliver(&kind, &object, is_gone);
-            }
+        // The cache of pods lags more than the others.
+        let is_partial = !is_fresh && self.additions.as_mut().is_some_and(Rng::bool);
+        let arrives = |(kind, ..): &mut (String, _, _)| is_fresh || (is_partial && kind != PODS);
+        for (kind, object, is_gone) in self.world.lock().changes.extract_if(.., arrives) {
+            self.feed.deliver(&kind, &object, is_gone);
         }
         let mut object = self.world.lock().cluster().clone();
         let cluster: RaftCluster = serde_json::from_value(object.clone()).unwrap();
         let lifetimes = Site::lifetimes_in(&cluster.spec.tls);
-        let site = &Site { uid: cluster.uid().unwrap(), lifetimes, ..Site::demo() };
-        let (client, caches, known) = (&self.client, &self.caches, (self.last_error.take(), None));
-        let given = (&cluster, site, &DefaultImage::default());
-        let mut view = observe(client, caches, &self.dialer, given, known).await.unwrap();
-        view.observed.now = self.world.lock().now;
-        let plan = preflight::plan((client, caches, site), &cluster.spec, &mut view).await.unwrap();
+        let site = Site { uid: cluster.uid().unwrap(), lifetimes, ..Site::demo() };
+        let site =
+            &Site { has_server_secret: has_server_secret(&self.caches, &cluster, &site), ..site };
+        let client = &self.client.clone();
+        let observer = Observer {
+            client,
+            caches: &self.caches,
+            polled: &self.polled,
+            default_image: &DefaultImage::default(),
+            cluster: &cluster,
+            site,
+            now: self.world.lock().now,
+        };
+        let mut view = match observer.observe(None).await {
+            Err(_) if !is_fresh => return (false, false),
+            view => view.unwrap(),
+        };
+        view.observed.failures = self.backoff.failures();
+        view.observed.auth.comparison.clone_from(&self.comparison);
+        let plan = preflight::plan(&observer, &mut view).await.unwrap();
+        if is_fresh && self.can_connect(&view) {
+            self.world.lock().judge_status(&plan.status);
+        }
         let is_new = cluster.status.as_ref() != Some(&plan.status);
         if is_new {
             let ready = &plan.status.conditions[0];
@@ -106,27 +137,82 @@ impl Run {
             object["status"] = json!(plan.status);
             self.world.lock().put(CLUSTERS, "demo", object);
         }
-        if is_fresh {
-            self.world.lock().judge_status(&plan.status);
+        if plan.step.is_none() || !view.observed.failures.is_empty() {
+            self.compare_users(&cluster, &view).await;
         }
-        let Some(step) = &plan.step else { return (false, is_new) };
+        let Some(step) = &plan.step else {
+            self.backoff.after_observation(0, plan.again);
+            return (false, is_new);
+        };
         // The operator crashes.
         if self.pace.u8(..20) == 0 {
             return (true, is_new);
         }
+        self.drain_beside(step, is_fresh);
         let before = self.world.lock().health();
         let done = Executor { client, cluster: &cluster, site, view: &view }.execute(step).await;
-        self.last_error = done.err().map(|error| format!("{step}: {error:#}"));
-        println!("step: {step} (fresh: {is_fresh}, error: {:?})", self.last_error);
+        let name = step.to_string();
+        let has_failed_again =
+            done.is_err() && view.observed.failures.iter().any(|it| it.step == name);
+        println!(
+            "step: {step} (fresh: {is_fresh}, error: {:?})",
+            done.as_ref().err().map(ToString::to_string)
+        );
+        match done {
+            Ok(()) => self.backoff.after_step(&name),
+            Err(error) if error.is::<StaleObservation>() => {}
+            Err(error) => {
+                self.backoff.note_failure(FailedStep { step: name, error: format!("{error:#}") })
+            }
+        }
         let mut world = self.world.lock();
         world.elect();
-        world.judge_step(&before);
-        (true, is_new)
+        world.judge_step(&before, step, is_fresh);
+        (!has_failed_again, is_new)
+    }
+
+    /// Returns whether the operator has the certificate with which it asks the members.
+    fn can_connect(&self, view: &View) -> bool {
+        view.observed.certificates.values().all(|pki| pki.leaf.is_some())
+    }
+
+    /// Evicts another pod, after the operator has decided to stop one.
+    fn drain_beside(&self, step: &Step, is_fresh: bool) {
+        let (Step::DeletePod(ordinal, _) | Step::EvictPod(ordinal, _)) = step else { return };
+        let mut world = self.world.lock();
+        let other = ORDINALS
+            .into_iter()
+            .find(|at| *at != ordinal.0 && world.is_endpoint(*at) && world.is_lasting(*at));
+        let is_guarded = world.get(world::BUDGETS, "demo").is_some() && is_fresh;
+        if let Some(other) = other
+            && world.faults.drains
+            && is_guarded
+        {
+            println!("drain: evicts {other}: {:?}", world.evict(&pod_name(other)));
+            world.faults.drains = false;
+        }
+    }
+
+    /// Makes the store's users match the `RaftUser`s, if the operator decides to and has the right.
+    async fn compare_users(&mut self, cluster: &RaftCluster, view: &View) {
+        let gate = gate(&cluster.spec, &view.observed);
+        let (Gate::Open | Gate::Count, Some(member)) = (&gate, view.any_member()) else { return };
+        if member.roles().await.is_err() {
+            return;
+        }
+        let mut world = self.world.lock();
+        if gate == Gate::Open {
+            world.store.has_user = world.get("raftusers", "app").is_some();
+        }
+        let cluster_id = view.observed.cluster.status.cluster_id.clone();
+        self.comparison =
+            Some(UsersStatus { cluster_id, managed: world.store.has_user, foreign: 0 });
     }
 
     /// Lets time pass and the operator work. Returns whether it had anything to do.
     async fn round(&mut self) -> bool {
         self.world.lock().tick();
+        tokio::time::advance(Duration::from_secs(10)).await;
         if self.pace.u8(..8) == 0 {
             self.reconcile(false).await;
         }
@@ -168,7 +254,10 @@ impl Run {
     }
 
     fn is_healthy(&self) -> bool {
-        self.world.lock().cluster()["status"]["summary"] == "Healthy"
+        let world = self.world.lock();
+        let is_cut_off = world.store.follow == FollowState::CutOff
+            && world.cluster()["spec"]["follow"]["promote"] != true;
+        world.cluster()["status"]["summary"] == if is_cut_off { "CutOff" } else { "Healthy" }
     }
 
     /// A careful user deletes the RaftCluster, and applies the same manifest again.
@@ -181,6 +270,8 @@ impl Run {
         if world.members.is_empty()
             || !world.voters().all(|(_, at)| world.is_lasting(at))
             || world.copies().is_empty()
+            || ORDINALS.into_iter().any(|at| world.is_on_silent_node(at))
+            || world.cluster()["status"]["summary"] == "Mismatch"
         {
             return;
         }
@@ -200,6 +291,26 @@ impl Run {
             let mut world = self.world.lock();
             world.put("secrets", "proxy", json!({"data": {"url": "eA=="}}));
             kinds.extend(user::ADDITIONS.into_iter().filter(|_| rng.u8(..4) == 0));
+            if rng.u8(..4) > 0 {
+                kinds.truncate(rng.usize(1..5));
+                let count = rng.usize(1..6);
+                kinds.extend(rng.choose_multiple(accidents::ACCIDENTS, count));
+            }
+            world.platform.has_zones = rng.bool();
+            world.platform.has_static_volumes = rng.u8(..3) == 0;
+            if rng.u8(..5) == 0 || kinds.contains(&"source-loss") {
+                world.edit(&json!({"follow": {"endpoints": ["http://source:2379"]}}));
+            }
+            if rng.u8(..4) == 0 {
+                world.edit(&json!({"tls": {"client": {"disabled": {}}}}));
+            }
+            if rng.u8(..4) == 0 || kinds.contains(&"token-loss") || kinds.contains(&"old-password")
+            {
+                world.happen("auth", rng);
+                let user = json!({"metadata": {"labels": {ours("cluster"): "demo"}},
+                    "spec": {"cluster": "demo", "permissions": []}});
+                world.put("raftusers", "app", user);
+            }
             if kinds.contains(&"source") && rng.u8(..4) > 0 {
                 world.happen("source", rng);
             }
@@ -213,10 +324,32 @@ impl Run {
                     let is_paused = self.rng.bool();
                     self.create_again(is_paused).await;
                 }
+                "advice" => self.take_advice(4).await,
                 kind => self.world.lock().happen(kind, &mut self.rng),
             }
             for _ in 0..self.rng.choice([0, 0, 1, 1, 2, 3, 6]).unwrap() {
                 self.round().await;
+            }
+        }
+    }
+
+    /// Lets the operator work and the user follow its advice, until the cluster is healthy.
+    async fn take_advice(&mut self, remedies_max: u32) {
+        let mut losses = self.additions.as_mut().map_or(0, |rng| rng.u8(..6).saturating_sub(3));
+        for _ in 0..remedies_max {
+            self.settle().await;
+            if self.is_healthy() || !self.world.lock().follow_advice() {
+                return;
+            }
+            // The status may also vanish in the middle of a repair or a recovery.
+            if losses > 0 && self.pace.bool() {
+                losses -= 1;
+                for _ in 0..self.pace.u8(1..10) {
+                    self.world.lock().tick();
+                    self.reconcile(true).await;
+                }
+                println!("fault: the status vanishes");
+                self.world.lock().lose_status();
             }
         }
     }
@@ -226,24 +359,27 @@ impl Run {
         self.settle().await;
         {
             let mut world = self.world.lock();
+            world.judge_users();
             let waits = world.cluster()["status"]["clusterID"].is_string()
+                && world.cluster()["status"]["summary"] != "Mismatch"
                 && ORDINALS.into_iter().any(|at| world.is_growing(at));
             assert!(world.platform.grows_offline || !waits, "a volume waits for an absent member");
             println!("the faults end");
             world.faults = Faults::default();
         }
-        for _ in 0..30 {
-            self.settle().await;
-            if self.is_healthy() || !self.world.lock().follow_advice() {
-                break;
-            }
-        }
+        self.take_advice(40).await;
         let is_healthy = self.is_healthy();
         let world = self.world.lock();
-        let lasting = world.copies().into_iter().filter(|at| world.is_lasting(*at)).count();
-        let is_lost =
-            !world.members.is_empty() && lasting < world.quorum() && !world.can_be_copied();
-        assert!(is_healthy || is_lost, "no cure: {:?} {:?}", world.members, world.disks);
+        let spec = &world.cluster()["spec"];
+        let has_backups = !spec["backup"].is_null() && spec["follow"].is_null();
+        let is_lost = !world.members.is_empty() && world.copies().is_empty() && !has_backups;
+        assert!(
+            is_healthy || is_lost,
+            "no cure: {:?} {:?} {:?}",
+            world.members,
+            world.disks,
+            world.remedies()
+        );
     }
 }
 
@@ -261,7 +397,7 @@ fn run(seeds: impl Iterator<Item = u64>, disturb: impl AsyncFn(&mut Run)) {
 }
 
 /// Returns the seeds of `MODEL_SEEDS`, or those of the gate's sample.
-fn sampled_seeds() -> Range<u64> {
+fn sampled_seeds() -> std::ops::Range<u64> {
     if let Ok(seeds) = std::env::var("MODEL_SEEDS") {
         let (first, end) = seeds.split_once("..").expect("MODEL_SEEDS is a range");
         return first.parse().unwrap()..end.parse().unwrap();
@@ -274,59 +410,4 @@ fn sampled_seeds() -> Range<u64> {
 #[test]
 fn sampled_seeds_meet_no_harm_and_heal() {
     run(sampled_seeds(), Run::disturb);
-}
-
-#[test]
-fn authorities_return_before_the_first_claim_is_marked() {
-    run(0..2, async |run| {
-        run.grow_to(1).await;
-        run.create_again(true).await;
-    });
-}
-
-#[test]
-fn damaged_member_and_volume_that_needs_a_restart_do_not_block_each_other() {
-    for replicas in [3, 5] {
-        run(0..1, async |run| {
-            run.world.lock().edit(&json!({"replicas": replicas, "version": "0.3.0"}));
-            run.settle().await;
-            let mut world = run.world.lock();
-            world.platform.grows_offline = true;
-            world.disks.get_mut(&1).unwrap().is_damaged = true;
-            world.disks.get_mut(&2).unwrap().space = Space::Short;
-        });
-    }
-}
-
-#[test]
-fn empty_learner_is_no_lost_data() {
-    run(0..1, async |run| {
-        run.world.lock().edit(&json!({"replicas": 3, "version": "0.3.0"}));
-        run.grow_to(3).await;
-        run.reconcile(true).await;
-        let mut world = run.world.lock();
-        world.disks.get_mut(&0).unwrap().space = Space::Full;
-        world.leader = None;
-    });
-}
-
-/// Declares a test for the first seed that finds each planted bug.
-macro_rules! known_seeds {
-    ($($name:ident = $seed:literal,)+) => {
-        $(#[test] fn $name() { run($seed..=$seed, Run::disturb); })+
-    };
-}
-
-known_seeds! {
-    full_member_is_no_part_of_a_quorum = 4,
-    member_short_of_space_stands_in_for_nobody = 70,
-    last_copy_stays = 13,
-    retain_holds_during_a_pause = 30,
-    unknown_storage_class_costs_no_member = 24,
-    refused_pod_costs_no_member = 32,
-    correction_needs_no_leader = 38,
-    volumes_wait_for_no_other_member = 55,
-    damaged_member_is_replaced = 14,
-    authorities_return = 30,
-    storage_format_returns = 30,
 }

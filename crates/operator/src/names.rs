@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use kube::ResourceExt as _;
 use planner::crd::{
-    InheritedMetadata, OwnCertificates, RaftBackup, RaftCluster, TlsSource, TlsSpec,
+    ClientSecret, InheritedMetadata, OwnCertificates, RaftBackup, RaftCluster, SERVER_SECRET,
+    TlsSource, TlsSpec, client_secrets, shared_secret,
 };
 use planner::observed::{Audience, Ordinal};
 
@@ -48,6 +49,8 @@ pub(crate) struct Site {
     pub(crate) extra_names: Vec<String>,
     /// Lifetimes of the operator's certificates for clients and for peers.
     pub(crate) lifetimes: [OwnCertificates; 2],
+    /// Whether the servers' certificate has its own Secret, which no client needs.
+    pub(crate) has_server_secret: bool,
 }
 
 #[cfg(test)]
@@ -63,6 +66,7 @@ impl Site {
             inherited: InheritedMetadata::default(),
             extra_names: Vec::new(),
             lifetimes: Default::default(),
+            has_server_secret: false,
         }
     }
 }
@@ -176,11 +180,6 @@ impl Site {
         format!("data-{}", ordinal.pod_name(&self.name))
     }
 
-    /// Returns the command that replaces a member, as messages show it.
-    pub(crate) fn replace_command(&self, ordinal: Ordinal) -> String {
-        ordinal.replace_command(&self.namespace, &self.name)
-    }
-
     /// Returns the pod that a volume claim belongs to.
     #[must_use]
     pub(crate) fn ordinal_of_claim(&self, claim: &str) -> Option<Ordinal> {
@@ -191,7 +190,28 @@ impl Site {
     /// for an audience.
     #[must_use]
     pub(crate) fn leaf_secret(&self, audience: Audience) -> String {
-        format!("{}-{audience}-tls", self.name)
+        match audience {
+            Audience::Client if self.has_server_secret => self.server_secret(),
+            Audience::Client | Audience::Peer => format!("{}-{audience}-tls", self.name),
+        }
+    }
+
+    /// Returns the name of the servers' own Secret. With its dot, it is unlikely to be in use.
+    pub(crate) fn server_secret(&self) -> String {
+        format!("{}{SERVER_SECRET}", self.name)
+    }
+
+    /// Returns the name of the Secret that all clients may use.
+    pub(crate) fn shared_secret(&self) -> String {
+        shared_secret(&self.name).name
+    }
+
+    /// Returns the Secrets that the operator writes for clients.
+    pub(crate) fn client_secrets<'a>(&self, cluster: &'a RaftCluster) -> Vec<ClientSecret<'a>> {
+        let mut secrets = client_secrets(&self.name, &cluster.spec.clients);
+        secrets.retain(|secret| !secret.is_duplicate);
+        secrets.extend(self.has_server_secret.then(|| shared_secret(&self.name)));
+        secrets
     }
 
     /// Returns the name of the Secret with the authorities of an audience.

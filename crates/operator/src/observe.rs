@@ -6,12 +6,13 @@ mod clients;
 mod credentials;
 mod follow;
 mod leader_report;
+mod password;
 mod platform;
 mod pods;
 mod recover;
 mod revert;
 mod survey;
-pub(crate) mod volumes;
+mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,13 +21,12 @@ use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client};
 use planner::crd::RaftCluster;
 use planner::observed::{
-    Audience, Child, ExternalCertificate, LeaderReport, Location, Observed, ObservedAuth,
-    ObservedCertificates, ObservedChild, ObservedCluster, ObservedPod, ObservedStatefulSet,
-    ObservedVolume, Ordinal, Uid,
+    Audience, Child, ExternalCertificate, LeaderReport, Location, Observed, ObservedCertificates,
+    ObservedChild, ObservedCluster, ObservedPod, ObservedStatefulSet, ObservedVolume, Ordinal, Uid,
 };
 use serde_json::Value;
 
-use crate::cache::{Caches, Missing, Row as _, one_line};
+use crate::cache::{Caches, Missing, Problems, Row as _, VolumeUsage, one_line};
 use crate::cert_manager::Certificate;
 use crate::certificates::{self, SecretSummary};
 use crate::children;
@@ -34,7 +34,10 @@ use crate::errors::describe;
 use crate::image::DefaultImage;
 use crate::members::{Dialer, Member};
 use crate::names::{CertificateSource, Site, source};
+use crate::template::Templates;
 
+pub(crate) use clients::has_server_secret;
+use password::RootPassword;
 pub(crate) use platform::Inheritor;
 use pods::Pods;
 pub(crate) use survey::Answers;
@@ -48,8 +51,8 @@ pub(crate) struct View {
     pub(crate) observed: Observed,
     /// The wanted children.
     pub(crate) wanted: BTreeMap<Child, Value>,
-    /// The wanted StatefulSet, without its number of pods.
-    pub(crate) wanted_pods: Value,
+    /// The wanted StatefulSet, and the last one that worked.
+    pub(crate) templates: Templates,
     /// Kind, name and record of the objects that lack `spec.inheritedMetadata`.
     pub(crate) outdated_metadata: Vec<(Inheritor, String, Option<String>)>,
     /// Connections to the members that answer.
@@ -67,100 +70,116 @@ impl View {
     }
 }
 
-/// Observes a cluster. With `earlier` answers, only the leader is asked, unless something has
-/// changed.
-///
-/// # Errors
-///
-/// If the API server does not answer. Members that do not answer are part of the observed state,
-/// and so is `last_error`, the error of the last step.
-pub(crate) async fn observe(
-    client: &Client,
-    caches: &Caches,
-    dialer: &Dialer,
-    (cluster, site, default_image): (&RaftCluster, &Site, &DefaultImage),
-    (last_error, earlier): (Option<String>, Option<Answers>),
-) -> Result<View> {
-    caches.ensure_complete()?;
-    let object = observed_cluster(cluster, site);
-    let mut resolved = cluster.clone();
-    let image;
-    (resolved.spec.image, image) = default_image.resolve(cluster, site);
-    let mut wanted = children::wanted(&resolved, site);
-    let wanted_pods = children::stateful_set(&resolved, site, &object.token());
-    let Survey { pods, leader_report, auth: report, distrusting, answers } =
-        ask_members((client, caches, dialer), cluster, site, earlier).await?;
-    let known = (&cluster.spec, &object.status);
-    let follow = follow::report(known, &pods.members, leader_report.as_ref(), &distrusting).await;
-    let backup =
-        backup::report(&cluster.spec, &pods.members, leader_report.as_ref(), &distrusting).await;
-    let auth = auth::observe(client, caches, cluster, site).await?;
-    let auth = ObservedAuth { report, distrusting, ..auth };
-    let ordinals = ordinals(&object, &pods.observed, leader_report.as_ref());
-    let mut volumes = volumes::observe(client, caches, site, &ordinals).await?;
-    volumes::ask_members(caches, cluster, site, &mut volumes).await;
-    let stateful_set = caches.sets.get(site, &site.name);
-    let missing = missing(stateful_set.as_ref(), &pods.observed, &volumes);
-    let is_plain = match leader_report {
-        Some(_) => None,
-        None => leader_report::connect_in_the_clear(&pods.members).await,
-    };
-    let (mut children, issuer_error) = observed_children(client, caches, site, &wanted).await;
-    let (mut platform, found) =
-        platform::observe((client, caches), (cluster, site, default_image), image, &mut wanted)
-            .await?;
-    let outdated_metadata = platform::outdated_metadata(caches, site);
-    platform.has_outdated_metadata = !outdated_metadata.is_empty();
-    children.extend(found);
-    let (job, rehearsal) = backup::rehearsal(client, caches, cluster, site).await;
-    children.extend(job.map(|job| (Child::Rehearsal, job)));
-    let (job, revert) = revert::observe(client, caches, cluster, site).await?;
-    children.extend(job.map(|job| (Child::Revert, job)));
-    let recover =
-        recover::observe((client, caches, site), known, &pods.members, pods.reports).await;
-    let mut observed = Observed {
-        now: Timestamp::now(),
-        cluster: object,
-        wanted: wanted.iter().map(|(child, body)| (*child, children::digest(body))).collect(),
-        wanted_pods: children::digest(&wanted_pods),
-        wanted_claims: children::digest(&wanted_pods["spec"]["volumeClaimTemplates"]),
-        children,
-        budget: caches.budgets.get(site, &site.name).map(|row| row.observed),
-        stateful_set,
-        problems: caches.problems.ask(client, site, &missing).await,
-        pods: pods.observed,
-        volumes,
-        certificates: observed_certificates(caches, cluster, site),
-        issued: external_certificates(caches, cluster, site),
-        issuer_error,
-        clients: clients::observe(client, caches, cluster, site).await?,
-        platform,
-        auth,
-        follow,
-        backup,
-        rehearsal,
-        revert,
-        last_error,
-        is_plain,
-        recover,
-        leader_report,
-    };
-    platform::explain((caches, site), &wanted_pods, &mut observed);
-    Ok(View { observed, wanted, wanted_pods, outdated_metadata, members: pods.members, answers })
+/// What one observation of a cluster leaves to the next.
+#[derive(Default)]
+pub(crate) struct Polled {
+    pub(crate) dialer: Dialer,
+    password: RootPassword,
+    usage: VolumeUsage,
+    problems: Problems,
 }
 
-async fn ask_members(
-    (client, caches, dialer): (&Client, &Caches, &Dialer),
-    cluster: &RaftCluster,
-    site: &Site,
-    earlier: Option<Answers>,
-) -> Result<Survey> {
-    refresh_given_secrets(client, caches, cluster, site).await?;
-    let access = &credentials::needed(caches, cluster, site);
-    let dial = |addresses| async move {
-        dialer.dial(site, &addresses, access, credentials::fetch(client, access, site)).await
-    };
-    survey((site, access), Pods::listed(caches, cluster, site), earlier, dial).await
+/// Observes a cluster.
+#[derive(Clone, Copy)]
+pub(crate) struct Observer<'a> {
+    pub(crate) client: &'a Client,
+    pub(crate) caches: &'a Caches,
+    pub(crate) polled: &'a Polled,
+    pub(crate) default_image: &'a DefaultImage,
+    pub(crate) cluster: &'a RaftCluster,
+    pub(crate) site: &'a Site,
+    pub(crate) now: Timestamp,
+}
+
+impl Observer<'_> {
+    /// Returns the present state. With `earlier` answers, only the leader is asked, unless
+    /// something has changed.
+    ///
+    /// # Errors
+    ///
+    /// If the API server does not answer. Members that do not answer are part of the state.
+    pub(crate) async fn observe(&self, earlier: Option<Answers>) -> Result<View> {
+        let Observer { client, caches, cluster, site, .. } = *self;
+        caches.ensure_complete()?;
+        let object = observed_cluster(cluster, site);
+        let (image_spec, image) = self.default_image.resolve(cluster, site);
+        let mut resolved = cluster.clone();
+        resolved.spec.image = image_spec;
+        let mut wanted = children::wanted(&resolved, site);
+
+        let survey = self.ask_members(earlier).await?;
+        let auth = auth::observe(self, &survey).await?;
+        let follow = follow::report(&cluster.spec, &object.status, &survey).await;
+        let recover = recover::observe(self, &object.status, &survey).await;
+        let Survey { pods, leader_report, distrusting, answers, .. } = survey;
+        let backup =
+            backup::report(&cluster.spec, &pods.members, leader_report.as_ref(), &distrusting)
+                .await;
+
+        let (mut children, issuer_error) = observed_children(client, caches, site, &wanted).await;
+        let (mut platform, found) = platform::observe(self, image, &mut wanted).await?;
+        children.extend(found);
+        let outdated_metadata = platform::outdated_metadata(caches, site);
+        platform.has_outdated_metadata = !outdated_metadata.is_empty();
+        let (job, rehearsal) = backup::rehearsal(client, caches, cluster, site).await;
+        children.extend(job.map(|job| (Child::Rehearsal, job)));
+        let (job, revert) = revert::observe(client, caches, cluster, site).await?;
+        children.extend(job.map(|job| (Child::Revert, job)));
+
+        let ordinals = ordinals(&object, &pods.observed, leader_report.as_ref());
+        let mut volumes = volumes::observe(self, &ordinals, &mut platform).await?;
+        volumes::ask_members(self, &mut volumes).await;
+        let set = caches.sets.get(site, &site.name);
+        let (templates, working) = Templates::of(resolved, site, &object.token(), set.as_ref());
+        platform.lacks_working = working.is_none();
+        platform.working = working;
+        let stateful_set = set.map(|row| row.observed);
+        let missing = missing(stateful_set.as_ref(), &pods.observed, &volumes);
+
+        let mut observed = Observed {
+            now: self.now,
+            cluster: object,
+            wanted: wanted.iter().map(|(child, body)| (*child, children::digest(body))).collect(),
+            wanted_pods: templates.wanted.digest.clone(),
+            wanted_claims: templates.wanted.claims.clone(),
+            children,
+            budget: caches.budgets.get(site, &site.name).map(|row| row.observed),
+            stateful_set,
+            problems: self.polled.problems.ask(client, site, &missing).await,
+            pods: pods.observed,
+            volumes,
+            certificates: observed_certificates(caches, cluster, site),
+            issued: external_certificates(caches, cluster, site),
+            issuer_error,
+            clients: clients::observe(client, caches, cluster, site).await?,
+            platform,
+            auth,
+            follow,
+            backup,
+            rehearsal,
+            revert,
+            failures: Vec::new(),
+            is_plain: None,
+            recover,
+            leader_report,
+        };
+        if observed.leader_report.is_none() {
+            leader_report::add_unconfirmed_lists(site, &pods.members, &mut observed).await;
+        }
+        platform::compare_with_template(self, &templates.wanted.set, &mut observed);
+        Ok(View { observed, wanted, templates, outdated_metadata, members: pods.members, answers })
+    }
+
+    async fn ask_members(&self, earlier: Option<Answers>) -> Result<Survey> {
+        let Observer { client, caches, cluster, site, polled, .. } = *self;
+        refresh_given_secrets(client, caches, cluster, site).await?;
+        let access = &credentials::needed(caches, cluster, site);
+        let dial = |addresses| async move {
+            let read = credentials::fetch(client, access, site);
+            polled.dialer.dial(site, &addresses, access, read).await
+        };
+        survey(site, access, Pods::listed(caches, cluster, site), earlier, dial).await
+    }
 }
 
 /// Reads the Secrets with certificates that the specification names.

@@ -10,8 +10,11 @@ use planner::observed::Ordinal;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::cache::{Caches, VolumeRow};
+use crate::cache::{Caches, VolumeRow, nodes_of};
 use crate::names::Site;
+
+/// The cause if the pods can run nowhere.
+pub(crate) const NO_NODE: &str = "no node matches the node selector and affinity of the pods";
 
 type Labels = BTreeMap<String, String>;
 
@@ -52,16 +55,45 @@ impl<'a> Placement<'a> {
         self.caches.volumes.named(&self.caches.claims.get(site, &site.claim(ordinal))?.volume?)
     }
 
-    /// Returns cause and remedy if nodes match the pods, and none reaches a member's volume.
-    pub(crate) fn stranded(&self, site: &Site, ordinal: Ordinal) -> Option<String> {
-        let (pod, command) = (ordinal.pod_name(&site.name), site.replace_command(ordinal));
-        (!self.reaches(&self.volume(site, ordinal)?) && self.has_node()).then(|| {
-            format!(
-                "no node that spec.podTemplate allows can reach the volume of {pod}: add such a \
-                 node, or run {command}, which deletes its volume claim and copies the data from \
-                 the other members"
-            )
+    /// Returns whether some node matches the pods and can reach a member's volume.
+    pub(crate) fn reaches_member(&self, site: &Site, ordinal: Ordinal) -> bool {
+        self.reaches(&self.volume(site, ordinal).unwrap_or_default())
+    }
+
+    /// Says so if no present node can run a member.
+    pub(crate) fn lack_of_node(&self, site: &Site, ordinal: Ordinal) -> Option<String> {
+        let pod = ordinal.pod_name(&site.name);
+        (!self.reaches_member(site, ordinal)).then(|| match self.has_node() {
+            true => format!("no node that spec.podTemplate allows can reach the volume of {pod}"),
+            false => NO_NODE.to_owned(),
         })
+    }
+
+    /// The same, unless an autoscaler could add a node for the member.
+    pub(crate) fn stranded(&self, site: &Site, ordinal: Ordinal) -> Option<String> {
+        let volume = self.volume(site, ordinal)?;
+        let claim = self.caches.claims.get(site, &site.claim(ordinal))?;
+        let is_local = nodes_of(&volume, claim.selected_node.as_deref()).is_some();
+        if !is_local && volume.terms.as_ref()?.iter().any(|term| self.allows(term)) {
+            return None;
+        }
+        self.lack_of_node(site, ordinal)
+    }
+
+    /// Returns whether the pods allow the labels that a volume asks of a node, such as its zone.
+    fn allows(&self, volume: &NodeSelectorTerm) -> bool {
+        let allows_label = |key: &String, value: &String| {
+            let accepts = |term: &NodeSelectorTerm| {
+                term.match_expressions
+                    .iter()
+                    .flatten()
+                    .all(|it| it.key != *key || holds(it, Some(value)))
+            };
+            self.selector.get(key).is_none_or(|selected| selected == value)
+                && self.terms.as_ref().is_none_or(|terms| terms.iter().any(accepts))
+        };
+        let mut asked = volume.match_expressions.iter().flatten().filter(|it| it.operator == "In");
+        asked.all(|it| it.values.iter().flatten().any(|value| allows_label(&it.key, value)))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, ResourceQuota, Secret};
 use kube::api::{Api, ListParams, PostParams};
@@ -18,27 +18,33 @@ use serde_json::{Value, json};
 
 use crate::cache::{Caches, ClaimRow, Row as _, one_line};
 use crate::names::{MANAGER, Site};
-use crate::observe::View;
-use crate::placement::Placement;
+use crate::observe::{Observer, View};
+use crate::placement::{NO_NODE, Placement};
 
 /// Plans until the requirements of the step are met, or there is no step.
 ///
 /// # Errors
 ///
 /// If the API server does not answer.
-pub(crate) async fn plan(
-    (client, caches, site): (&Client, &Caches, &Site),
-    spec: &RaftClusterSpec,
-    view: &mut View,
-) -> Result<Plan> {
+pub(crate) async fn plan(observer: &Observer<'_>, view: &mut View) -> Result<Plan> {
+    let Observer { client, caches, cluster, site, .. } = *observer;
     'planning: loop {
-        let plan = planner::plan(spec, &view.observed);
+        let plan = planner::plan(&cluster.spec, &view.observed);
+        view.templates.falls_back = plan.falls_back;
         for requirement in &plan.requirements {
+            let spec = match &view.observed.platform.working {
+                Some(working) if plan.falls_back => &working.spec,
+                Some(_) | None => &cluster.spec,
+            };
             let preflight = Preflight { client, caches, site, spec, view };
-            if let Some(why) = preflight.check(*requirement).await? {
-                view.observed.platform.unmet.insert(*requirement, why);
-                continue 'planning;
-            }
+            let Some(why) = preflight.check(*requirement).await? else { continue };
+            let unmet = match &mut view.observed.platform.working {
+                Some(working) if plan.falls_back => &mut working.unmet,
+                Some(_) | None => &mut view.observed.platform.unmet,
+            };
+            let known = unmet.insert(*requirement, why);
+            ensure!(known.is_none(), "the plan ignores that {requirement:?} is not met");
+            continue 'planning;
         }
         return Ok(plan);
     }
@@ -53,16 +59,19 @@ struct Preflight<'a> {
 }
 
 impl Preflight<'_> {
-    /// Returns cause and remedy if a requirement is not met.
+    /// Returns the cause if a requirement is not met.
     async fn check(&self, requirement: Requirement) -> Result<Option<String>> {
-        let placement = Placement::of(&self.view.wanted_pods, self.caches);
-        let why = match requirement {
-            Requirement::Reach(ordinal) => return Ok(placement.stranded(self.site, ordinal)),
-            Requirement::Node => (!placement.has_node())
-                .then(|| "no node matches the node selector and affinity of the pods".to_owned()),
-            Requirement::StatefulSet => {
-                self.dry_run::<StatefulSet>(self.view.wanted_pods.clone()).await?
+        let placement = Placement::of(self.set(), self.caches);
+        Ok(match requirement {
+            Requirement::Reach(ordinal) | Requirement::ReachNow(ordinal)
+                if self.lacks_node_already(ordinal) =>
+            {
+                None
             }
+            Requirement::Reach(ordinal) => placement.stranded(self.site, ordinal),
+            Requirement::ReachNow(ordinal) => placement.lack_of_node(self.site, ordinal),
+            Requirement::Node => (!placement.has_node()).then(|| NO_NODE.to_owned()),
+            Requirement::StatefulSet => self.dry_run::<StatefulSet>(self.set().clone()).await?,
             Requirement::Pod(ordinal) => match self.missing_mount().await? {
                 None => self.dry_run::<Pod>(self.pod(ordinal)).await?,
                 missing => missing,
@@ -71,9 +80,20 @@ impl Preflight<'_> {
                 None => self.dry_run::<PersistentVolumeClaim>(self.claim(ordinal)).await?,
                 missing => missing,
             },
-        };
-        let remedy = "The members stay as they are until you correct this or the specification";
-        Ok(why.map(|why| format!("{why}. {remedy}")))
+        })
+    }
+
+    /// Returns whether a member has no node with the working template either, and so loses nothing.
+    fn lacks_node_already(&self, ordinal: Ordinal) -> bool {
+        let working = self.view.templates.working.as_ref();
+        self.view.observed.pods.get(&ordinal).is_none_or(|pod| pod.node.is_none())
+            && working.is_some_and(|it| {
+                !Placement::of(&it.set, self.caches).reaches_member(self.site, ordinal)
+            })
+    }
+
+    fn set(&self) -> &Value {
+        &self.view.templates.planned().set
     }
 
     fn api<K: Resource<DynamicType = (), Scope = NamespaceResourceScope>>(&self) -> Api<K> {
@@ -120,12 +140,12 @@ impl Preflight<'_> {
 
     fn pod(&self, ordinal: Ordinal) -> Value {
         let uid = self.view.observed.stateful_set.as_ref().map(|set| set.uid.0.as_str());
-        replacement::pod(&self.view.wanted_pods, uid, &ordinal.pod_name(&self.site.name))
+        replacement::pod(self.set(), uid, &ordinal.pod_name(&self.site.name))
     }
 
     /// Returns a claim as the StatefulSet would create it.
     fn claim(&self, ordinal: Ordinal) -> Value {
-        let mut claim = self.view.wanted_pods["spec"]["volumeClaimTemplates"][0].clone();
+        let mut claim = self.set()["spec"]["volumeClaimTemplates"][0].clone();
         claim["metadata"]["name"] = json!(self.site.claim(ordinal));
         claim
     }
@@ -133,16 +153,18 @@ impl Preflight<'_> {
     /// Names what the wanted pods cannot mount or use. The API server accepts such pods.
     async fn missing_mount(&self) -> Result<Option<String>> {
         for certificate in self.view.observed.issued.values() {
-            if let ExternalCertificate::Flawed(name, flaw) = certificate {
+            if let ExternalCertificate::Flawed(name, flaw) = certificate
+                && replacement::secrets(self.set()).iter().any(|secret| secret.name == name)
+            {
                 return Ok(Some(format!("new pods cannot use Secret {name}: {flaw}")));
             }
         }
-        for secret in replacement::secrets(&self.view.wanted_pods) {
+        for secret in replacement::secrets(self.set()) {
             if let Some(flaw) = secret.flaw(self.api::<Secret>().get_opt(secret.name).await?) {
                 return Ok(Some(flaw));
             }
         }
-        for name in replacement::shared_claims(&self.view.wanted_pods) {
+        for name in replacement::shared_claims(self.set()) {
             let found = self.api::<PersistentVolumeClaim>().get_opt(name).await?;
             let state = match found.as_ref().and_then(ClaimRow::of) {
                 None => "does not exist",

@@ -7,6 +7,7 @@
 
 mod auth;
 mod backup;
+mod cause;
 mod clients;
 mod condition;
 mod definition;
@@ -17,6 +18,7 @@ mod pod_template;
 mod raft_backup;
 mod raft_user;
 mod recover;
+mod remedy;
 mod restore;
 mod revert;
 mod rule;
@@ -39,8 +41,9 @@ pub use backup::{
     Compression, EncryptionKeyRef, KeepSpec, KeysRef, OtherHistory, PlatformIdentity, Rehearsal,
     RestorableRange, ServerSideEncryption,
 };
+pub use cause::{Alarm, HeldChange, HoldReason, StorageCause};
 pub(crate) use clients::own_secrets;
-pub use clients::{ClientSecret, ClientSpec, client_secrets};
+pub use clients::{ClientSecret, ClientSpec, SERVER_SECRET, client_secrets, shared_secret};
 pub use condition::{ConditionStatus, ConditionType, Reason};
 pub use definition::{
     DEFINITION_DIRECTORIES, backup_definition, definition, definition_yaml, definitions,
@@ -60,6 +63,7 @@ pub use raft_user::{
     UserCondition, UserReason, UserSecretSpec, UsersStatus,
 };
 pub use recover::{EmptyVolume, ObstacleReason, ObstacleStatus, ProposalStatus, RecoveryStatus};
+pub use remedy::{Remedy, RemedyAction, RemedyTarget};
 pub use restore::{OriginStatus, RestorePhase, RestoreSpec, RestoreStatus, SourceRepository};
 pub use revert::{RevertPhase, RevertSpec, RevertStatus, RevertTask, RevertedChange};
 pub use serving::{AutoCompaction, CompactionMode, ServerSpec};

@@ -3,8 +3,10 @@
 
 pub(crate) mod auth;
 pub(crate) mod autogrow;
+mod bootstrap;
 pub(crate) mod canary;
 pub(crate) mod certificate;
+pub(crate) mod change;
 pub(crate) mod clients;
 pub(crate) mod divergence;
 pub(crate) mod follow;
@@ -16,7 +18,7 @@ pub(crate) mod on_demand;
 pub(crate) mod recover;
 pub(crate) mod refuse;
 pub(crate) mod relocate;
-mod repair;
+pub(crate) mod repair;
 pub(crate) mod restore;
 pub(crate) mod retention;
 pub(crate) mod revert;
@@ -25,15 +27,10 @@ mod scale;
 pub(crate) mod versions;
 pub(crate) mod volumes;
 
-use crate::crd::Retention;
-use crate::observed::{
-    Audience, Child, Identity, JobState, Mark, Membership, Ordinal, View, quorum,
-};
+use crate::crd::{Remedy, Retention};
+use crate::observed::{Audience, Child, Identity, JobState, Membership, Ordinal, View, quorum};
 use crate::step::{CertificateStep, Next, Step};
 use refuse::Refusal;
-
-/// Seconds that a cluster waits for its first pod before another member may bootstrap it.
-const FOUNDER_PATIENCE_SECONDS: u32 = 20;
 
 /// The result of all checks.
 #[derive(Debug, Default)]
@@ -48,6 +45,20 @@ pub(crate) struct Decision {
     pub(crate) delegated: Option<Step>,
     /// Why a step is held back until the user acts, and what to do.
     pub(crate) objection: Option<String>,
+    /// What the user can do about the objection and the waits.
+    pub(crate) remedies: Vec<Remedy>,
+}
+
+impl Decision {
+    fn suggest(&mut self, remedy: Remedy) {
+        self.waits.push(remedy.text.clone());
+        self.remedies.push(remedy);
+    }
+
+    fn request(&mut self, remedy: Remedy) {
+        self.waits.insert(0, remedy.text.clone());
+        self.remedies.insert(0, remedy);
+    }
 }
 
 type Check = fn(&View<'_>) -> Next;
@@ -63,6 +74,7 @@ const SERVING: &[Check] = &[
     budget,
     auth::token,
     stateful_set,
+    change::record,
     repair::leftover_volume,
     scale::next_member,
     // Members that will be removed are removed before pods restart, so that they do not restart
@@ -115,12 +127,17 @@ const NOT_FORMED: &[Check] = &[
     roll::broken_pod,
     repair::pod_without_volume,
     access,
-    form,
+    clients::step,
+    bootstrap::form,
 ];
 
 /// Decides the next step.
 pub(crate) fn decide(view: &View<'_>) -> Decision {
     let mut decision = run_checks(view);
+    if let Some(remedy) = view.hold.as_ref().and_then(|hold| hold.remedy.clone()) {
+        decision.objection.get_or_insert_with(|| remedy.text.clone());
+        decision.remedies.push(remedy);
+    }
     // A pause must not let an eviction destroy the last copy.
     if view.spec.paused
         && last_copy::danger(view).is_some()
@@ -128,11 +145,9 @@ pub(crate) fn decide(view: &View<'_>) -> Decision {
     {
         decision.step = Some(step);
     }
-    // If Kubernetes refuses such a step, the others take turns with it.
-    if let Some(step) = retention::step(view).filter(|_| !view.observed.cluster.is_deleting)
-        && (decision.step.is_none() || view.error_of(&step).is_none())
-    {
-        decision.step = Some(step);
+    if !view.observed.cluster.is_deleting {
+        let steps = retention::step(view).into_iter().chain(decision.step.take());
+        decision.step = view.first_untried(steps);
     }
     decision
 }
@@ -167,6 +182,7 @@ fn run_checks(view: &View<'_>) -> Decision {
         (Identity::Known(_), Some(_)) => SERVING,
         (Identity::Known(_), None) => LEADERLESS,
     };
+    let mut failed = Vec::new();
     for check in checks {
         match check(view) {
             // The pods must restart before the step is possible, so later checks still run.
@@ -178,20 +194,30 @@ fn run_checks(view: &View<'_>) -> Decision {
                 decision.waits.push("waiting until a majority can store entries".to_owned());
             }
             Next::Step(step) | Next::Delegate(step, _)
-                if let Some(why) = harm::objection(view, &step) =>
+                if let Some(remedy) = harm::interruption(view, &step) =>
             {
-                decision.objection.get_or_insert_with(|| why.clone());
-                decision.waits.push(why);
+                decision.suggest(remedy);
+            }
+            Next::Step(step) | Next::Delegate(step, _)
+                if let Some(remedy) = harm::objection(view, &step) =>
+            {
+                decision.objection.get_or_insert_with(|| remedy.text.clone());
+                decision.suggest(remedy);
             }
             Next::Step(step) => {
-                decision.step = Some(step);
-                return decision;
+                let step = roll::by_eviction(view, step);
+                if !is_postponed(view, &step) {
+                    decision.step = Some(step);
+                    return decision;
+                }
+                failed.push(step);
             }
             Next::WaitFor(reason) => decision.waits.push(reason),
-            Next::WaitForUser(request) => decision.waits.insert(0, request),
+            Next::Suggest(remedy) => decision.suggest(remedy),
+            Next::WaitForUser(request) => decision.request(request),
             Next::Delegate(step, request) => {
                 decision.delegated = Some(step);
-                decision.waits.insert(0, request);
+                decision.request(request);
             }
             Next::Nothing => {}
         }
@@ -201,7 +227,15 @@ fn run_checks(view: &View<'_>) -> Decision {
             return decision;
         }
     }
+    decision.step = view.first_untried(failed.into_iter());
     decision
+}
+
+/// Returns whether a step has failed, and lets the later checks go first. Each check makes sure of
+/// what its own step depends on. The bootstrap depends on all objects except the clients' Secrets.
+fn is_postponed(view: &View<'_>, step: &Step) -> bool {
+    let is_needed = view.identity == Identity::NotFormed && !matches!(step, Step::Client(_));
+    view.error_of(step).is_some() && !is_needed
 }
 
 /// Waits until the cluster ID has been read back from the status. There must be no second member
@@ -219,6 +253,7 @@ fn marks(view: &View<'_>) -> Next {
         Retention::Retain => false,
         Retention::Delete => true,
     };
+    let mut steps = Vec::new();
     for (ordinal, volume) in &view.observed.volumes {
         let mut mark = volume.mark.clone();
         mark.is_owned = is_owned;
@@ -232,14 +267,10 @@ fn marks(view: &View<'_>) -> Next {
             mark.is_founder = false;
         }
         if (mark != volume.mark || !volume.is_labelled) && !volume.is_deleting {
-            return Next::Step(Step::MarkVolume {
-                ordinal: *ordinal,
-                uid: volume.uid.clone(),
-                mark,
-            });
+            steps.push(Step::MarkVolume { ordinal: *ordinal, uid: volume.uid.clone(), mark });
         }
     }
-    Next::Nothing
+    view.first_untried(steps.into_iter()).map_or(Next::Nothing, Next::Step)
 }
 
 /// Applies and deletes the objects that follow directly from the specification.
@@ -252,24 +283,24 @@ fn children(view: &View<'_>) -> Next {
         Child::ClientService => !view.observed.children.contains_key(child),
         Child::NetworkPolicy | Child::JobNetworkPolicy | Child::Rehearsal | Child::Revert => false,
     };
-    let mut possible = view.observed.wanted.keys().filter(|child| is_possible(child));
-    if let Some(child) = possible.find(|child| is_outdated(view, **child)) {
-        return Next::Step(Step::ApplyChild(*child));
-    }
+    let possible = view.observed.wanted.keys().copied().filter(is_possible);
+    let outdated = possible.filter(|child| is_outdated(view, *child));
+    let mut steps = Vec::from_iter(outdated.map(Step::ApplyChild));
     // Kubernetes does not allow changes of a Job.
     if let Some(job) = view.observed.children.get(&Child::Revert)
         && is_outdated(view, Child::Revert)
     {
-        return Next::Step(Step::DeleteChild(Child::Revert, job.uid.clone()));
+        steps.push(Step::DeleteChild(Child::Revert, job.uid.clone()));
     }
     // Until all pods are as wanted, one may need its former pull secret or ServiceAccount.
-    let unwanted = view.observed.children.iter().find(|(child, _)| {
+    let unwanted = view.observed.children.iter().filter(|(child, _)| {
         !view.observed.wanted.contains_key(child)
             && (!matches!(child, Child::PullSecret | Child::ServiceAccount)
                 || view.are_pods_current())
     });
-    match unwanted {
-        Some((child, observed)) => Next::Step(Step::DeleteChild(*child, observed.uid.clone())),
+    steps.extend(unwanted.map(|(child, observed)| Step::DeleteChild(*child, observed.uid.clone())));
+    match view.first_untried(steps.into_iter()) {
+        Some(step) => Next::Step(step),
         None => issuer_error.map_or(Next::Nothing, |error| Next::WaitFor(error.clone())),
     }
 }
@@ -287,8 +318,8 @@ pub(crate) const ACCESS: [Child; 3] =
 /// Applies the NetworkPolicies, and changes of the clients' Service. This comes late, because a
 /// quota or a policy may refuse them, which must hold up no repair and no renewal.
 fn access(view: &View<'_>) -> Next {
-    let outdated = ACCESS.into_iter().find(|child| is_outdated(view, *child));
-    outdated.map_or(Next::Nothing, |child| Next::Step(Step::ApplyChild(child)))
+    let outdated = ACCESS.into_iter().filter(|child| is_outdated(view, *child));
+    view.first_untried(outdated.map(Step::ApplyChild)).map_or(Next::Nothing, Next::Step)
 }
 
 /// Creates the Job of a revert, and applies the CronJob of the rehearsals. This is the last check,
@@ -373,9 +404,12 @@ fn stateful_set(view: &View<'_>) -> Next {
     if auth::is_token_new(view) {
         return Next::WaitFor("waiting until the operator's token is in the status".to_owned());
     }
+    if bootstrap::is_source_undecided(view) {
+        return Next::WaitFor("waiting until the check of the volumes is in the status".to_owned());
+    }
     let replicas = view.pods_wanted();
     let set = view.observed.stateful_set.as_ref();
-    let is_same = set.is_some_and(|set| set.digest == view.observed.wanted_pods);
+    let is_same = view.is_applied();
     if is_same && set.is_some_and(|set| set.replicas == replicas) {
         return Next::Nothing;
     }
@@ -390,59 +424,9 @@ fn stateful_set(view: &View<'_>) -> Next {
         return Next::Step(Step::DeleteStatefulSet(set.uid.clone()));
     }
     match refuse::refusal(view) {
-        Some(Refusal::Version(_, why)) if !is_same => Next::WaitFor(why),
+        Some(Refusal::Version(_, why)) if !is_same && view.hold.is_none() => Next::WaitFor(why),
         Some(Refusal::Version(..) | Refusal::Contradiction(_) | Refusal::Mismatch(_)) | None => {
             Next::Step(volumes::apply_stateful_set(view, replicas))
         }
-    }
-}
-
-/// Bootstraps the cluster with one member. This runs only if no volume and no member belongs to a
-/// cluster. The chosen member is recorded on its volume first. No other member is chosen
-/// afterwards, because the first one may have bootstrapped the cluster and be unable to report it.
-fn form(view: &View<'_>) -> Next {
-    if view.spec.replicas == 0 || view.observed.stateful_set.is_none() {
-        return Next::Nothing;
-    }
-    if view.pending_source().is_some() {
-        return Next::WaitFor(view.awaited(Ordinal(0)));
-    }
-    match view.observed.volumes.iter().find(|(_, volume)| volume.mark.is_founder) {
-        None => choose_founder(view),
-        Some((ordinal, _)) => match view.pod(*ordinal) {
-            Some(pod) if pod.is_restoring => {
-                let doing = view.why_not_serving(*ordinal).unwrap_or("restoring a backup");
-                Next::WaitFor(format!("waiting for pod {}: {doing}", view.pod_name(*ordinal)))
-            }
-            Some(pod) if view.can_join(*ordinal) => {
-                restore::preparation(view).unwrap_or_else(|| {
-                    Next::Step(Step::Form {
-                        ordinal: *ordinal,
-                        pod: pod.uid.clone(),
-                        token: view.observed.cluster.token(),
-                        content: restore::content(view),
-                    })
-                })
-            }
-            Some(_) | None => Next::WaitFor(view.awaited(*ordinal)),
-        },
-    }
-}
-
-/// Chooses the first member that waits on an empty volume. For a short time only ordinal 0 is
-/// considered, so that it is usually the first member.
-fn choose_founder(view: &View<'_>) -> Next {
-    let operation = view.observed.cluster.status.operation.as_ref();
-    let is_late = operation
-        .is_some_and(|operation| view.has_passed(operation.started_at.0, FOUNDER_PATIENCE_SECONDS));
-    let mut candidates = view.wanted().take(if is_late { usize::MAX } else { 1 });
-    let founder = candidates.find(|ordinal| view.can_join(*ordinal));
-    match founder.and_then(|ordinal| Some((ordinal, view.volume(ordinal)?))) {
-        Some((ordinal, volume)) => Next::Step(Step::MarkVolume {
-            ordinal,
-            uid: volume.uid.clone(),
-            mark: Mark { is_founder: true, ..volume.mark.clone() },
-        }),
-        None => Next::WaitFor(view.awaited(Ordinal(0))),
     }
 }

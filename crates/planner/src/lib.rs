@@ -37,7 +37,11 @@
 //! - A cluster is bootstrapped only if no cluster ID exists: not in the status, not on a volume,
 //!   not in a member. No other step follows before the ID is in the status. The first member is
 //!   recorded on its volume beforehand, and no other is chosen while that one may have bootstrapped
-//!   the cluster.
+//!   the cluster. Each volume that may hold data has answered first (`decide::bootstrap`).
+//! - The loss of the status only delays: what cannot be observed again is on the volume claims.
+//! - A change of the pods that cannot work, or fails on the first member, is not in the
+//!   StatefulSet. All other work continues with the last working template (`decide::change`).
+//! - A step that has failed comes after all steps that do not depend on it.
 //! - A member is removed only if the remaining ones form a quorum. A pod is restarted only if a
 //!   quorum serves without it, except the pod of a single member, where waiting would not help.
 //!   Only members that can store entries count (`observed::fitness`).
@@ -73,7 +77,7 @@
 //! - **Pods before members.** A pod with an empty volume waits to be added, so that the member list
 //!   never contains a learner that cannot start.
 //! - **Any pod that is ready is added.** A pod that cannot run blocks neither the bootstrap nor the
-//!   members after it.
+//!   members after it, if its volume is new.
 //! - **Same ordinal, new identity.** A member that lost its data is removed, and a new member joins
 //!   under the same pod name, because StatefulSets cannot have gaps.
 //! - **Leadership transfers have a deadline.** The operator retries a transfer until the operation
@@ -98,4 +102,4 @@ pub use decide::on_demand::{BackupAnswer, BackupRequest, backup_request, backup_
 pub use ownership::{CLAIM_PATIENCE, Contest, ContestStep};
 pub use plan::{Pause, Plan, is_calm, plan};
 pub use status::unknown;
-pub use versions::{Capability, Version};
+pub use versions::{Capability, Version, texts};

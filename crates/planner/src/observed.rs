@@ -3,6 +3,7 @@
 //! Kubernetes objects come from caches and may be stale; preconditions on UIDs make that harmless.
 //! Data from members is requested each time: the member list is read linearizably, or is absent.
 
+mod advice;
 mod auth;
 mod backup;
 mod certificate;
@@ -10,6 +11,7 @@ mod child;
 mod fitness;
 mod follow;
 mod id;
+mod identity;
 mod job;
 mod member;
 mod pod;
@@ -19,35 +21,41 @@ mod revert;
 mod view;
 mod volume;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 
 use k8s_openapi::jiff::Timestamp;
 
 use crate::crd::{ImageStatus, RaftClusterStatus};
 
+pub use crate::crd::Alarm;
 pub use auth::{AppliedPassword, AuthReport, ObservedAuth, ObservedToken, Password, RootUser};
 pub use backup::{BackupReport, BackupState, ObservedRehearsal, RehearsalJob, reported_time};
 pub use certificate::{
     Audience, ExternalCertificate, ObservedCertificates, ObservedClientSecret, ObservedLeaf,
     ObservedPki, Validity,
 };
-pub use child::{Child, ObservedBudget, ObservedChild, ObservedStatefulSet};
+pub use child::{Child, ObservedBudget, ObservedChild, ObservedStatefulSet, WorkingTemplate};
+pub use fitness::Fitness;
 pub use follow::{FollowReport, may_be_following};
 pub use id::{ClusterId, MemberId, Ordinal, Uid, hash};
 pub use job::{JOB_DEADLINE_SECONDS, JobState};
-pub use member::{Alarm, Health, LeaderReport, ObservedMember};
+pub use member::{Health, LeaderReport, ObservedMember};
 pub use pod::{
-    DataReport, DataVerdict, Domain, Membership, ObservedPod, PodState, StorageFault, StorageReport,
+    DataReport, DataVerdict, Domain, Membership, Needs, ObservedPod, PodState, StorageFault,
+    StorageReport,
 };
 pub use recover::{BackupEnd, LogReport, NodeState, ObservedRecovery, is_recovery_due};
 pub use requirement::Requirement;
 pub use revert::{Counts, Differences, ObservedRevert, RevertJob, RevertOutcome};
-pub use volume::{Location, Mark, ObservedStorage, ObservedVolume, Record, RefusedSize, Resize};
+pub use volume::{
+    Location, Mark, ObservedStorage, ObservedVolume, Record, RefusedSize, Resize, SavedStatus,
+};
 
 pub(crate) use certificate::first_to_expire;
+pub(crate) use identity::Identity;
 pub(crate) use recover::recovery_due_at;
-pub(crate) use view::{Identity, Loss, View, has_former_data, quorum};
+pub(crate) use view::{Hold, Loss, View, has_former_data, quorum};
 
 /// The observed state of a cluster.
 #[derive(Clone, Debug)]
@@ -97,8 +105,8 @@ pub struct Observed {
     pub revert: ObservedRevert,
     /// Kubernetes' explanations for pods and volumes that it could not create or start.
     pub problems: BTreeMap<Ordinal, String>,
-    /// Error of the last step, if it failed.
-    pub last_error: Option<String>,
+    /// The steps whose last attempt failed, the latest last.
+    pub failures: Vec<FailedStep>,
     /// Whether the existing members use peer addresses without TLS. `None` if unknown, or if a
     /// leader answers, because it does not matter then.
     pub is_plain: Option<bool>,
@@ -118,7 +126,7 @@ impl Observed {
         (&self.wanted, &self.wanted_pods).hash(&mut hasher);
         (&self.children, &self.budget, &self.stateful_set).hash(&mut hasher);
         (&self.pods, &self.volumes, &self.certificates, &self.issued).hash(&mut hasher);
-        (&self.issuer_error, &self.auth, &self.problems, &self.last_error).hash(&mut hasher);
+        (&self.issuer_error, &self.auth, &self.problems, &self.failures).hash(&mut hasher);
         self.leader_report.is_some().hash(&mut hasher);
         self.follow.as_ref().map(|report| report.state).hash(&mut hasher);
         self.backup.as_ref().map(|report| report.state).hash(&mut hasher);
@@ -126,6 +134,15 @@ impl Observed {
         (self.platform.has_outdated_metadata, &self.platform.without_effect).hash(&mut hasher);
         hasher.finish()
     }
+}
+
+/// A step whose last attempt failed.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct FailedStep {
+    /// Name of the step.
+    pub step: String,
+    /// Its error.
+    pub error: String,
 }
 
 /// What depends on the operator's own settings and rights.
@@ -139,9 +156,24 @@ pub struct ObservedPlatform {
     pub has_outdated_metadata: bool,
     /// Fields of the specification that the operator cannot follow, each with the reason.
     pub without_effect: Vec<String>,
-    /// The requirements of an earlier plan for this observation that are not met, each with cause
-    /// and remedy.
+    /// The requirements of an earlier plan that the wanted template does not meet, each with its
+    /// cause.
     pub unmet: BTreeMap<Requirement, String>,
+    /// The last pod template that worked, if the StatefulSet has a record of it.
+    pub working: Option<Box<WorkingTemplate>>,
+    /// Whether the StatefulSet lacks that record.
+    pub lacks_working: bool,
+    /// Ordinals whose volume no present node that matches the wanted pods can reach.
+    pub without_node: BTreeSet<Ordinal>,
+    /// Pods whose replacements ask for less processor time or memory.
+    pub shrinking: BTreeSet<Ordinal>,
+    /// Ordinals with a volume that was not provisioned for this `RaftCluster`, and so may hold
+    /// data. Only while the status has no cluster ID.
+    pub used_volumes: BTreeSet<Ordinal>,
+    /// The names of those volumes that are reserved for their claims, and not bound yet.
+    pub reserved_volumes: BTreeMap<Ordinal, String>,
+    /// Whether the servers' certificate has its own Secret, beside `NAME-client-tls`.
+    pub has_server_secret: bool,
     /// The zone of each pod whose node has one.
     pub zones: BTreeMap<Ordinal, String>,
     /// A volume claim with backups that is being deleted, and the pods that mount it.

@@ -50,6 +50,9 @@ pub struct Plan {
     /// What the caller must check first. If one is not met, it adds that to the observed state, and
     /// plans again.
     pub requirements: Vec<Requirement>,
+    /// Whether the step and its requirements are about the last working template, and not the
+    /// wanted one.
+    pub falls_back: bool,
     /// The new status. If it equals the observed one, it is not written.
     pub status: RaftClusterStatus,
     /// Events to publish.
@@ -63,7 +66,8 @@ pub struct Plan {
 /// Plans the next step, the status and the events for a cluster. Pure, total and deterministic.
 #[must_use]
 pub fn plan(spec: &RaftClusterSpec, observed: &Observed) -> Plan {
-    let view = View::new(spec, observed);
+    let mut view = View::new(spec, observed);
+    view.hold = decide::change::hold(&view);
     let decision = decide::decide(&view);
     let status = status::status(&view, &decision);
     let events = status::events(&view, decision.step.as_ref(), &status);
@@ -73,13 +77,15 @@ pub fn plan(spec: &RaftClusterSpec, observed: &Observed) -> Plan {
     };
     let is_idle = decision.step.is_none() && decision.waits.is_empty() && events.is_empty();
     let is_calm = is_idle && status == observed.cluster.status && is_calm(&status);
-    let requirements = decision
-        .step
-        .iter()
-        .chain(&decision.delegated)
-        .flat_map(|it| decide::harm::requirements(&view, it));
+    let mut requirements = decide::change::to_check(&view, decision.step.as_ref());
+    for step in decision.step.iter().chain(&decision.delegated) {
+        let mut more = decide::harm::requirements(&view, step);
+        more.retain(|requirement| !requirements.contains(requirement));
+        requirements.extend(more);
+    }
     Plan {
-        requirements: requirements.collect(),
+        requirements,
+        falls_back: view.hold.is_some(),
         step: decision.step,
         status,
         events,

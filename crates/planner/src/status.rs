@@ -13,8 +13,10 @@ mod operation;
 mod progress;
 mod recover;
 mod rehearsal;
+mod remedies;
 mod restore;
 mod revert;
+mod saved;
 mod spread;
 mod unknown;
 mod volumes;
@@ -22,13 +24,14 @@ mod volumes;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use crate::crd::{
-    CertificateTimes, ConditionType, GROUP, LeaderStatus, MemberPhase, MemberRole, MemberStatus,
-    QuorumStatus, RaftClusterStatus, StorageFormat, VersionStatus, VolumeStatus, quantity_of,
+    Alarm, CertificateTimes, ConditionType, GROUP, LeaderStatus, MemberPhase, MemberRole,
+    MemberStatus, QuorumStatus, RaftClusterStatus, StorageCause, StorageFormat, VersionStatus,
+    VolumeStatus, quantity_of,
 };
 use crate::decide::{self, Decision};
 use crate::observed::{
     Audience, ExternalCertificate, Health, Identity, Loss, MemberId, Membership, ObservedMember,
-    Ordinal, View, quorum,
+    Ordinal, StorageFault, View, quorum,
 };
 use crate::step::Step;
 
@@ -69,6 +72,10 @@ pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus 
             false => before.template_for(&view.spec.version),
         }),
         operation: operation::operation(view, decision),
+        held_change: view.hold.as_ref().map(|hold| hold.change.clone()),
+        remedies: Vec::new(),
+        alarm: alarm(view),
+        stale_lost: decide::recover::stale_declarations(view),
         follow: follow::status(view),
         backup: backup::status(view),
         users: crate::users::cluster_status(view),
@@ -86,7 +93,9 @@ pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus 
         certificates: certificates(view),
         conditions: Vec::new(),
     };
-    recover::report(view, &mut status);
+    let recovery_remedy = recover::report(view, &mut status);
+    status.remedies = remedies::all(view, decision, recovery_remedy);
+    saved::restore(view, &mut status);
     if view.spec.replicas == 0 {
         status.leader = None;
     }
@@ -94,6 +103,16 @@ pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus 
     let ready = status.conditions.iter().find(|found| found.r#type == ConditionType::Ready);
     status.summary = ready.map(|found| found.reason);
     status
+}
+
+/// Returns the alarm that a leader last reported. A lost log matters only while its process runs.
+fn alarm(view: &View<'_>) -> Option<Alarm> {
+    match view.leader_report() {
+        Some(report) => report.alarm,
+        None if !view.observed.pods.values().any(|pod| pod.state.is_running()) => None,
+        None if decide::last_copy::is_log_lost_by_earlier_operator(view) => Some(Alarm::LogLost),
+        None => view.observed.cluster.status.alarm,
+    }
 }
 
 /// Returns the UID of the Secret with the operator's token. If the Secret was deleted, the pods
@@ -175,7 +194,11 @@ fn version_status(view: &View<'_>) -> VersionStatus {
 fn volume_status(view: &View<'_>) -> VolumeStatus {
     let growth = decide::autogrow::growth(view);
     let observed = view.observed.volumes.iter();
+    let used = view.observed.platform.used_volumes.iter().copied();
+    let empty = used.filter(|at| view.identity == Identity::NotFormed && view.is_found_empty(*at));
     VolumeStatus {
+        unchecked: view.pod_names(&view.unchecked()),
+        empty: empty.filter_map(|ordinal| Some(view.volume(ordinal)?.uid.0.clone())).collect(),
         desired: Some(match growth.as_ref().and_then(|_| decide::autogrow::wanted_size(view)) {
             Some(size) => quantity_of(size),
             None => view.spec.storage.size.0.clone(),
@@ -219,6 +242,8 @@ fn members(view: &View<'_>, decision: &Decision) -> Vec<MemberStatus> {
         let before = view.observed.cluster.status.members.iter();
         let members = before.filter(|member| member.member_id.is_some());
         ordinals.extend(members.map(|member| Ordinal(member.ordinal)));
+        let others = view.observed.volumes.keys().chain(view.observed.recover.listed.keys());
+        ordinals.extend(others.filter(|ordinal| saved::member_id(view, **ordinal).is_some()));
     }
     ordinals.sort();
     ordinals.dedup();
@@ -242,6 +267,11 @@ fn member(view: &View<'_>, decision: &Decision, ordinal: Ordinal) -> MemberStatu
         term: None,
         lag: None,
         problem: view.problem(ordinal).map(str::to_owned),
+        storage_cause: view.fault(ordinal).map(|fault| match fault {
+            StorageFault::Damaged => StorageCause::Damaged,
+            _ if pod.is_some_and(|pod| pod.storage.lacks_space) => StorageCause::DiskFull,
+            StorageFault::Short | StorageFault::Blocked => StorageCause::Other,
+        }),
         node_name: pod.and_then(|pod| pod.node.clone()),
         data_node: None,
         last_seen: None,
@@ -261,6 +291,10 @@ fn member(view: &View<'_>, decision: &Decision, ordinal: Ordinal) -> MemberStatu
             status.phase = MemberPhase::Unhealthy;
             status.ready = false;
             status.last_seen = before.last_seen.clone().or(Some(Time(view.observed.now)));
+        }
+        (None, _) if let Some(id) = saved::member_id(view, ordinal) => {
+            status.member_id = Some(id.to_string());
+            status.last_seen = Some(Time(view.observed.now));
         }
         (None, Some(_) | None) => {
             if view.spec.replicas <= ordinal.0 {

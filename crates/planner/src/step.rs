@@ -13,6 +13,7 @@ mod storage;
 
 use std::fmt;
 
+use crate::crd::Remedy;
 use crate::observed::{Child, Mark, MemberId, Ordinal, Uid};
 
 pub use auth::AuthStep;
@@ -29,10 +30,12 @@ pub(crate) enum Next {
     Step(Step),
     /// Wait, with this message in the status. Later checks still run.
     WaitFor(String),
+    /// The same, if the user can end the wait.
+    Suggest(Remedy),
     /// The same, if the user must act. This message comes before the others.
-    WaitForUser(String),
+    WaitForUser(Remedy),
     /// Ask the user, with this message, to take a step that is checked like one of the operator.
-    Delegate(Step, String),
+    Delegate(Step, Remedy),
     /// Nothing to do.
     Nothing,
 }
@@ -90,6 +93,8 @@ pub enum Step {
         /// Number of pods.
         replicas: u32,
     },
+    /// Record on the StatefulSet that members serve with its pod template.
+    RecordTemplate,
     /// Delete the StatefulSet of a cluster that was never created, so that a corrected one can
     /// follow.
     DeleteStatefulSet(Uid),
@@ -130,6 +135,8 @@ pub enum Step {
     },
     /// Delete a pod. The StatefulSet creates a new one.
     DeletePod(Ordinal, Uid),
+    /// The same by an eviction, which the PodDisruptionBudget refuses if another pod has just gone.
+    EvictPod(Ordinal, Uid),
     /// Delete a volume claim, and the data with it.
     DeleteVolume(Ordinal, Uid),
 }
@@ -190,6 +197,8 @@ impl fmt::Display for Step {
                 write!(f, "transfer leadership from {from} to {to}")
             }
             Step::DeletePod(ordinal, _) => write!(f, "delete pod {ordinal}"),
+            Step::EvictPod(ordinal, _) => write!(f, "evict pod {ordinal}"),
+            Step::RecordTemplate => f.write_str("record the working template"),
             Step::DeleteVolume(ordinal, _) => write!(f, "delete volume {ordinal}"),
         }
     }

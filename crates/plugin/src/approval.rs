@@ -4,8 +4,8 @@
 //! the version of the object that the function saw.
 
 use anyhow::{Result, bail, ensure};
-use planner::Capability;
-use planner::crd::{ConditionType, Reason};
+use planner::crd::{ConditionType, Reason, RemedyAction, RemedyTarget};
+use planner::{Capability, texts};
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Proposal, RevertRequest};
@@ -16,9 +16,6 @@ const FAILURES_MAX: u32 = 2;
 
 /// Number of ranges that the status lists at most. There may be older ones then.
 const LISTED_RANGES_MAX: usize = 50;
-
-/// The remedy that the operator names while missing members may return.
-const NAME_THE_POD: &str = "name the pod in spec.lost";
 
 /// Where a revert or a recovery stands.
 #[derive(Debug, PartialEq, Eq)]
@@ -206,7 +203,9 @@ fn revert_stage(cluster: &Cluster, request: &RevertRequest) -> Result<Stage> {
             }
             Stage::Proposed(proposal)
         }
-        None if revert.id.is_some() && revert.text.starts_with("waiting for approval") => {
+        None if revert.id.is_some()
+            && revert.phase.as_deref().is_none_or(|it| it == "Proposed") =>
+        {
             Stage::Waiting("waiting for the approved changes to be written".to_owned())
         }
         None => Stage::Waiting(revert.text.clone()),
@@ -223,11 +222,16 @@ pub(crate) fn request_recovery(
     cluster.ensure_awake()?;
     cluster.ensure_not_paused()?;
     let name = cluster.name();
-    ensure!(!cluster.is(ConditionType::Available), "{name} has a quorum: nothing needs recovery");
+    ensure!(!cluster.has_quorum(), "{name} has a quorum: nothing needs recovery");
     let mut all = cluster.spec.lost.clone();
     for member in lost {
         let pod = cluster.pod_name(member)?;
         ensure!(!answering.contains(&pod), "{pod} runs and answers, so it is not lost");
+        ensure!(
+            !all.contains(&pod) || !cluster.status.stale_lost.contains(&pod),
+            "spec.lost has named {pod} since before this loss. First remove that: {}",
+            cluster.undeclare_command(&cluster.status.stale_lost)
+        );
         if !all.contains(&pod) {
             all.push(pod);
         }
@@ -235,7 +239,8 @@ pub(crate) fn request_recovery(
     if all == cluster.spec.lost {
         return Ok(None);
     }
-    ensure!(cluster.status.recovery.is_none(), "a recovery is in progress: leave out --lost");
+    let is_needed = cluster.status.recovery.is_none() || cluster.status.obstacle.is_some();
+    ensure!(is_needed, "a recovery is in progress: leave out --lost");
     // The same facts give the same ID, so an old approval could match the new proposal.
     Ok(Some(without_approval(cluster, "recover-", json!({"lost": all}))))
 }
@@ -292,13 +297,15 @@ fn ensure_no_obstacle(cluster: &Cluster) -> Result<()> {
     // Operator 0.1.0 has only the message.
     let message = || {
         let available = cluster.condition(ConditionType::Available)?;
-        let is_due = cluster.status.recovery.is_none() && available.message.contains(NAME_THE_POD);
+        let is_due = cluster.status.recovery.is_none()
+            && texts::tells_that_members_may_return(&available.message);
         is_due.then_some(&available.message)
     };
     let Some(text) = cluster.status.obstacle.as_ref().map(|it| &it.text).or_else(message) else {
         return Ok(());
     };
-    let text = text.replace(NAME_THE_POD, "run this again with --lost POD");
+    let by_hand = RemedyAction::DeclareLost.text(RemedyTarget::default());
+    let text = text.replace(&by_hand, "run this again with --lost POD");
     let command = cluster.obstacle_command().unwrap_or_else(|| cluster.command("check"));
     bail!(Obstructed(format!(
         "{} cannot be recovered now: {text}\nNext: {command}",

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, Result, ensure};
 use jiff::Timestamp;
 use planner::Capability;
-use planner::crd::{ConditionType, ObstacleReason, Reason};
+use planner::crd::{ConditionType, ObstacleReason, Reason, RemedyAction};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -84,6 +84,10 @@ pub(crate) struct Status {
     pub(crate) proposal: Option<Proposal>,
     pub(crate) obstacle: Option<Obstacle>,
     pub(crate) recovery: Option<Proposal>,
+    /// This and the next two are absent with operators before 0.4.0.
+    pub(crate) remedies: Vec<Remedy>,
+    pub(crate) alarm: Option<String>,
+    pub(crate) stale_lost: Vec<String>,
     pub(crate) members: Vec<Member>,
     pub(crate) volumes: Volumes,
     pub(crate) conditions: Vec<Condition>,
@@ -143,6 +147,15 @@ pub(crate) struct Backups {
 #[serde(default)]
 pub(crate) struct OtherHistory {
     pub(crate) history: String,
+}
+
+/// An entry of `status.remedies`.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Remedy {
+    action: String,
+    members: Vec<String>,
+    pub(crate) text: String,
 }
 
 /// `status.obstacle`: what the user must settle before a recovery.
@@ -206,6 +219,8 @@ pub(crate) struct Member {
     pub(crate) lag: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) problem: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) storage_cause: Option<String>,
     pub(crate) node_name: Option<String>,
     pub(crate) last_seen: Option<Timestamp>,
     /// Size of the volume, from `status.volumes`.
@@ -277,6 +292,19 @@ impl Cluster {
         self.condition(kind).is_some_and(Condition::is_true)
     }
 
+    /// Returns whether a quorum follows a leader, even if clients of the Service are not served.
+    pub(crate) fn has_quorum(&self) -> bool {
+        let others = [Reason::NoEndpoints, Reason::AlarmRaised, Reason::Mismatch];
+        let available = self.condition(ConditionType::Available);
+        available.is_some_and(|it| it.is_true() || others.iter().any(|why| it.has_reason(*why)))
+    }
+
+    /// Returns the pod for which the status advises an action.
+    pub(crate) fn advised_pod(&self, action: RemedyAction) -> Option<&str> {
+        let remedy = self.status.remedies.iter().find(|it| it.action == format!("{action:?}"))?;
+        remedy.members.first().map(String::as_str)
+    }
+
     /// Returns whether the status describes the present specification.
     pub(crate) fn is_observed(&self) -> bool {
         self.status.observed_generation >= self.metadata.generation
@@ -325,7 +353,7 @@ impl Cluster {
             return None;
         }
         let is_late = ranges.last().is_some_and(|last| last.from <= at);
-        Some(match is_late && !self.is(ConditionType::Available) {
+        Some(match is_late && !self.has_quorum() {
             true => format!("no leader reports whether the backups reach {at}"),
             false => format!("{at} is not among the restorable moments that {backups} shows"),
         })

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use planner::observed::{Fitness, StorageFault};
+
 /// The members of a cluster, as its leader has confirmed them, by the names of their pods.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Survey {
@@ -25,8 +27,9 @@ pub(crate) struct Member {
 pub(crate) enum State {
     /// It follows the leader, has caught up, and its pod is ready and stays.
     Fit,
-    /// It does not answer, cannot keep storing entries, or its pod is missing, not ready or being
-    /// deleted.
+    /// The same, but it cannot keep storing entries, now or soon.
+    Faulty(StorageFault),
+    /// It does not answer, or its pod is missing, not ready or being deleted.
     Down,
     /// It answers, and has another leader or too few entries.
     Behind,
@@ -43,6 +46,17 @@ pub(crate) struct Position {
 }
 
 impl State {
+    /// Returns what the operator's rules need to know. A member that does not answer us may still
+    /// be part of the quorum, so it counts as working.
+    fn fitness(self) -> Fitness {
+        let (has_current_copy, fault) = match self {
+            State::Fit => (true, None),
+            State::Faulty(fault) => (fault == StorageFault::Short, Some(fault)),
+            State::Down | State::Behind => (false, None),
+        };
+        Fitness { has_current_copy, fault, is_ready: self != State::Down, is_working: true }
+    }
+
     /// Judges the member `id` by what its pod answered after the leader did.
     pub(crate) fn of(id: u64, answer: Option<&Position>, leader: &Position, lag_max: u64) -> State {
         let Some(answer) = answer.filter(|answer| answer.id == id) else { return State::Down };
@@ -102,9 +116,9 @@ impl Survey {
 
     /// Decides how to restart the pod `name`.
     pub(crate) fn restart(&self, name: &str, downtime: Downtime) -> Result<RestartStep, Refusal> {
-        if self.voters().all(|(voter, _)| voter != name) {
+        let Some((_, victim)) = self.voters().find(|(voter, _)| *voter == name) else {
             return Ok(RestartStep::Evict);
-        }
+        };
         let voters = self.voters().count();
         if voters == 1 {
             return match downtime {
@@ -112,12 +126,13 @@ impl Survey {
                 Downtime::Refused => Err(Refusal::OnlyMember),
             };
         }
-        // A member that does not answer us may still be part of the quorum, so it gets no credit
-        // for being down already.
-        let unfit = self.voters().filter(|(other, it)| *other != name && it.state != State::Fit);
-        let unfit: Vec<String> = unfit.map(|(other, _)| other.clone()).collect();
-        let (left, quorum) = (voters - 1 - unfit.len(), voters / 2 + 1);
-        if left < quorum {
+        let victim = victim.state.fitness();
+        let others = || self.voters().filter(|(other, _)| *other != name);
+        if !victim.can_restart(&Vec::from_iter(others().map(|(_, it)| it.state.fitness()))) {
+            let unfit = others().filter(|(_, it)| !it.state.fitness().can_stand_in(victim));
+            let unfit = Vec::from_iter(unfit.map(|(other, _)| other.clone()));
+            let left = voters - 1 - unfit.len();
+            let quorum = voters / 2 + 1;
             let member = name.to_owned();
             return Err(Refusal::NoQuorumWithout { member, left, voters, quorum, unfit });
         }
@@ -137,7 +152,7 @@ impl Survey {
         let name = wanted.to_owned();
         match self.voters().find(|(voter, _)| *voter == wanted).map(|(_, member)| member.state) {
             Some(State::Fit) => Ok(name),
-            Some(State::Down) => Err(Refusal::Down(name)),
+            Some(State::Down | State::Faulty(_)) => Err(Refusal::Down(name)),
             Some(State::Behind) => Err(Refusal::Behind(name)),
             None => Err(Refusal::NotVoter(name)),
         }

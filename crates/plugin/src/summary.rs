@@ -4,7 +4,8 @@
 mod render;
 
 use jiff::Timestamp;
-use planner::crd::{ConditionType, Reason};
+use planner::crd::{Alarm, ConditionType, Reason, RemedyAction};
+use planner::texts;
 use serde::Serialize;
 
 use crate::cluster::{Backup, Cluster, Condition, Follow, Leader, Member, Operation};
@@ -116,7 +117,7 @@ impl Summary {
             version: status.versions.current.clone(),
             cluster_id: status.cluster_id.clone(),
             created_at: cluster.metadata.creation_timestamp,
-            leader: status.leader.clone().filter(|_| cluster.is(ConditionType::Available)),
+            leader: status.leader.clone().filter(|_| cluster.has_quorum()),
             members: status.members.iter().map(member).collect(),
             data: cluster
                 .condition(ConditionType::DataConsistent)
@@ -139,7 +140,7 @@ impl BackupSummary {
             url: cluster.text("/backup/url")?.to_owned(),
             state: reason(cluster.condition(ConditionType::BackupReady)),
             ranges: cluster.ranges(),
-            ranges_confirmed: cluster.is(ConditionType::Available),
+            ranges_confirmed: cluster.has_quorum(),
             rehearsed_at: cluster.status.backup.rehearsed_at,
         })
     }
@@ -206,6 +207,12 @@ fn problems(cluster: &Cluster) -> Vec<Problem> {
     {
         problems.push(problem("WaitingForUser", &proposal.text, Some(cluster.command("revert"))));
     }
+    // Each condition shows only its most urgent problem.
+    for remedy in &cluster.status.remedies {
+        if !problems.iter().any(|known| known.message.contains(&remedy.text)) {
+            problems.push(problem("Remedy", &remedy.text, None));
+        }
+    }
     problems
 }
 
@@ -243,8 +250,12 @@ fn next(cluster: &Cluster, kind: ConditionType, condition: &Condition) -> Option
     let is_one_of = |reasons: &[Reason]| reasons.iter().any(|it| condition.has_reason(*it));
     let is_about_members = matches!(kind, ConditionType::Ready | ConditionType::Available);
     let updated = cluster.condition(ConditionType::MembersUpdated);
-    let waits_for = |member: &&Member| condition.message.contains(&format!(" {} ", member.name));
-    let awaited = cluster.status.members.iter().find(waits_for).map(|member| &member.name);
+    let awaited =
+        cluster.advised_pod(RemedyAction::DeletePod).or(texts::pod_to_delete(&condition.message));
+    let lacks_space = match &cluster.status.alarm {
+        Some(alarm) => *alarm == format!("{:?}", Alarm::NoSpace),
+        None => texts::tells_of_no_space(&condition.message),
+    };
     let silent = cluster.status.members.iter().find(|member| member.last_seen.is_some());
     Some(if is_about_members && cluster.spec.paused {
         cluster.command("resume")
@@ -257,7 +268,7 @@ fn next(cluster: &Cluster, kind: ConditionType, condition: &Condition) -> Option
         || (is_about_members && cluster.status.proposal.is_some())
     {
         cluster.command("recover")
-    } else if is_one_of(&[Reason::AlarmRaised]) && condition.message.contains("NOSPACE") {
+    } else if is_one_of(&[Reason::AlarmRaised]) && lacks_space {
         cluster.command("top")
     } else if is_one_of(&[Reason::JobFailing]) {
         match cluster.status.revert.as_ref().is_some_and(|revert| revert.failures > 0) {
@@ -291,7 +302,9 @@ fn next(cluster: &Cluster, kind: ConditionType, condition: &Condition) -> Option
         || is_one_of(&[Reason::DowngradeForbidden, Reason::RestoreFailed])
     {
         cluster.kubectl(&format!("edit raftcluster {}", cluster.name()))
-    } else if matches!(kind, ConditionType::Following | ConditionType::Restored) {
+    } else if matches!(kind, ConditionType::Following | ConditionType::Restored)
+        || is_one_of(&[Reason::CutOff, Reason::Parted])
+    {
         return None;
     } else {
         cluster.command("check")
@@ -309,7 +322,7 @@ fn warnings(cluster: &Cluster) -> Vec<Problem> {
         warnings.push(problem("Hibernated", message, Some(cluster.command("wake"))));
     }
     // With a quorum, the condition `FieldsIgnored` says so.
-    if !cluster.spec.lost.is_empty() && !cluster.is(ConditionType::Available) {
+    if !cluster.spec.lost.is_empty() && !cluster.has_quorum() {
         let message = format!("spec.lost declares {} lost for good", cluster.spec.lost.join(", "));
         warnings.push(problem("DeclaredLost", &message, None));
     }

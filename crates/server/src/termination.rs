@@ -3,7 +3,7 @@
 use std::fs::OpenOptions;
 use std::io::Write as _;
 
-use etcd_api::DAMAGED;
+use etcd_api::DAMAGE_MARKER;
 use replica::Fault;
 
 /// Kubernetes mounts this file into every container. Elsewhere it does not exist.
@@ -16,13 +16,13 @@ pub(crate) fn report(error: &anyhow::Error) {
 
 /// Records that the member's data is damaged in this way.
 pub(crate) fn report_damage(what: &str) {
-    write(&format!("{DAMAGED}: {what}"));
+    write(&format!("{DAMAGE_MARKER}{what}"));
 }
 
 fn message(error: &anyhow::Error) -> String {
     let mut faults = error.chain().filter_map(|cause| cause.downcast_ref::<Fault>());
     match faults.find(|fault| fault.needs_replacement()) {
-        Some(fault) => format!("{DAMAGED}: {}", fault.with_causes()),
+        Some(fault) => format!("{DAMAGE_MARKER}{}", fault.with_causes()),
         None => format!("{error:#}"),
     }
 }

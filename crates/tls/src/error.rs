@@ -142,3 +142,20 @@ pub fn handshake_failure(error: &io::Error) -> String {
         Some(_) | None => format!("TLS handshake failed: {error}"),
     }
 }
+
+/// Returns whether a handshake has failed because the certificate of either side has expired.
+#[must_use]
+pub fn is_about_expiry(error: &io::Error) -> bool {
+    use rustls::CertificateError::{Expired, ExpiredContext};
+    let Some(inner) = error.get_ref() else { return false };
+    if let Some(nested) = inner.downcast_ref() {
+        return is_about_expiry(nested);
+    }
+    matches!(
+        inner.downcast_ref(),
+        Some(
+            rustls::Error::InvalidCertificate(Expired | ExpiredContext { .. })
+                | rustls::Error::AlertReceived(rustls::AlertDescription::CertificateExpired)
+        )
+    )
+}

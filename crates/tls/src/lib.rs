@@ -66,7 +66,7 @@ use std::sync::Arc;
 
 pub use caller::{CallerTls, Pem, Tool};
 pub use error::TlsError;
-pub use error::handshake_failure;
+pub use error::{handshake_failure, is_about_expiry};
 pub use expiry::Expiry;
 pub use fuzz::accepts_as_chain;
 pub use identity::Identity;

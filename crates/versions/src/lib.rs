@@ -7,6 +7,8 @@
 //! To add a capability, give it a row with the next level in `Capability::row`, and raise
 //! [`Level::CURRENT`]. A released row never changes: levels are sent to peers and stored.
 
+pub mod texts;
+
 use std::fmt;
 
 /// Something that not every version supports.

@@ -105,7 +105,7 @@ pub(crate) fn test(workspace: &Workspace, args: &[String]) -> Result<ExitCode> {
     gate.names = args;
     if args.is_empty() {
         println!(
-            "From a clean clone, this takes 15 to 25 minutes on two cores, mostly to compile."
+            "From a clean clone, this takes about 25 minutes on two cores, mostly to compile."
         );
         gate.journal = Journal::open(workspace, scope).ok();
         gate.journal.iter().try_for_each(Journal::clear)?;

@@ -120,7 +120,7 @@ fn during_build<T: Send>(
     std::thread::scope(|scope| {
         let downloads = scope.spawn(|| {
             let tools = tools::users_or_ours("helm").and_then(|_| etcdctl());
-            // The build takes minutes, so the user should not have to wait for it.
+            // The error is printed at once, because the build goes on for minutes.
             tools.and_then(|_| download()).inspect_err(|error| eprintln!("demo: {error:#}"))
         });
         step("demo: building the server and the operator", || {

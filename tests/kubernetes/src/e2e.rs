@@ -6,6 +6,7 @@
 //! write that was ever acknowledged. The run fails if one is missing, or if an answer contradicts
 //! the order of the others.
 
+mod accidents;
 mod adopted;
 mod backups;
 mod behaviour;

@@ -16,7 +16,7 @@ use settings::escaped;
 use tls::Expiry;
 use tonic::{Code, Status};
 
-use super::survey::{NO_LOGIN, Reach, Row, best, cluster_of, find_split, id_of};
+use super::survey::{Cause, NoAnswer, Reach, Row, best, cluster_of, find_split, id_of};
 use crate::client::{Client, rpc};
 use crate::failure::describe_all;
 use crate::output::Printer;
@@ -30,16 +30,18 @@ pub(super) async fn of(client: &Client, rows: &[Row], reach: Reach) -> Vec<Findi
         findings = of_members(rows, reach).await;
     }
     for row in rows.iter().filter(|row| !row.endpoint.is_empty()) {
-        let Err(error) = &row.answer else { continue };
-        let remedy = match error == NO_LOGIN {
-            true => {
+        let Err(NoAnswer { cause, text: error }) = &row.answer else { continue };
+        let remedy = match cause {
+            Cause::LeaderlessLogin => {
                 "A login with a password needs a leader. A client certificate (--cert and \
                      --key) needs no leader."
             }
-            false if error.contains("expired") => {
+            Cause::ExpiredCertificate => {
                 "renew the certificate, such as with `holdfast setup renew`"
             }
-            false => "if the member runs, check its address, the firewall and your certificate",
+            Cause::Other => {
+                "if the member runs, check its address, the firewall and your certificate"
+            }
         };
         let severity = if row.is_given { Failed } else { Warning };
         let place = Some(row.name()).filter(|name| !name.is_empty()).unwrap_or(&row.endpoint);

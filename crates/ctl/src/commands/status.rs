@@ -101,7 +101,9 @@ fn print(rows: &[Row], out: &mut Printer<'_>) -> std::io::Result<()> {
                 let fields = fields.text("Name", row.name());
                 match answer {
                     Ok(status) => status_fields(fields, endpoint, status),
-                    Err(error) => fields.text("Endpoint", endpoint).text("Error", error).end(),
+                    Err(error) => {
+                        fields.text("Endpoint", endpoint).text("Error", &error.text).end()
+                    }
                 }
             })
         }),
@@ -120,7 +122,7 @@ fn cells(row @ Row { endpoint, member, answer, state, .. }: &Row) -> Vec<String>
                 ("TERM", _, Some(state)) => state.last_term.to_string(),
                 ("INDEX", _, Some(state)) => state.last_index.to_string(),
                 ("REVISION", _, Some(state)) => state.revision.to_string(),
-                ("ERRORS", ..) => error.clone(),
+                ("ERRORS", ..) => error.text.clone(),
                 ("NAME", ..) => row.name().to_owned(),
                 ("HOLDFAST", ..) => row.release().unwrap_or_default().to_owned(),
                 _ => String::new(),
@@ -183,7 +185,7 @@ fn to_json(row @ Row { endpoint, member, answer, state, .. }: &Row) -> Value {
             "Holdfast": row.release(),
             "ID": id.or(state.as_ref().map(|state| state.member_id)),
             "Revision": state.as_ref().map(|state| state.revision),
-            "Error": error,
+            "Error": error.text,
         }),
     }
 }

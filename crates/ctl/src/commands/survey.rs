@@ -17,8 +17,18 @@ use crate::failure::{LeaderlessLogin, describe_all, note};
 /// The version of the releases that do not tell theirs.
 const UNTOLD_VERSION: &str = "0.1.0";
 
-/// The error in the row of a member at which a login fails for lack of a leader.
-pub(super) const NO_LOGIN: &str = "no login without a leader";
+/// Why a member does not tell its status.
+pub(super) struct NoAnswer {
+    pub(super) cause: Cause,
+    pub(super) text: String,
+}
+
+/// The causes that have a remedy of their own.
+pub(super) enum Cause {
+    LeaderlessLogin,
+    ExpiredCertificate,
+    Other,
+}
 
 /// Which members are asked.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -36,7 +46,7 @@ pub(super) struct Row {
     pub(super) endpoint: String,
     /// Its entry in the list of members, if it was found there.
     pub(super) member: Option<Member>,
-    pub(super) answer: Result<StatusResponse, String>,
+    pub(super) answer: Result<StatusResponse, NoAnswer>,
     /// What Holdfast tells without a login.
     pub(super) state: Option<StateResponse>,
 }
@@ -105,7 +115,8 @@ pub async fn newest(client: &Client) -> Result<Client> {
         clusters.len() < 2 && find_split(&rows).is_none(),
         "--endpoints names several clusters: name only one member"
     );
-    let errors = Vec::from_iter(rows.iter().filter_map(|row| row.answer.clone().err())).join("; ");
+    let errors = rows.iter().filter_map(|row| row.answer.as_ref().err());
+    let errors = Vec::from_iter(errors.map(|error| &*error.text)).join("; ");
     best(&rows).ok_or_else(|| anyhow::anyhow!("no member answers: {errors}"))
 }
 
@@ -132,8 +143,14 @@ async fn ask(client: &mut Client) -> (Result<StatusResponse>, Option<StateRespon
     (status, state)
 }
 
-fn describe(error: anyhow::Error) -> String {
-    if error.is::<LeaderlessLogin>() { NO_LOGIN.to_owned() } else { describe_all(error) }
+fn describe(error: anyhow::Error) -> NoAnswer {
+    if error.is::<LeaderlessLogin>() {
+        let text = "no login without a leader".to_owned();
+        return NoAnswer { cause: Cause::LeaderlessLogin, text };
+    }
+    let has_expired = error.chain().filter_map(|it| it.downcast_ref()).any(tls::is_about_expiry);
+    let cause = if has_expired { Cause::ExpiredCertificate } else { Cause::Other };
+    NoAnswer { cause, text: describe_all(error) }
 }
 
 pub(super) fn id_of(status: &StatusResponse) -> u64 {

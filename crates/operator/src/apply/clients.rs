@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use anyhow::{Result, ensure};
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt as _;
-use planner::crd::client_secrets;
+
 use planner::observed::Audience;
 use planner::step::ClientStep;
 
@@ -23,8 +23,8 @@ impl Executor<'_> {
                 return self.delete::<Secret>(name, uid).await;
             }
         };
-        let secrets = client_secrets(&self.site.name, &self.cluster.spec.clients);
-        let wanted = secrets.iter().find(|secret| secret.name == *name && !secret.is_duplicate);
+        let secrets = self.site.client_secrets(self.cluster);
+        let wanted = secrets.iter().find(|secret| secret.name == *name);
         let wanted = wanted.ok_or(StaleObservation("spec.clients was changed"))?;
         let api = self.api::<Secret>();
         let authority = api.get(&self.site.authority_secret(Audience::Client)).await?;

@@ -7,15 +7,14 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
+use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
 use kube::Api;
 use kube::api::ListParams;
 use planner::crd::RaftCluster;
 use planner::observed::{ObservedPod, Ordinal, StorageFault, Uid};
 
 use super::{Executor, StaleObservation};
-use crate::cache::{ClaimRow, Row as _, VolumeRow};
-use crate::observe::volumes::nodes_of;
+use crate::cache::{ClaimRow, Row as _, VolumeRow, nodes_of};
 
 impl Executor<'_> {
     /// Fails if the specification has changed since the step was planned, or if the deletion of a
@@ -62,6 +61,15 @@ impl Executor<'_> {
         let is_damaged =
             |pod: &ObservedPod| matches!(pod.storage.fault, Some((StorageFault::Damaged, _)));
         if pod.is_some_and(|pod| pod.membership.is_awaiting() || is_damaged(pod)) {
+            // A later pod may have another volume, or have started with its files.
+            let found =
+                self.api::<Pod>().get_metadata_opt(&ordinal.pod_name(&self.site.name)).await?;
+            let is_same = found.and_then(|it| it.metadata.uid).as_ref() == pod.map(|it| &it.uid.0);
+            ensure!(is_same, StaleObservation("the pod was replaced"));
+            return Ok(());
+        }
+        // The nodes were read without a cache.
+        if self.view.observed.recover.out_of_service.contains(&ordinal) {
             return Ok(());
         }
         let claims = self.api::<PersistentVolumeClaim>();

@@ -49,6 +49,7 @@ impl Executor<'_> {
                     ours("former-cluster-ids"): (!former.is_empty()).then(|| former.join(",")),
                     ours("storage-format"): record.has_segments.then_some("Segments"),
                     ours("version-floor"): record.floor.map(|floor| floor.to_string()),
+                    ours("status"): json!(record.saved).to_string(),
                     ours("needs-token"): record.has_token.then_some("true"),
                 }});
                 self.amend::<PersistentVolumeClaim>(&claim(ordinal), Some(uid), |_| fields).await

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt as _;
@@ -14,7 +14,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::{Executor, StaleObservation};
-use crate::cache::{ClaimRow, Row as _, one_line};
+use crate::cache::{ClaimRow, Row as _, SetRow, one_line};
 use crate::names::{MANAGER, ours};
 
 /// Interval between requests while Kubernetes deletes the StatefulSet.
@@ -80,13 +80,41 @@ impl Executor<'_> {
         if crate::children::restore::pending(self.cluster).is_some() {
             self.ensure_new().await?;
         }
-        let mut set = self.view.wanted_pods.clone();
+        let templates = &self.view.templates;
+        self.write_stateful_set(replicas, templates.recorded.as_deref(), templates.is_on_trial())
+            .await
+    }
+
+    /// Records the template of the StatefulSet as the last one that worked.
+    pub(super) async fn record_template(&self) -> Result<()> {
+        self.ensure_current().await?;
+        let found = self.api::<StatefulSet>().get_opt(&self.site.name).await?;
+        let found = found.as_ref().and_then(SetRow::of).map(|row| row.observed);
+        let set = found.filter(|set| set.digest == self.view.templates.wanted.digest);
+        let set = set.context(StaleObservation("the StatefulSet was changed"))?;
+        self.write_stateful_set(set.replicas, self.view.templates.record().as_deref(), false).await
+    }
+
+    async fn write_stateful_set(
+        &self,
+        replicas: u32,
+        working: Option<&str>,
+        is_on_trial: bool,
+    ) -> Result<()> {
+        let template = self.view.templates.planned();
+        let mut set = template.set.clone();
         set["spec"]["replicas"] = json!(replicas);
         let annotations = &mut set["metadata"]["annotations"];
-        annotations[ours("claims")] = json!(self.view.observed.wanted_claims);
+        annotations[ours("claims")] = json!(template.claims);
+        if let Some(working) = working {
+            annotations[ours("working")] = json!(working);
+        }
+        if is_on_trial {
+            annotations[ours("on-trial")] = json!("true");
+        }
         // Operators without this annotation could not grow volumes.
         annotations[ours("volumes-follow-size")] = json!("true");
-        self.apply_signed::<StatefulSet>(set, &self.view.observed.wanted_pods).await
+        self.apply_signed::<StatefulSet>(set, &template.digest).await
     }
 
     /// Deletes the StatefulSet without its pods, and waits until it is gone: an object that is
@@ -179,7 +207,7 @@ mod tests {
         let mut cluster = RaftCluster::new("demo", RaftClusterSpec::default());
         cluster.metadata = serde_json::from_value(metadata).unwrap();
         let mut view = view();
-        view.wanted_pods = json!({"metadata": {"name": "demo"}, "spec": {}});
+        view.templates.wanted.set = json!({"metadata": {"name": "demo"}, "spec": {}});
         let (client, site) = (api.client(), Site::demo());
         let executor = Executor { client: &client, cluster: &cluster, site: &site, view: &view };
         executor.storage(&step).await?;

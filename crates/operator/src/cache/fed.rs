@@ -32,9 +32,7 @@ impl Feed {
             classes: self.table::<StorageClass, _>(),
             given: UserSecrets::default(),
             pull_secrets: PullSecrets::default(),
-            passwords: RootPasswords::default(),
-            usage: VolumeUsage::default(),
-            problems: Problems::default(),
+
             job_problems: JobProblems::default(),
             certificates: OnceLock::new(),
             rehearsals: self.table::<CronJob, _>().into(),

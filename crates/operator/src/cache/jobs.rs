@@ -13,8 +13,9 @@ use kube::{Api, Client, ResourceExt as _};
 use parking_lot::Mutex;
 use planner::observed::{JobState, Uid};
 
+use super::pod::{own_status, problem};
 use super::problems::{EVENTS_MAX, newest};
-use super::row::{Row, own_status, problem};
+use super::row::Row;
 use crate::names::{Site, ours};
 
 /// Time that the pod of a Job may take before the operator looks for an explanation.

@@ -2,7 +2,7 @@
 //! forbids has no object with a status.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::Result;
 use k8s_openapi::api::core::v1::Pod;
@@ -12,6 +12,7 @@ use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
 use parking_lot::Mutex;
 use planner::observed::Ordinal;
+use tokio::time::Instant;
 
 use super::row::one_line;
 use crate::names::{Site, ours};
@@ -38,11 +39,9 @@ pub(crate) enum Missing {
     Growth,
 }
 
-/// The explanations, by namespace and cluster.
+/// The explanations for a cluster.
 #[derive(Debug, Default)]
-pub(crate) struct Problems {
-    clusters: Mutex<BTreeMap<(String, String), ClusterProblems>>,
-}
+pub(crate) struct Problems(Mutex<Option<ClusterProblems>>);
 
 /// A cluster with missing pods or volumes.
 #[derive(Debug)]
@@ -61,11 +60,10 @@ impl Problems {
         site: &Site,
         missing: &BTreeMap<Ordinal, Missing>,
     ) -> BTreeMap<Ordinal, String> {
-        let key = (site.namespace.clone(), site.name.clone());
         {
-            let mut clusters = self.clusters.lock();
+            let mut known = self.0.lock();
             if missing.is_empty() {
-                clusters.remove(&key);
+                *known = None;
                 return BTreeMap::new();
             }
             let new = || ClusterProblems {
@@ -73,7 +71,7 @@ impl Problems {
                 asked: None,
                 messages: BTreeMap::new(),
             };
-            let case = clusters.entry(key.clone()).or_insert_with(new);
+            let case = known.get_or_insert_with(new);
             let is_early = case.since.elapsed() < ASK_AFTER;
             if is_early || case.asked.is_some_and(|asked| asked.elapsed() < ASK_AGAIN) {
                 let still =
@@ -89,15 +87,10 @@ impl Problems {
                 Err(error) => tracing::debug!(%error, "cannot read events"),
             }
         }
-        if let Some(case) = self.clusters.lock().get_mut(&key) {
+        if let Some(case) = &mut *self.0.lock() {
             case.messages.clone_from(&messages);
         }
         messages
-    }
-
-    /// Forgets a deleted cluster.
-    pub(crate) fn forget(&self, namespace: &str, name: &str) {
-        self.clusters.lock().remove(&(namespace.to_owned(), name.to_owned()));
     }
 }
 

@@ -44,7 +44,11 @@ pub(super) fn storage_of(claim: &PersistentVolumeClaim) -> ObservedStorage {
     let refused = note("refused-size")
         .and_then(|size| in_bytes(size))
         .map(|size| RefusedSize { size, why: note("refusal").cloned().unwrap_or_default() });
+    // Provisioners name a volume after the UID of the claim for which they create it.
+    let volume = spec.and_then(|spec| spec.volume_name.as_ref()).filter(|name| !name.is_empty());
+    let uid = claim.uid().unwrap_or_default();
     ObservedStorage {
+        is_static: volume.is_some_and(|name| !name.ends_with(&format!("-{uid}"))),
         requested: requests.and_then(|sizes| in_bytes(&sizes.get("storage")?.0)),
         class: spec.and_then(|spec| spec.storage_class_name.clone()),
         created: claim.metadata.creation_timestamp.as_ref().map(|created| created.0),

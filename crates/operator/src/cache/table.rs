@@ -85,6 +85,11 @@ impl<R> Table<R> {
     pub(crate) fn any(&self, mut is_it: impl FnMut(&str, &R) -> bool) -> bool {
         self.rows.read().iter().any(|(key, row)| is_it(key, row))
     }
+
+    /// Returns the first key for which such a predicate holds.
+    pub(crate) fn find(&self, mut is_it: impl FnMut(&str, &R) -> bool) -> Option<String> {
+        self.rows.read().iter().find(|(key, row)| is_it(key, row)).map(|(key, _)| key.to_string())
+    }
 }
 
 impl<R: Clone> Table<R> {

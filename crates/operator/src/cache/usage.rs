@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::errors::describe;
-use crate::names::{METRICS_PORT, Site};
+use crate::names::METRICS_PORT;
 
 /// Interval between requests to the members of a cluster.
 const ASK_AGAIN: Duration = Duration::from_secs(60);
@@ -27,11 +27,9 @@ const PAGE_BYTES_MAX: u64 = 4 << 20;
 /// A volume is nearly full if less than one part in so many is free.
 const FREE_PART: u64 = 5;
 
-/// The last answers, by namespace and cluster.
+/// The last answer of a cluster.
 #[derive(Debug, Default)]
-pub(crate) struct VolumeUsage {
-    clusters: Mutex<BTreeMap<(String, String), Answer>>,
-}
+pub(crate) struct VolumeUsage(Mutex<Option<Answer>>);
 
 /// What the members of a cluster answered.
 #[derive(Debug)]
@@ -44,11 +42,10 @@ impl VolumeUsage {
     /// Returns the ordinals whose volumes are nearly full. Members that do not answer do not count.
     pub(crate) async fn nearly_full(
         &self,
-        site: &Site,
+
         addresses: &BTreeMap<Ordinal, String>,
     ) -> BTreeSet<Ordinal> {
-        let key = (site.namespace.clone(), site.name.clone());
-        if let Some(last) = self.clusters.lock().get(&key)
+        if let Some(last) = &*self.0.lock()
             && last.asked.elapsed() < ASK_AGAIN
         {
             return last.nearly_full.clone();
@@ -66,13 +63,8 @@ impl VolumeUsage {
             }
         }
         let answer = Answer { asked: Instant::now(), nearly_full: nearly_full.clone() };
-        self.clusters.lock().insert(key, answer);
+        *self.0.lock() = Some(answer);
         nearly_full
-    }
-
-    /// Forgets a deleted cluster.
-    pub(crate) fn forget(&self, namespace: &str, name: &str) {
-        self.clusters.lock().remove(&(namespace.to_owned(), name.to_owned()));
     }
 }
 

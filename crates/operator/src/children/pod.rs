@@ -60,7 +60,7 @@ pub(super) fn template(cluster: &RaftCluster, site: &Site, token: &str) -> Value
 }
 
 /// Returns the template's generation for a cluster.
-fn generation(cluster: &RaftCluster) -> u32 {
+pub(crate) fn generation(cluster: &RaftCluster) -> u32 {
     match &cluster.status {
         Some(status) => status.template_for(&cluster.spec.version),
         None => RaftClusterStatus::TEMPLATE,

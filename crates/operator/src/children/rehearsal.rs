@@ -27,6 +27,9 @@ pub(super) fn cron_job(cluster: &RaftCluster, site: &Site) -> Option<Value> {
     let labels = job::labels(cluster, site, &own);
     let mut job = job::spec((cluster, site), &own, Access::Backups, &arguments);
     job["backoffLimit"] = json!(1);
+    // With the members' priority, it would preempt other pods. Kubernetes refuses a pod whose
+    // `preemptionPolicy` differs from that of its class.
+    job["template"]["spec"].as_object_mut()?.remove("priorityClassName");
     let mut job_metadata = json!({"labels": labels});
     inherited::add(site, &mut job_metadata);
     let spec = json!({

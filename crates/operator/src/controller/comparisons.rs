@@ -1,22 +1,21 @@
 //! Starts comparisons of users. Each runs in a task of its own, so that it delays no step for the
 //! members, and only if something has changed or its time has come.
 
-use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use kube::ResourceExt as _;
 use kube::runtime::reflector::{ObjectRef, Store};
-use parking_lot::Mutex;
+
 use planner::crd::{RaftCluster, UserReason, UsersStatus};
 use planner::step::PublishAfter;
 use planner::users::{Gate, Scope, Verdict, gate};
 use tokio::task::AbortHandle;
 use tracing::warn;
 
-use super::{Context, Failure, failed, publish};
+use super::{ClusterState, Context, Failure, failed, publish};
 use crate::cache::Caches;
 use crate::members::Member;
 use crate::names::{CertificateSource, Site};
@@ -30,12 +29,9 @@ const SPACING: Duration = Duration::from_millis(500);
 /// waits for hundreds of new users.
 const UNINTERRUPTED: Duration = Duration::from_secs(2);
 
-/// The comparisons of all clusters that need any, by namespace and name.
+/// What the comparisons of a cluster remember.
 #[derive(Default)]
-pub(super) struct Comparisons(Mutex<BTreeMap<(String, String), Entry>>);
-
-#[derive(Default)]
-struct Entry {
+pub(super) struct ComparisonState {
     is_running: bool,
     /// Hash of all that the last comparison depended on.
     inputs: u64,
@@ -44,8 +40,8 @@ struct Entry {
     /// The task of the last one, which waits for `due`.
     task: Option<AbortHandle>,
     notes: Notes,
-    /// UID of the `RaftCluster`, and the result of its last complete comparison.
-    result: Option<(String, UsersStatus)>,
+    /// The result of the last complete one.
+    pub(super) result: Option<UsersStatus>,
 }
 
 enum Work {
@@ -55,28 +51,29 @@ enum Work {
     Compare { gate: Gate, cluster: Box<RaftCluster>, member: Member, is_enforced: bool },
 }
 
-impl Comparisons {
-    /// Returns the result of the last complete comparison.
-    pub(super) fn result(&self, site: &Site) -> Option<UsersStatus> {
-        let all = self.0.lock();
-        let (uid, result) =
-            all.get(&(site.namespace.clone(), site.name.clone()))?.result.as_ref()?;
-        (*uid == site.uid).then(|| result.clone())
-    }
-
-    fn forget(&self, namespace: &str, name: &str) {
-        let entry = self.0.lock().remove(&(namespace.to_owned(), name.to_owned()));
-        entry.and_then(|entry| entry.task).iter().for_each(AbortHandle::abort);
+impl Drop for ComparisonState {
+    fn drop(&mut self) {
+        self.task.iter().for_each(AbortHandle::abort);
     }
 }
 
 /// Starts the comparison of an observed cluster, if one is due.
-pub(super) fn maybe_start(context: &Arc<Context>, cluster: &RaftCluster, site: &Site, view: &View) {
-    let (Site { namespace, name, .. }, caches) = (site, &context.caches);
+pub(super) fn maybe_start(
+    context: &Arc<Context>,
+    cluster: &RaftCluster,
+    site: &Site,
+    state: &Arc<ClusterState>,
+    view: &View,
+) {
+    let Site { namespace, name, .. } = site;
+    let caches = &context.caches;
     let scope = Scope { namespace: namespace.clone(), cluster: name.clone() };
     let gate = match gate(&cluster.spec, &view.observed) {
-        Gate::Unused => return context.comparisons.forget(namespace, name),
-        Gate::Closed(verdict) => return report(context, scope, verdict),
+        Gate::Unused => {
+            *state.comparison.lock() = ComparisonState::default();
+            return;
+        }
+        Gate::Closed(verdict) => return report(context, state, scope, verdict),
         gate @ (Gate::Count | Gate::Open) => gate,
     };
     let (Some(member), Some(auth)) = (view.any_member(), view.observed.auth.report) else { return };
@@ -90,7 +87,7 @@ pub(super) fn maybe_start(context: &Arc<Context>, cluster: &RaftCluster, site: &
     let objects = (caches.users.of_cluster(site), Vec::from_iter(secrets.chain(given)));
     let changing = (gate == Gate::Open).then_some((auth, cluster.metadata.generation, objects));
     let inputs = (&site.uid, &view.observed.cluster.status.cluster_id, changing);
-    start(context, scope, inputs, || Work::Compare {
+    start(context, state, scope, inputs, || Work::Compare {
         gate,
         cluster: Box::new(cluster.clone()),
         member: member.clone(),
@@ -101,24 +98,30 @@ pub(super) fn maybe_start(context: &Arc<Context>, cluster: &RaftCluster, site: &
 /// Tells the `RaftUser`s of a cluster that it does not exist.
 pub(super) fn on_missing_cluster(context: &Arc<Context>, namespace: &str, name: &str) {
     if context.caches.users.below(namespace, name).is_empty() {
-        return context.comparisons.forget(namespace, name);
+        return context.states.remove(namespace, name);
     }
     let text = format!("waiting for RaftCluster {name}: create it in this namespace");
     let scope = Scope { namespace: namespace.to_owned(), cluster: name.to_owned() };
-    report(context, scope, Verdict::new(UserReason::NoCluster, text));
+    let state = context.states.of(namespace, name, "");
+    report(context, &state, scope, Verdict::new(UserReason::NoCluster, text));
 }
 
-fn report(context: &Arc<Context>, scope: Scope, verdict: Verdict) {
+fn report(context: &Arc<Context>, state: &Arc<ClusterState>, scope: Scope, verdict: Verdict) {
     let users = context.caches.users.below(&scope.namespace, &scope.cluster);
-    start(context, scope, (users, verdict.reason, verdict.message.clone()), || {
+    start(context, state, scope, (users, verdict.reason, verdict.message.clone()), || {
         Work::Report(verdict)
     });
 }
 
-fn start(context: &Arc<Context>, scope: Scope, inputs: impl Hash, work: impl FnOnce() -> Work) {
+fn start(
+    context: &Arc<Context>,
+    state: &Arc<ClusterState>,
+    scope: Scope,
+    inputs: impl Hash,
+    work: impl FnOnce() -> Work,
+) {
     let inputs = BuildHasherDefault::<DefaultHasher>::default().hash_one(inputs);
-    let mut all = context.comparisons.0.lock();
-    let entry = all.entry((scope.namespace.clone(), scope.cluster.clone())).or_default();
+    let mut entry = state.comparison.lock();
     let is_due = entry.due.is_some_and(|due| due <= Instant::now());
     if entry.is_running || (entry.inputs == inputs && !is_due) {
         return;
@@ -128,12 +131,18 @@ fn start(context: &Arc<Context>, scope: Scope, inputs: impl Hash, work: impl FnO
         notes.due.clear();
     }
     entry.is_running = true;
-    let task = tokio::spawn(run(context.clone(), scope, work(), notes));
+    let task = tokio::spawn(run(context.clone(), Arc::downgrade(state), scope, work(), notes));
     entry.task.replace(task.abort_handle()).iter().for_each(AbortHandle::abort);
 }
 
 /// Does the work, and has the cluster observed again: at once, and when more work is due.
-async fn run(context: Arc<Context>, scope: Scope, work: Work, mut notes: Notes) {
+async fn run(
+    context: Arc<Context>,
+    state: Weak<ClusterState>,
+    scope: Scope,
+    work: Work,
+    mut notes: Notes,
+) {
     let Scope { namespace, cluster: name } = &scope;
     let result = Box::pin(execute(&context, &scope, &work, &mut notes)).await;
     let retry = result.is_err().then(|| Instant::now() + RETRY);
@@ -154,8 +163,11 @@ async fn run(context: Arc<Context>, scope: Scope, work: Work, mut notes: Notes) 
     // It holds a connection.
     drop(work);
     tokio::time::sleep(SPACING).await;
-    if let Some(entry) = context.comparisons.0.lock().get_mut(&(namespace.clone(), name.clone())) {
-        (entry.is_running, entry.due, entry.notes) = (false, due, notes);
+    if let Some(state) = state.upgrade() {
+        let mut entry = state.comparison.lock();
+        entry.is_running = false;
+        entry.due = due;
+        entry.notes = notes;
         entry.result = result.or(entry.result.take());
     }
     context.caches.trigger(namespace, name);
@@ -170,7 +182,7 @@ async fn execute(
     scope: &Scope,
     work: &Work,
     notes: &mut Notes,
-) -> Result<Option<(String, UsersStatus)>> {
+) -> Result<Option<UsersStatus>> {
     let Context { client, recorder, .. } = context;
     match work {
         Work::Report(verdict) => report_to_all(client, scope, verdict).await.map(|()| None),
@@ -181,7 +193,7 @@ async fn execute(
             let it =
                 Comparison { client, recorder, cluster, site, member, is_enforced, is_current };
             let result = if *gate == Gate::Open { it.run(notes).await } else { it.count().await };
-            Ok(Some((site.uid.clone(), result?)))
+            result.map(Some)
         }
     }
 }

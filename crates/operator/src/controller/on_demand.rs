@@ -154,7 +154,8 @@ async fn leader(context: &Context, backup: &RaftBackup) -> Result<Leader> {
         )
     })?;
     let site = context.site(&cluster);
-    let mut view = context.observe(&cluster, &site, None).await?;
+    let state = context.states.of(&site.namespace, &site.name, &site.uid);
+    let mut view = context.observer(&cluster, &site, &state).observe(None).await?;
     let report = view.observed.leader_report.as_ref();
     let leader = report.and_then(|report| report.members.get(&report.leader)?.ordinal);
     let member = leader.and_then(|leader| view.members.remove(&leader));

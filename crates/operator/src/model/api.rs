@@ -10,9 +10,10 @@ use hyper::{Request, Response};
 use kube::Client;
 use kube::client::Body;
 use parking_lot::Mutex;
+use planner::crd::in_bytes;
 use serde_json::{Value, json};
 
-use super::world::{ORDINALS, PODS, SETS, World, owners, pod_name};
+use super::world::{BUDGETS, ORDINALS, PODS, SETS, World, is_deleting, owners, pod_name};
 
 type Refusal = (u16, &'static str, &'static str);
 
@@ -46,8 +47,31 @@ impl World {
         let (kind, name) = rest.split_once('/').unwrap_or((rest, ""));
         let is_apply = head.headers.values().any(|it| it == "application/apply-patch+yaml");
         match head.method.as_str() {
+            "GET" if kind == "events" && head.uri.query().unwrap().contains("StatefulSet") => {
+                let is_refused = self
+                    .get(SETS, "demo")
+                    .map(|set| &set["spec"]["template"])
+                    .is_some_and(|pod| !self.admits(pod) || !self.has_room("", pod));
+                let event =
+                    is_refused.then(|| json!({"metadata": {}, "note": "pods are forbidden"}));
+                return Ok(json!({"metadata": {}, "items": Vec::from_iter(event)}).to_string());
+            }
             "GET" if name.is_empty() => return Ok(json!({"metadata": {}, "items": []}).to_string()),
             "GET" => {}
+            "POST" if let Some(pod) = name.strip_suffix("/eviction") => {
+                let found = self.get(PODS, pod).ok_or(NOT_FOUND)?;
+                if found["metadata"]["uid"] != body["deleteOptions"]["preconditions"]["uid"] {
+                    return Err((409, "Conflict", "the UID differs"));
+                }
+                return self.evict(pod).map(|()| "{}".to_owned());
+            }
+            "PATCH" | "DELETE" if kind == BUDGETS && self.platform.refuses_budgets => {
+                return Err((403, "Forbidden", "a policy forbids this"));
+            }
+            "PATCH" if name == "demo/status" => {
+                self.patch(kind, "demo", &body);
+                return Ok(self.cluster().to_string());
+            }
             "POST" => {
                 assert!(head.uri.query().unwrap().contains("dryRun=All"), "{kind} is created");
                 return self.dry_run(kind, &body).map(|()| body.to_string());
@@ -81,6 +105,34 @@ impl World {
         }
         self.put(kind, name, object);
         Ok(())
+    }
+
+    /// Deletes a pod, if the PodDisruptionBudget allows it.
+    pub(super) fn evict(&mut self, name: &str) -> Result<(), Refusal> {
+        let others = ORDINALS.filter(|at| pod_name(*at) != name && self.is_endpoint(*at)).count();
+        let minimum = self.get(BUDGETS, "demo").and_then(|it| it["spec"]["minAvailable"].as_u64());
+        if Some(others as u64) < minimum {
+            return Err((429, "TooManyRequests", "the budget forbids this"));
+        }
+        self.delete(PODS, name);
+        Ok(())
+    }
+
+    /// Returns whether Kubernetes takes the pod at an ordinal for ready.
+    pub(super) fn is_endpoint(&self, ordinal: u32) -> bool {
+        self.pod(ordinal)
+            .is_some_and(|it| !is_deleting(it) && it["status"]["conditions"][0]["status"] == "True")
+    }
+
+    /// Returns whether the quota has room for a pod in place of the one with this name.
+    pub(super) fn has_room(&self, name: &str, pod: &Value) -> bool {
+        let memory = |pod: &Value| {
+            in_bytes(pod["spec"]["containers"][0]["resources"]["requests"]["memory"].as_str()?)
+        };
+        let others = ORDINALS.filter(|at| pod_name(*at) != name).filter_map(|at| self.pod(at));
+        self.platform
+            .memory_quota
+            .is_none_or(|quota| others.chain([pod]).filter_map(memory).sum::<u64>() <= quota)
     }
 
     pub(super) fn stop_pods_from(&mut self, first: u64) {

@@ -3,16 +3,12 @@
 use k8s_openapi::jiff::SignedDuration;
 use serde_json::{Value, json};
 
+use super::nodes::{HOSTNAME, ZONE};
 use super::world::{
     CLAIMS, Disk, ORDINALS, PODS, SETS, Space, VOLUMES, World, claim_name, is_deleting, merge,
     owners, pod_name,
 };
 use crate::children::digest;
-
-const HOSTNAME: &str = "kubernetes.io/hostname";
-
-/// Nodes, whose names begin with that of their pool.
-const NODES: [&str; 6] = ["a0", "a1", "a2", "b0", "b1", "b2"];
 
 /// Returns the claim for backups that a pod mounts.
 pub(super) fn backup_claim(pod: &Value) -> Option<&str> {
@@ -22,10 +18,12 @@ pub(super) fn backup_claim(pod: &Value) -> Option<&str> {
 
 impl World {
     pub(super) fn install(&mut self) {
-        for node in NODES {
-            let labels = json!({HOSTNAME: node, "pool": node[..1], "kubernetes.io/os": "linux"});
-            self.put("nodes", node, json!({"metadata": {"labels": labels}}));
+        for ordinal in ORDINALS {
+            for pool in ["a", "b"] {
+                self.add_node(pool, &ordinal.to_string());
+            }
         }
+        self.put("secrets", "root", json!({"data": {"password": "b25l"}}));
         for class in ["slow", "fast"] {
             let object = json!({"provisioner": "example.com/disk", "allowVolumeExpansion": true});
             self.put("storageclasses", class, object);
@@ -38,11 +36,12 @@ impl World {
     /// Lets ten seconds pass.
     pub(super) fn tick(&mut self) {
         self.now += SignedDuration::from_secs(10);
+        self.run_nodes();
         self.collect_garbage();
         self.run_set();
         for ordinal in ORDINALS {
             self.schedule(ordinal);
-            self.resize(ordinal, !self.platform.grows_offline && self.has_node(ordinal));
+            self.resize(ordinal, !self.platform.grows_offline && self.has_mounted(ordinal));
         }
         self.run_members();
         for ordinal in ORDINALS {
@@ -53,6 +52,14 @@ impl World {
     /// Returns whether the pod at an ordinal is on a node and stays. It then keeps its claims.
     pub(super) fn has_node(&self, ordinal: u32) -> bool {
         self.pod(ordinal).is_some_and(|it| !is_deleting(it) && it["spec"]["nodeName"].is_string())
+    }
+
+    /// Returns whether the pod at an ordinal has its volume, on a node that works.
+    pub(super) fn has_mounted(&self, ordinal: u32) -> bool {
+        self.has_node(ordinal)
+            && !self.is_on_silent_node(ordinal)
+            && !self.faults.unmounted.contains(&ordinal)
+            && self.disks.get(&ordinal).is_some_and(|disk| !disk.is_gone)
     }
 
     pub(super) fn is_mounted(&self, claim: &str) -> bool {
@@ -75,18 +82,26 @@ impl World {
             }
         }
         for ordinal in ORDINALS {
-            if self.pod(ordinal).is_some_and(is_deleting) {
+            if self.pod(ordinal).is_some_and(is_deleting) && !self.is_on_silent_node(ordinal) {
                 self.remove(PODS, &pod_name(ordinal));
             }
-            if self.claim(ordinal).is_some_and(is_deleting) && !self.has_node(ordinal) {
-                self.remove(CLAIMS, &claim_name(ordinal));
-                self.remove(VOLUMES, &claim_name(ordinal));
-                self.disks.remove(&ordinal);
+            if self.pod(ordinal).is_none() && self.faults.filling.remove(&ordinal) {
+                self.disks.entry(ordinal).and_modify(|disk| disk.member = None);
+            }
+            if self.claim(ordinal).is_some_and(is_deleting) && self.node_of(ordinal).is_none() {
+                self.remove_volume(ordinal);
             }
         }
         if self.get(CLAIMS, "backups").is_some_and(is_deleting) && !self.is_mounted("backups") {
             self.remove(CLAIMS, "backups");
         }
+    }
+
+    pub(super) fn remove_volume(&mut self, ordinal: u32) {
+        let volume = self.volume_name(ordinal).unwrap_or_default().to_owned();
+        self.remove(VOLUMES, &volume);
+        self.remove(CLAIMS, &claim_name(ordinal));
+        self.disks.remove(&ordinal);
     }
 
     fn run_set(&mut self) {
@@ -110,24 +125,13 @@ impl World {
                 let claim = set["spec"]["volumeClaimTemplates"][0].clone();
                 self.put(CLAIMS, &claim_name(ordinal), claim);
             }
-            if self.pod(ordinal).is_none() && self.admits(&pod) {
+            if self.pod(ordinal).is_none()
+                && self.admits(&pod)
+                && self.has_room(&pod_name(ordinal), &pod)
+            {
                 self.put(PODS, &pod_name(ordinal), pod);
             }
         }
-    }
-
-    /// Returns a node for a pod. With `is_tied`, the node must reach the present volume.
-    pub(super) fn node_for(
-        &self,
-        ordinal: u32,
-        pod: &Value,
-        is_tied: bool,
-    ) -> Option<&'static str> {
-        let pool = pod["spec"]["nodeSelector"]["pool"].as_str().unwrap_or_default();
-        let volume = self.get(VOLUMES, &claim_name(ordinal)).filter(|_| is_tied);
-        let tie = volume.and_then(|volume| volume["metadata"]["labels"][HOSTNAME].as_str());
-        let mut nodes = NODES.into_iter().filter(|node| node.ends_with(&(ordinal % 3).to_string()));
-        nodes.find(|node| node.starts_with(pool) && tie.is_none_or(|tie| tie == *node))
     }
 
     /// Returns whether the claim and the Secrets of a pod exist.
@@ -144,26 +148,46 @@ impl World {
 
     fn schedule(&mut self, ordinal: u32) {
         let (Some(pod), Some(claim)) = (self.pod(ordinal), self.claim(ordinal)) else { return };
-        if self.has_node(ordinal)
+        if self.node_of(ordinal).is_some()
             || self.faults.unschedulable.contains(&ordinal)
             || !self.can_provision(claim)
             || !self.can_mount(pod)
         {
             return;
         }
-        let Some(node) = self.node_for(ordinal, pod, true) else { return };
+        let Some(node) = self.node_for(ordinal, pod, true).filter(|node| !self.is_silent(node))
+        else {
+            return;
+        };
+        let has_token =
+            pod["metadata"]["annotations"][crate::names::ours("operator-token")].is_string();
+        let token = if has_token { self.secret("demo-operator-token", "token") } else { None };
+        if has_token && token.is_none() {
+            return;
+        }
+        let uid = claim["metadata"]["uid"].as_str().unwrap().to_owned();
+        self.tokens.insert(ordinal, token);
         if !self.disks.contains_key(&ordinal) {
-            let name = claim_name(ordinal);
-            let only = json!({"key": HOSTNAME, "operator": "In", "values": [node]});
-            let term = json!({"matchExpressions": [only]});
-            let local = json!({"metadata": {"labels": {HOSTNAME: node}},
-                "spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}});
-            self.put(
-                VOLUMES,
-                &name,
-                if self.platform.has_local_volumes { local } else { json!({}) },
-            );
-            self.patch(CLAIMS, &name, &json!({"spec": {"volumeName": name}}));
+            let name = if self.platform.has_static_volumes {
+                format!("disk{uid}")
+            } else {
+                format!("pvc-{uid}")
+            };
+            let tied = |key: &str, value: &str| {
+                let only = json!({"key": key, "operator": "In", "values": [value]});
+                let term = json!({"matchExpressions": [only]});
+                json!({"metadata": {"labels": {key: value}},
+                    "spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}})
+            };
+            let volume = if self.platform.has_local_volumes {
+                tied(HOSTNAME, &node)
+            } else if self.platform.has_zones {
+                tied(ZONE, &ordinal.to_string())
+            } else {
+                json!({})
+            };
+            self.put(VOLUMES, &name, volume);
+            self.patch(CLAIMS, &claim_name(ordinal), &json!({"spec": {"volumeName": name}}));
             self.disks.insert(ordinal, Disk::default());
         }
         self.patch(PODS, &pod_name(ordinal), &json!({"spec": {"nodeName": node}}));
@@ -190,16 +214,29 @@ impl World {
     /// Writes the status of a pod.
     fn report(&mut self, ordinal: u32) {
         let Some(pod) = self.pod(ordinal) else { return };
-        let status = if self.has_node(ordinal) {
+        let status = if self.is_on_silent_node(ordinal) {
+            json!({"conditions": [{"type": "Ready", "status": "False"},
+                {"type": "ContainersReady", "status": "True"}]})
+        } else if self.has_node(ordinal) {
             let is_ready = self.is_ready(ordinal);
             let mut container = self.failure(ordinal).unwrap_or(json!({"state": {"running": {}}}));
             merge(&mut container, &json!({"name": "holdfast", "ready": is_ready}));
-            if pod["status"]["containerStatuses"][0] == container {
+            let helper = match self.faults.filling.contains(&ordinal) {
+                true => json!({"running": {}}),
+                false => json!({"terminated": {"exitCode": 0}}),
+            };
+            let helpers = json!([{"name": "restore-wait", "state": helper}]);
+            let before = &pod["status"];
+            if before["containerStatuses"][0] == container
+                && before["initContainerStatuses"] == helpers
+                && before["conditions"][1].is_null()
+            {
                 return;
             }
             let ready = json!({"type": "Ready", "status": if is_ready { "True" } else { "False" },
                 "lastTransitionTime": self.now.to_string()});
-            json!({"podIP": "127.0.0.1", "containerStatuses": [container], "conditions": [ready]})
+            json!({"podIP": "127.0.0.1", "containerStatuses": [container], "conditions": [ready],
+                "initContainerStatuses": helpers})
         } else {
             json!({"conditions": [{"type": "PodScheduled", "status": "False",
                 "reason": "Unschedulable", "message": "no node fits"}]})

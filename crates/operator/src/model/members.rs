@@ -1,9 +1,18 @@
 //! The model's members: who runs, leads and stores entries.
 
+use etcd_api::holdfast::FollowState;
+use planner::observed::ClusterId;
 use serde_json::{Value, json};
 
+use super::store::{STORE_BYTES, Store};
 use super::world::{Listed, ORDINALS, Space, World};
 use crate::names::ours;
+
+/// Returns the quota with which a pod runs, in bytes.
+pub(super) fn quota(pod: &Value) -> u64 {
+    let mut flags = pod["spec"]["containers"][0]["args"].as_array().unwrap().iter();
+    flags.find_map(|it| it.as_str()?.strip_prefix("--quota-backend-bytes=")?.parse().ok()).unwrap()
+}
 
 impl World {
     /// Returns whether a pod runs a version that does not judge its own storage.
@@ -15,6 +24,9 @@ impl World {
     /// Returns the status of a container that has a node and does not run.
     pub(super) fn failure(&self, ordinal: u32) -> Option<Value> {
         let (pod, disk) = (self.pod(ordinal)?, self.disks.get(&ordinal)?);
+        if !self.has_mounted(ordinal) || self.faults.filling.contains(&ordinal) {
+            return Some(json!({"state": {"waiting": {"reason": "ContainerCreating"}}}));
+        }
         let has_typo = |list: &str| {
             pod["spec"][list][0]["image"].as_str().is_some_and(|it| it.starts_with("typo"))
         };
@@ -26,9 +38,11 @@ impl World {
         let end = if self.faults.crashing.contains(&ordinal) {
             json!({"exitCode": 137, "reason": "OOMKilled"})
         } else if disk.is_damaged {
-            let message = format!("{}: a checksum differs", etcd_api::DAMAGED);
+            let message = format!("{}a checksum differs", etcd_api::DAMAGE_MARKER);
             json!({"exitCode": 1, "message": (!self.is_older(ordinal)).then_some(message)})
-        } else if disk.member.is_some_and(|id| !self.members.contains_key(&id)) {
+        } else if disk.former.is_none()
+            && disk.member.is_some_and(|id| !self.members.contains_key(&id))
+        {
             json!({"exitCode": 0})
         } else {
             return None;
@@ -57,7 +71,7 @@ impl World {
     /// Returns the voters that reach each other, and have at least this much space.
     pub(super) fn connected(&self, space: Space) -> Vec<(u64, u32)> {
         let is_up = |(id, at): &(u64, u32)| {
-            self.disks.get(at).is_some_and(|it| it.member == Some(*id) && space <= it.space)
+            self.disks.get(at).is_some_and(|it| it.has(*id) && space <= it.space)
                 && self.runs(*at)
                 && (self.has_network(*at) || self.quorum() == 1)
         };
@@ -68,16 +82,13 @@ impl World {
         self.quorum() <= self.connected(Space::Short).len()
     }
 
-    /// Returns whether a new member could get the data without a restart of the others.
-    pub(super) fn can_be_copied(&self) -> bool {
-        self.can_write() && self.connected(Space::Short).iter().all(|it| self.has_network(it.1))
-    }
-
     /// Returns whether the process at an ordinal leads, or reaches the leader.
     pub(super) fn has_leader(&self, ordinal: u32) -> bool {
         let Some(leader) = self.leader.and_then(|id| self.members.get(&id)) else { return false };
         let is_linked = self.has_network(ordinal) && self.has_network(leader.ordinal);
-        self.runs(ordinal) && (leader.ordinal == ordinal || is_linked)
+        self.runs(ordinal)
+            && self.disks[&ordinal].former.is_none()
+            && (leader.ordinal == ordinal || is_linked)
     }
 
     /// A follower with a full disk cannot apply what is committed, so its probe fails.
@@ -85,7 +96,10 @@ impl World {
         let disk = self.disks[&ordinal];
         let is_current =
             disk.space != Space::Full || (disk.member == self.leader && !self.is_older(ordinal));
-        self.has_leader(ordinal) && is_current && self.voters().any(|it| Some(it.0) == disk.member)
+        self.has_leader(ordinal)
+            && is_current
+            && !self.faults.has_crashed_sidecars
+            && self.voters().any(|it| Some(it.0) == disk.member)
     }
 
     /// Members with a full disk keep a leader in office, but elect none.
@@ -106,16 +120,38 @@ impl World {
     pub(super) fn found(&mut self, ordinal: u32) {
         let is_known = self.cluster()["status"]["clusterID"].is_string();
         assert!(!is_known && self.copies().is_empty(), "a second cluster is founded");
-        self.members.clear();
-        self.members.insert(1, Listed { ordinal, is_learner: false, has_started: true });
-        self.disks.get_mut(&ordinal).unwrap().member = Some(1);
+        let follows = !self.cluster()["spec"]["follow"].is_null();
+        let follow = if follows { FollowState::Following } else { FollowState::NotFollowing };
+        self.store = Store { bytes: STORE_BYTES, follow, ..Store::default() };
+        let cluster_id = self.number();
+        self.begin(cluster_id, ordinal);
+    }
+
+    /// Continues a lost cluster with the survivor or the backups at an ordinal.
+    pub(super) fn recover(&mut self, ordinal: u32, approval: &str) {
+        let others = self.copies().into_iter().filter(|at| *at != ordinal).count();
+        assert!(others < self.quorum(), "the lost cluster can return beside the new one");
+        self.begin(ClusterId(self.cluster_id).recovered(approval).0, ordinal);
+    }
+
+    fn begin(&mut self, cluster_id: u64, ordinal: u32) {
+        for (_, disk) in
+            self.disks.iter_mut().filter(|(at, it)| **at != ordinal && it.member.is_some())
+        {
+            disk.former.get_or_insert(self.cluster_id);
+        }
+        let new = self.number();
+        let id = *self.disks.get_mut(&ordinal).unwrap().member.get_or_insert(new);
+        self.members = [(id, Listed { ordinal, is_learner: false, has_started: true })].into();
+        self.cluster_id = cluster_id;
     }
 
     pub(super) fn run_members(&mut self) {
+        self.store.is_log_lost &= self.members.len() == 1 && self.can_write();
         self.elect();
         for ordinal in ORDINALS {
             let is_empty = self.disks.get(&ordinal).is_some_and(|disk| disk.member.is_none());
-            if is_empty && self.runs(ordinal) && self.restores(ordinal) {
+            if is_empty && ordinal == 0 && self.runs(ordinal) && self.restores(ordinal) {
                 self.found(ordinal);
                 self.elect();
                 continue;

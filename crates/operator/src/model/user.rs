@@ -5,7 +5,7 @@ use planner::crd::{REPLACE, in_bytes, quantity_of};
 use serde_json::{Value, json};
 
 use super::world::{
-    CLAIMS, CLUSTERS, Disk, Faults, ORDINALS, PODS, Space, World, claim_name, is_deleting, pod_name,
+    CLAIMS, CLUSTERS, Faults, PODS, Space, World, claim_name, is_deleting, pod_name,
 };
 
 /// Kinds of edits and faults. Each seed draws its own subset.
@@ -37,7 +37,8 @@ pub(super) const KINDS: [&str; 24] = [
 ];
 
 /// More kinds, with their own random numbers, so that the known seeds stay what they are.
-pub(super) const ADDITIONS: [&str; 5] = ["env", "volumes", "sidecars", "lifetimes", "source"];
+pub(super) const ADDITIONS: [&str; 8] =
+    ["env", "volumes", "sidecars", "lifetimes", "source", "quota", "autoscaler", "auth"];
 
 impl World {
     pub(super) fn create(&mut self, spec: &Value) {
@@ -112,11 +113,16 @@ impl World {
                 json!({"tls": {"client": {"auto": auto}}})
             }
             "source" if self.cluster()["status"]["clusterID"].is_string() => return,
+            "source" if !self.cluster()["spec"]["follow"].is_null() => return,
             "source" => {
                 let file = json!({"snapshot": "pvc://spare/etcd.db", "repository": null});
                 let other = json!({"snapshot": null, "repository": {"url": "pvc://spare"}});
                 json!({"version": "0.3.0", "restore": rng.choice([file, other])})
             }
+            "quota" => json!({"server": {"quotaBytes": rng.choice([64 << 20, 1 << 30])}}),
+            "autoscaler" if self.platform.has_local_volumes => return,
+            "autoscaler" => pods(json!({"nodeSelector": {"pool": super::nodes::AUTOSCALED}})),
+            "auth" => json!({"auth": {"rootPasswordSecretRef": {"name": "root"}}}),
             fault => return self.suffer(fault, rng),
         };
         self.edit(&spec);
@@ -143,12 +149,12 @@ impl World {
             "pod-loss" => self.delete(PODS, &pod_name(ordinal)),
             "claim-loss" => self.delete(CLAIMS, &claim_name(ordinal)),
             "backup-loss" => self.delete(CLAIMS, "backups"),
-            other => panic!("no such fault: {other}"),
+            other => self.have_accident(other, ordinal, rng),
         }
-        println!("fault: {fault} at {ordinal}: {:?} {:?}", self.disks[&ordinal], self.faults);
+        println!("fault: {fault} at {ordinal}: {:?} {:?}", self.disks.get(&ordinal), self.faults);
     }
 
-    fn replace(&mut self, ordinal: u32) {
+    pub(super) fn replace(&mut self, ordinal: u32) {
         let patch = json!({"metadata": {"annotations": {REPLACE: "true"}}});
         self.patch(CLAIMS, &claim_name(ordinal), &patch);
     }
@@ -157,7 +163,7 @@ impl World {
     pub(super) fn correct(&mut self) {
         let spec = self.cluster()["spec"].clone();
         let pods = json!({"priorityClassName": null, "metadata": {"labels": null}});
-        self.edit(&json!({"paused": false, "image": null, "podTemplate": pods}));
+        self.edit(&json!({"paused": false, "image": null, "server": null, "podTemplate": pods}));
         for field in ["env", "volumes", "sidecars"] {
             if spec["podTemplate"][field].to_string().contains("typo") {
                 self.edit(&json!({"podTemplate": {field: null, "volumeMounts": null}}));
@@ -180,49 +186,11 @@ impl World {
         }
     }
 
-    /// Does one thing that the status advises. Returns whether there was one.
-    pub(super) fn follow_advice(&mut self) -> bool {
-        let conditions = self.cluster()["status"]["conditions"].as_array().unwrap().iter();
-        let conditions = conditions.filter(|it| it["type"] != "MajorityAtRisk");
-        let told: String = conditions.filter_map(|it| it["message"].as_str()).collect();
-        let names = |command: &str, at: u32| told.contains(&format!("{command} {}", pod_name(at)));
-        // The plugin refuses if the cluster needs the member.
-        let can_replace = |at: u32| {
-            let others = self.connected(Space::Plenty).into_iter().filter(|it| it.1 != at);
-            (self.quorum() <= others.count() || (self.can_write() && !self.runs(at)))
-                && self.claim(at).is_some_and(|it| it["metadata"]["annotations"][REPLACE].is_null())
-        };
-        let all = || ORDINALS;
-        let size = &self.cluster()["spec"]["storage"]["size"];
-        let needs_more = |(at, disk): (&u32, &Disk)| {
-            disk.space < Space::Plenty
-                && self.claim(*at).is_some_and(|it| it["status"]["capacity"]["storage"] == *size)
-        };
-        if told.contains("raise spec.storage.size") && self.disks.iter().any(needs_more) {
-            self.edit(&self.larger());
-        } else if told.contains("--replicas 3") && self.cluster()["spec"]["replicas"] != 3 {
-            self.edit(&json!({"replicas": 3}));
-        } else if let Some(at) =
-            all().find(|at| names("raft replace demo", *at) && can_replace(*at))
-        {
-            println!("user: replaces {at}");
-            self.replace(at);
-        } else if told.contains("add such a node") {
-            self.edit(&json!({"podTemplate": {"nodeSelector": null}}));
-        } else if let Some(at) = all().find(|at| names("delete pod", *at)) {
-            println!("user: deletes pod {at}");
-            self.delete(PODS, &pod_name(at));
-        } else {
-            return false;
-        }
-        true
-    }
-
     /// Returns whether a volume that is in use is smaller than the specification asks.
     pub(super) fn is_growing(&self, ordinal: u32) -> bool {
         let spec = &self.cluster()["spec"];
         let is_small = |it: &Value| it["status"]["capacity"]["storage"] != spec["storage"]["size"];
-        self.has_node(ordinal)
+        self.has_mounted(ordinal)
             && Some(ordinal.into()) < spec["replicas"].as_u64()
             && self.claim(ordinal).is_some_and(|it| !is_deleting(it) && is_small(it))
     }

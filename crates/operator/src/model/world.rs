@@ -5,10 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::store::Store;
+
 pub(super) const CLUSTERS: &str = "raftclusters";
 pub(super) const SETS: &str = "statefulsets";
 pub(super) const PODS: &str = "pods";
 pub(super) const CLAIMS: &str = "persistentvolumeclaims";
+pub(super) const BUDGETS: &str = "poddisruptionbudgets";
 pub(super) const VOLUMES: &str = "persistentvolumes";
 
 /// All ordinals that the user asks for.
@@ -29,6 +32,17 @@ pub(super) struct Disk {
     pub(super) member: Option<u64>,
     pub(super) space: Space,
     pub(super) is_damaged: bool,
+    /// The lost cluster that `member` belongs to, if it is not the present one.
+    pub(super) former: Option<u64>,
+    /// Whether no pod can ever mount it again.
+    pub(super) is_gone: bool,
+}
+
+impl Disk {
+    /// Returns whether a member of the present cluster could start with it.
+    pub(super) fn has(&self, id: u64) -> bool {
+        self.member == Some(id) && self.former.is_none() && !self.is_damaged && !self.is_gone
+    }
 }
 
 /// An entry of the member list.
@@ -48,6 +62,14 @@ pub(super) struct Platform {
     pub(super) grows_offline: bool,
     /// Whether a quota has room for no further pod beside the wanted ones.
     pub(super) has_tight_quota: bool,
+    /// Whether only the nodes of one zone reach each volume, unless it is local.
+    pub(super) has_zones: bool,
+    /// Whether volumes exist before their claims.
+    pub(super) has_static_volumes: bool,
+    /// Whether a policy refuses every change of the PodDisruptionBudget.
+    pub(super) refuses_budgets: bool,
+    /// Memory that all pods together may request, in bytes.
+    pub(super) memory_quota: Option<u64>,
 }
 
 /// Faults that end by themselves.
@@ -56,6 +78,14 @@ pub(super) struct Faults {
     pub(super) crashing: BTreeSet<u32>,
     pub(super) unschedulable: BTreeSet<u32>,
     pub(super) refuses_pods: bool,
+    pub(super) unmounted: BTreeSet<u32>,
+    pub(super) silent_nodes: BTreeSet<String>,
+    /// Ordinals whose files Velero still restores. They are lost if the pod goes.
+    pub(super) filling: BTreeSet<u32>,
+    /// Whether a sidecar keeps all pods from being ready.
+    pub(super) has_crashed_sidecars: bool,
+    /// Whether a node is drained whenever the operator is about to stop a pod.
+    pub(super) drains: bool,
 }
 
 #[derive(Default)]
@@ -69,6 +99,12 @@ pub(super) struct World {
     pub(super) disks: BTreeMap<u32, Disk>,
     pub(super) members: BTreeMap<u64, Listed>,
     pub(super) leader: Option<u64>,
+    pub(super) cluster_id: u64,
+    pub(super) store: Store,
+    /// Nodes that are off for good.
+    pub(super) dead_nodes: BTreeSet<String>,
+    /// The operator's token that each pod read when it started.
+    pub(super) tokens: BTreeMap<u32, Option<String>>,
     pub(super) term: u64,
     pub(super) platform: Platform,
     pub(super) faults: Faults,
@@ -123,6 +159,22 @@ impl World {
         self.get(CLAIMS, &claim_name(ordinal))
     }
 
+    pub(super) fn volume_name(&self, ordinal: u32) -> Option<&str> {
+        self.claim(ordinal)?["spec"]["volumeName"].as_str()
+    }
+
+    /// Returns how many seconds ago an object was created.
+    pub(super) fn age(&self, object: &Value) -> i64 {
+        let created = object["metadata"]["creationTimestamp"].as_str().unwrap();
+        self.now.duration_since(created.parse().unwrap()).as_secs()
+    }
+
+    /// Returns a text in a Secret.
+    pub(super) fn secret(&self, name: &str, key: &str) -> Option<String> {
+        let secret = serde_json::from_value(self.get("secrets", name)?.clone()).unwrap();
+        crate::certificates::text(&secret, key)
+    }
+
     pub(super) fn cluster(&self) -> &Value {
         self.get(CLUSTERS, "demo").unwrap()
     }
@@ -173,6 +225,9 @@ impl World {
 
     pub(super) fn remove(&mut self, kind: &str, name: &str) {
         let object = self.objects.remove(&(kind.to_owned(), name.to_owned()));
+        if kind == "nodes" {
+            self.faults.silent_nodes.remove(name);
+        }
         self.changes.extend(object.map(|object| (kind.to_owned(), object, true)));
     }
 }

@@ -3,41 +3,73 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
-use kube::Client;
-use planner::crd::RaftCluster;
-use planner::observed::{AuthReport, LeaderReport, ObservedAuth, ObservedToken, Ordinal, Uid};
+use kube::Api;
+use planner::crd::PasswordRef;
+use planner::observed::{
+    AppliedPassword, AuthReport, LeaderReport, ObservedAuth, ObservedToken, Ordinal, Password, Uid,
+};
+use planner::users::Login;
 
+use super::Observer;
+use super::password::Attempt;
+use super::survey::Survey;
 use crate::auth;
-use crate::cache::Caches;
 use crate::errors::describe;
 use crate::members::Member;
-use crate::names::Site;
 
-/// Observes the Secrets. The members are asked by [`report`].
+/// Observes the Secrets, and whether the store has their password.
 ///
 /// # Errors
 ///
 /// If a Secret cannot be read.
-pub(super) async fn observe(
-    client: &Client,
-    caches: &Caches,
-    cluster: &RaftCluster,
-    site: &Site,
-) -> Result<ObservedAuth> {
-    let token = caches.secrets.get(site, &site.token_secret()).map(|found| ObservedToken {
+pub(super) async fn observe(observer: &Observer<'_>, survey: &Survey) -> Result<ObservedAuth> {
+    let Observer { client, caches, cluster, site, polled, .. } = *observer;
+    let mut token = caches.secrets.get(site, &site.token_secret()).map(|found| ObservedToken {
         uid: Uid(found.uid.into()),
         is_owned: found.is_owned,
         applied: found.root_password.as_deref().map(auth::applied),
     });
     let auth = cluster.spec.auth.as_ref().filter(|auth| auth.enabled);
-    let password = match (auth.and_then(|auth| auth.root_password_secret_ref.as_ref()), &token) {
-        (Some(from), Some(token)) => {
-            Some(caches.passwords.ask(client, site, from, &token.uid).await?)
+    let mut password = None;
+    if let Some(from) = auth.and_then(|auth| auth.root_password_secret_ref.as_ref())
+        && let Some(token) = &mut token
+    {
+        password = Some(polled.password.ask(client, site, from, &token.uid).await?);
+        if let Some(Password::Digest(digest)) = &password {
+            // The record may be older or newer than the store, if either was restored.
+            match try_login(observer, survey, from, digest).await {
+                Some(Login::Refused) => token.applied = None,
+                Some(Login::NoPassword) => token.applied = Some(AppliedPassword::NoPassword),
+                Some(Login::NotRefused) => {
+                    drop(token.applied.take_if(|it| *it == AppliedPassword::NoPassword))
+                }
+                None => {}
+            }
         }
-        (Some(_), None) | (None, _) => None,
+    }
+    Ok(ObservedAuth {
+        token,
+        password,
+        report: survey.auth,
+        distrusting: survey.distrusting.clone(),
+        has_raft_users: !caches.users.of_cluster(site).is_empty(),
+        comparison: None,
+    })
+}
+
+async fn try_login(
+    observer: &Observer<'_>,
+    survey: &Survey,
+    from: &PasswordRef,
+    digest: &str,
+) -> Option<Login> {
+    let attempt = Attempt {
+        cluster_id: survey.leader_report.as_ref()?.cluster_id,
+        auth_revision: survey.auth.filter(|report| report.is_enabled)?.revision,
+        digest: digest.to_owned(),
     };
-    let has_raft_users = !caches.users.of_cluster(site).is_empty();
-    Ok(ObservedAuth { token, password, has_raft_users, ..ObservedAuth::default() })
+    let secrets = Api::namespaced(observer.client.clone(), &observer.site.namespace);
+    observer.polled.password.try_login(&secrets, from, survey.any_member()?, attempt).await
 }
 
 /// Asks about the users: the leader if possible, and first members that know the operator's token.

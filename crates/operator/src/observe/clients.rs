@@ -5,12 +5,30 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, Result};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client, ResourceExt as _};
-use planner::crd::{RaftCluster, client_secrets};
+use planner::crd::RaftCluster;
 use planner::observed::{Audience, ObservedClientSecret};
 
 use crate::cache::Caches;
 use crate::certificates::clients;
-use crate::names::Site;
+use crate::names::{CertificateSource, Site, source};
+
+/// Returns whether the servers have their own Secret. Those that already serve with the clients'
+/// Secret keep it, so that an upgrade of the operator restarts no member.
+pub(crate) fn has_server_secret(caches: &Caches, cluster: &RaftCluster, site: &Site) -> bool {
+    if source(cluster, Audience::Client) != CertificateSource::Auto {
+        return false;
+    }
+    if let Some(set) = caches.sets.get(site, &site.name) {
+        return set.mounts_server_secret;
+    }
+    match caches.secrets.get(site, &site.shared_secret()) {
+        Some(shared) => shared.is_for_client(),
+        None => {
+            caches.secrets.get(site, &site.server_secret()).is_some()
+                || caches.pods.of_cluster(site).is_empty()
+        }
+    }
+}
 
 /// Returns the Secrets that were created for clients, and those of others that have a wanted name.
 pub(super) async fn observe(
@@ -19,8 +37,7 @@ pub(super) async fn observe(
     cluster: &RaftCluster,
     site: &Site,
 ) -> Result<BTreeMap<String, ObservedClientSecret>> {
-    let mut wanted = client_secrets(&site.name, &cluster.spec.clients);
-    wanted.retain(|secret| !secret.is_duplicate);
+    let wanted = site.client_secrets(cluster);
     let authority = caches.secrets.get(site, &site.authority_secret(Audience::Client));
     let mut observed = BTreeMap::new();
     for (name, found) in caches.secrets.of_cluster(site) {

@@ -42,7 +42,7 @@ fn certificate(caches: &Caches, cluster: &RaftCluster, site: &Site) -> Credentia
 
 /// Reads the credentials.
 pub(super) async fn fetch(client: &Client, access: &Access, site: &Site) -> Result<Login> {
-    let identity = fetch_certificate(client, &access.credentials, site).await?;
+    let identity = fetch_certificate(client, access, site).await?;
     if access.token.is_none() {
         return Ok(Login { identity, token: None });
     }
@@ -62,7 +62,7 @@ fn sensitive(mut token: AsciiMetadataValue) -> AsciiMetadataValue {
 /// Reads the client certificate. `None` if it does not exist yet, or if none is needed.
 async fn fetch_certificate(
     client: &Client,
-    credentials: &Credentials,
+    access: &Access,
     site: &Site,
 ) -> Result<Option<Identity>> {
     let api: Api<Secret> = Api::namespaced(client.clone(), &site.namespace);
@@ -71,7 +71,7 @@ async fn fetch_certificate(
         found.with_context(|| format!("cannot read Secret {name}"))
     };
     let of_leaf = |leaf: Option<Secret>| leaf.and_then(|leaf| certificates::identity(None, &leaf));
-    match credentials {
+    match &access.credentials {
         Credentials::None => Ok(None),
         Credentials::Made { leaf: None, .. }
         | Credentials::ExternalCertificate { leaf: None }
@@ -79,7 +79,14 @@ async fn fetch_certificate(
         Credentials::Made { .. } => {
             let authority = read(site.authority_secret(Audience::Client)).await?;
             let leaf = read(site.leaf_secret(Audience::Client)).await?;
-            Ok(leaf.and_then(|leaf| certificates::identity(authority.as_ref(), &leaf)))
+            let Some(leaf) = leaf else { return Ok(None) };
+            // The token has all rights anyway. With this certificate, the operator keeps them at
+            // members that have not restarted with a new token yet.
+            let root = match (&access.token, &authority) {
+                (Some(_), Some(authority)) => certificates::root_identity(site, authority, &leaf),
+                _ => None,
+            };
+            Ok(root.or_else(|| certificates::identity(authority.as_ref(), &leaf)))
         }
         Credentials::ExternalCertificate { .. } => {
             Ok(of_leaf(read(site.leaf_secret(Audience::Client)).await?))

@@ -7,7 +7,8 @@ use etcd_api::etcdserverpb::{MemberListResponse, StatusResponse};
 use futures_util::future::join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use planner::observed::{
-    Alarm, ClusterId, Health, LeaderReport, MemberId, ObservedMember, ObservedPod, Ordinal,
+    Alarm, ClusterId, Health, LeaderReport, MemberId, Observed, ObservedMember, ObservedPod,
+    Ordinal,
 };
 
 use super::pods::Pods;
@@ -113,12 +114,18 @@ async fn status(member: &Member) -> (bool, Answer) {
     }
 }
 
-/// Returns whether the members have peer addresses without TLS. `None` if no member answers.
-pub(super) async fn connect_in_the_clear(members: &BTreeMap<Ordinal, Member>) -> Option<bool> {
+/// Asks members without a leader which members they last knew, and whether those use TLS.
+pub(super) async fn add_unconfirmed_lists(
+    site: &Site,
+    members: &BTreeMap<Ordinal, Member>,
+    observed: &mut Observed,
+) {
     let lists = join_all(members.values().map(Member::list_known)).await;
-    let listed = lists.into_iter().flatten().flat_map(|list| list.members);
-    let mut urls = listed.flat_map(|member| member.peer_ur_ls);
-    urls.next().map(|url| url.starts_with("http://"))
+    for member in lists.into_iter().flatten().flat_map(|list| list.members) {
+        let Some(url) = member.peer_ur_ls.first() else { continue };
+        observed.is_plain.get_or_insert(url.starts_with("http://"));
+        observed.recover.listed.extend(site.ordinal_of(url).map(|at| (at, MemberId(member.id))));
+    }
 }
 
 /// Builds the report. `ready` holds the versions of members that refuse to tell their status, and

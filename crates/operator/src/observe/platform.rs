@@ -4,18 +4,20 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
-use kube::{Api, Client};
-use planner::crd::{ImageStatus, RaftCluster};
+use kube::Api;
+use planner::crd::ImageStatus;
 use planner::observed::{
     Audience, Child, Location, Observed, ObservedChild, ObservedPlatform, ObservedPod,
     ObservedVolume, Ordinal, PodState, Uid,
 };
+use serde::Deserialize;
 use serde_json::Value;
 
-use crate::cache::{Caches, ClaimRow, DOCKER_CONFIG, Row as _};
+use super::Observer;
+use crate::cache::{Caches, ClaimRow, DOCKER_CONFIG, Row as _, resources_of};
 use crate::certificates;
 use crate::children::{self, inherited};
-use crate::image::{self, DefaultImage};
+use crate::image;
 use crate::names::{CertificateSource, Site, source};
 use crate::placement::Placement;
 
@@ -32,11 +34,11 @@ pub(crate) enum Inheritor {
 /// Returns the observed state, and the children that depend on the platform. Adds those that are
 /// wanted to `wanted`, and takes out those that the operator may not create.
 pub(super) async fn observe(
-    (client, caches): (&Client, &Caches),
-    (cluster, site, default): (&RaftCluster, &Site, &DefaultImage),
+    observer: &Observer<'_>,
     image: ImageStatus,
     wanted: &mut BTreeMap<Child, Value>,
 ) -> kube::Result<(ObservedPlatform, BTreeMap<Child, ObservedChild>)> {
+    let Observer { client, caches, cluster, site, default_image: default, .. } = *observer;
     let mut without_effect = Vec::from_iter(default.without_effect(cluster));
     let mut children = BTreeMap::new();
     for child in POLICIES {
@@ -77,7 +79,8 @@ pub(super) async fn observe(
         image: Some(image),
         without_effect,
         zones: zones(caches, site),
-        deleted_backup_claim: deleted_backup_claim((client, caches), cluster, site).await?,
+        deleted_backup_claim: deleted_backup_claim(observer).await?,
+        has_server_secret: site.has_server_secret,
         ..Default::default()
     };
     Ok((platform, children))
@@ -93,10 +96,9 @@ fn zones(caches: &Caches, site: &Site) -> BTreeMap<Ordinal, String> {
 
 /// The claim for backups is the user's, and lacks the label by which claims are watched.
 async fn deleted_backup_claim(
-    (client, caches): (&Client, &Caches),
-    cluster: &RaftCluster,
-    site: &Site,
+    observer: &Observer<'_>,
 ) -> kube::Result<Option<(String, Vec<Ordinal>)>> {
+    let Observer { client, caches, cluster, site, .. } = *observer;
     let mut mounted: BTreeMap<String, Vec<Ordinal>> = BTreeMap::new();
     for (name, pod) in caches.pods.of_cluster(site) {
         if let Some(claim) = pod.backup_claim {
@@ -136,8 +138,31 @@ pub(super) fn outdated_metadata(
     secrets.chain(claims).chain(budget).filter(|(_, _, found)| *found != wanted).collect()
 }
 
+/// Adds what the wanted StatefulSet means for each pod.
+pub(super) fn compare_with_template(observer: &Observer<'_>, set: &Value, observed: &mut Observed) {
+    let Observer { caches, site, .. } = *observer;
+    let placement = Placement::of(set, caches);
+    if observed.platform.working.as_ref().is_some_and(|it| it.pods != observed.wanted_pods) {
+        let ordinals = observed.volumes.keys().copied();
+        observed.platform.without_node =
+            ordinals.filter(|at| !placement.reaches_member(site, *at)).collect();
+    }
+    let wanted =
+        Deserialize::deserialize(&set["spec"]["template"]["spec"]["containers"][0]["resources"]);
+    let wanted = resources_of(&wanted.unwrap_or_default());
+    for (name, pod) in caches.pods.of_cluster(site) {
+        if wanted.iter().zip(pod.resources).any(|(wanted, present)| *wanted < present) {
+            observed.platform.shrinking.extend(Ordinal::of_pod(&name, &site.name));
+        }
+    }
+    explain(observer, &placement, observed);
+}
+
 /// Names the causes of pods that do not start, where Kubernetes' own words do not.
-pub(super) fn explain((caches, site): (&Caches, &Site), set: &Value, observed: &mut Observed) {
+fn explain(observer: &Observer<'_>, placement: &Placement<'_>, observed: &mut Observed) {
+    let Observer { caches, site, .. } = *observer;
+    let is_applied =
+        observed.stateful_set.as_ref().is_some_and(|set| set.digest == observed.wanted_pods);
     for (ordinal, pod) in &observed.pods {
         let volume = observed.volumes.get(ordinal).filter(|volume| lacks_class(volume));
         let image = || image::missing(pod, observed.platform.image.as_ref()?);
@@ -148,20 +173,10 @@ pub(super) fn explain((caches, site): (&Caches, &Site), set: &Value, observed: &
         };
         let class = volume.map(|_| no_default_class(&caches.classes.keys()));
         let stranded =
-            || pod.node.is_none().then(|| Placement::of(set, caches).stranded(site, *ordinal))?;
+            || (is_applied && pod.node.is_none()).then(|| placement.stranded(site, *ordinal))?;
         let problem = class.or_else(image).or_else(login).or_else(stranded);
-        let problem = problem.or_else(|| unjudged_failure(site, *ordinal, pod));
         observed.problems.extend(problem.map(|problem| (*ordinal, problem)));
     }
-}
-
-/// Names the remedy for a process that fails without a termination message, as versions before
-/// 0.3.0 do. Its last log line, if Kubernetes shows one, may advise a replacement.
-fn unjudged_failure(site: &Site, ordinal: Ordinal, pod: &ObservedPod) -> Option<String> {
-    let is_open =
-        |it: &&String| it.ends_with("(Error); see its log") || it.contains("replace this");
-    let problem = pod.problem.as_ref().filter(is_open).filter(|_| pod.storage.fault.is_none())?;
-    Some(format!("{problem}; if its files are damaged, run {}", site.replace_command(ordinal)))
 }
 
 fn cannot_pull(pod: &ObservedPod) -> bool {

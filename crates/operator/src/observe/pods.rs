@@ -2,14 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_api::DISK_FULL;
 use etcd_api::etcdserverpb::StatusResponse;
 use etcd_api::holdfast::{ComparisonVerdict, StateResponse, Storage};
 use futures_util::future::join_all;
-use planner::crd::RaftCluster;
+use planner::crd::{RaftCluster, RemedyAction, RemedyTarget};
 use planner::observed::{
-    ClusterId, DataReport, DataVerdict, Domain, LogReport, MemberId, Membership, ObservedPod,
-    Ordinal, StorageFault, StorageReport,
+    ClusterId, DataReport, DataVerdict, Domain, LogReport, MemberId, Membership, Needs,
+    ObservedPod, Ordinal, StorageFault, StorageReport,
 };
 
 use crate::cache::{Caches, error_line, one_line};
@@ -43,7 +42,11 @@ impl Pods {
         for (name, row) in caches.pods.of_cluster(site) {
             let Some(ordinal) = Ordinal::of_pod(&name, &site.name) else { continue };
             let domain = domain(caches, cluster, row.observed.node.as_deref());
-            pods.observed.insert(ordinal, ObservedPod { domain, ..row.observed });
+            // A pod that is older than its cluster may come from a restore.
+            let created = cluster.metadata.creation_timestamp.as_ref().map(|time| time.0);
+            let is_being_filled = row.observed.is_being_filled
+                || (row.awaits_foreign_container && row.observed.created < created);
+            pods.observed.insert(ordinal, ObservedPod { domain, is_being_filled, ..row.observed });
             pods.versions.extend(row.version.map(|version| (ordinal, version)));
             pods.addresses.extend(row.address.map(|address| (ordinal, address)));
         }
@@ -56,14 +59,17 @@ impl Pods {
         data.is_some_and(|data| data.is_quarantined)
     }
 
-    /// Judges the storage of a member by its status, if its version does not do that itself.
+    /// Adds what the status of a member tells about its storage.
     pub(super) fn judge(&mut self, ordinal: Ordinal, status: &StatusResponse) {
-        if let Some(pod) = self.observed.get_mut(&ordinal)
-            && self.unjudged.contains(&ordinal)
-        {
+        let Some(pod) = self.observed.get_mut(&ordinal) else { return };
+        let live_bytes = u64::try_from(status.db_size).unwrap_or(0);
+        if self.unjudged.contains(&ordinal) {
             pod.storage = storage(&Storage::of_older_member(status, pod.is_ready()));
-            pod.storage.unplanned_bytes = u64::try_from(status.db_size).unwrap_or(0) >> 22 << 22;
+            pod.storage.unplanned_bytes = live_bytes >> 22 << 22;
         }
+        let needs = pod.storage.needs.get_or_insert_default();
+        needs.counted_bytes = needs.counted_bytes.max(live_bytes);
+        needs.quota_bytes = u64::try_from(status.db_size_quota).unwrap_or(0);
     }
 
     /// Asks these pods for their state.
@@ -96,10 +102,12 @@ impl Pods {
 
 fn storage(told: &Storage) -> StorageReport {
     let kind = if told.is_blocked { StorageFault::Blocked } else { StorageFault::Short };
-    let lacks_space = told.problem.starts_with(DISK_FULL);
+    let lacks_space = told.lacks_space();
     // The details change with every attempt, and would change the status as often.
     let why = match lacks_space {
-        true => format!("{DISK_FULL}: raise spec.storage.size"),
+        true => {
+            format!("the disk is full: {}", RemedyAction::GrowVolumes.text(RemedyTarget::default()))
+        }
         false => one_line(&told.problem),
     };
     StorageReport {
@@ -107,6 +115,11 @@ fn storage(told: &Storage) -> StorageReport {
         has_segments: told.has_segments,
         lacks_space,
         unplanned_bytes: 0,
+        needs: (told.counted_bytes > 0).then_some(Needs {
+            counted_bytes: told.counted_bytes,
+            pinned_bytes: told.pinned_bytes,
+            quota_bytes: 0,
+        }),
     }
 }
 

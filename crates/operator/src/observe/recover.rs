@@ -1,20 +1,17 @@
-//! Observes what is needed to decide about a cluster that has had no leader for long.
+//! Observes what is needed to decide about members that stay away: their nodes, and the backups.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use k8s_openapi::api::core::v1::Node;
-use k8s_openapi::jiff::Timestamp;
-use kube::{Api, Client, ResourceExt as _};
-use planner::crd::{RaftClusterSpec, RaftClusterStatus};
-use planner::observed::{
-    ClusterId, LogReport, NodeState, ObservedRecovery, Ordinal, is_recovery_due,
-};
 
-use super::volumes::{HOSTNAME, nodes_of};
-use crate::cache::Caches;
-use crate::members::Member;
-use crate::names::Site;
+use kube::{Api, Client, ResourceExt as _};
+use planner::crd::RaftClusterStatus;
+use planner::observed::{ClusterId, NodeState, ObservedRecovery, is_recovery_due};
+
+use super::Observer;
+use super::survey::Survey;
+use crate::cache::{HOSTNAME, nodes_of};
 
 /// Taint of a node that somebody has switched off for good.
 const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
@@ -22,32 +19,45 @@ const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 /// Asks about the backups and reads the nodes of the members without a cache, if that can matter. A
 /// node that cannot be read is unknown, and its members may return.
 pub(super) async fn observe(
-    (client, caches, site): (&Client, &Caches, &Site),
-    (spec, status): (&RaftClusterSpec, &RaftClusterStatus),
-    members: &BTreeMap<Ordinal, Member>,
-    reports: BTreeMap<Ordinal, LogReport>,
+    observer: &Observer<'_>,
+    status: &RaftClusterStatus,
+    survey: &Survey,
 ) -> ObservedRecovery {
-    let mut observed = ObservedRecovery { reports, ..ObservedRecovery::default() };
-    let is_lost = status.recovery.is_some() || is_recovery_due(spec, status, Timestamp::now());
-    if !is_lost || observed.reports.values().any(|report| report.has_leader) {
+    let Observer { client, caches, cluster, site, now, .. } = *observer;
+    let members = &survey.pods.members;
+    let mut observed =
+        ObservedRecovery { reports: survey.pods.reports.clone(), ..ObservedRecovery::default() };
+    let is_lost = (status.recovery.is_some() || is_recovery_due(&cluster.spec, status, now))
+        && !observed.reports.values().any(|report| report.has_leader);
+    if !is_lost && survey.leader_report.is_none() {
         return observed;
     }
-    let cluster_id = status.cluster_id.as_deref().and_then(ClusterId::parse);
-    if let Some(cluster_id) = cluster_id.filter(|_| spec.backup.is_some()) {
-        let asked = members.values().map(|member| member.latest_backup(cluster_id));
-        observed.backups = members.keys().copied().zip(join_all(asked).await).collect();
+    let mut local_volumes = BTreeMap::new();
+    for (name, claim) in caches.claims.of_cluster(site) {
+        let Some(ordinal) = site.ordinal_of_claim(&name) else { continue };
+        let pod = survey.pods.observed.get(&ordinal);
+        let is_up = members.contains_key(&ordinal) || pod.is_some_and(|pod| pod.is_ready());
+        if is_lost || (!is_up && status.members.iter().any(|it| it.ordinal == ordinal.0)) {
+            let volume = claim.volume.as_ref().and_then(|volume| caches.volumes.named(volume));
+            let lies_on =
+                volume.and_then(|volume| nodes_of(&volume, claim.selected_node.as_deref()));
+            local_volumes.extend(lies_on.map(|nodes| (ordinal, nodes)));
+        }
     }
-    let restoring = status.recovery.as_ref().and_then(|recovery| recovery.empty_volume.as_ref());
-    let names = status.members.iter().filter_map(|member| member.data_node.as_ref());
-    let names = names.chain(restoring.map(|volume| &volume.node)).collect();
+    let mut names = BTreeSet::from_iter(local_volumes.values().flatten());
+    let silent = status.members.iter().filter(|member| member.last_seen.is_some());
+    names.extend(silent.filter_map(|member| member.data_node.as_ref()));
+    names.extend(status.recovery.iter().flat_map(|it| &it.empty_volume).map(|volume| &volume.node));
     let (nodes, out_of_service) = nodes(client, names).await;
     observed.nodes = nodes;
-    for (name, claim) in caches.claims.of_cluster(site) {
-        let volume = claim.volume.as_ref().and_then(|volume| caches.volumes.named(volume));
-        let lies_on = volume.and_then(|volume| nodes_of(&volume, claim.selected_node.as_deref()));
-        if lies_on.is_some_and(|lies_on| lies_on.is_subset(&out_of_service)) {
-            observed.out_of_service.extend(site.ordinal_of_claim(&name));
-        }
+    local_volumes.retain(|_, lies_on| lies_on.is_subset(&out_of_service));
+    observed.out_of_service = local_volumes.into_keys().collect();
+    if is_lost
+        && cluster.spec.backup.is_some()
+        && let Some(cluster_id) = status.cluster_id.as_deref().and_then(ClusterId::parse)
+    {
+        let asked = members.values().map(|member| member.latest_backup(cluster_id));
+        observed.backups = members.keys().copied().zip(join_all(asked).await).collect();
     }
     observed
 }
@@ -62,7 +72,8 @@ async fn nodes(
     for name in names {
         let state = match nodes.get_opt(name).await {
             Ok(Some(node)) => {
-                if is_out_of_service(&node) {
+                // A node that has come back may still have the taint.
+                if is_out_of_service(&node) && !is_ready(&node) {
                     out_of_service.extend(node.labels().get(HOSTNAME).cloned());
                     out_of_service.insert(name.clone());
                 }

@@ -29,6 +29,14 @@ pub(super) struct Survey {
     pub(super) answers: Option<Answers>,
 }
 
+impl Survey {
+    /// Returns the leader, or another voter, which forwards requests.
+    pub(super) fn any_member(&self) -> Option<&Member> {
+        let ordinals = self.leader_report.as_ref()?.voters_from_leader(&self.distrusting);
+        ordinals.iter().find_map(|ordinal| self.pods.members.get(ordinal))
+    }
+}
+
 /// The answers of all members in an earlier survey.
 #[derive(Clone, Debug)]
 pub(crate) struct Answers {
@@ -51,7 +59,8 @@ impl Answers {
 
 /// Asks the members. `dial` returns connections to the pods at some addresses.
 pub(super) async fn survey<F: Future<Output = Result<BTreeMap<Ordinal, Member>>>>(
-    (site, access): (&Site, &Access),
+    site: &Site,
+    access: &Access,
     mut pods: Pods,
     earlier: Option<Answers>,
     dial: impl Fn(BTreeMap<Ordinal, String>) -> F,
@@ -155,7 +164,7 @@ mod tests {
         };
         let (member, recorded) = fake_member::start(None, |_| Ok(STATE)).await;
         let dial = |_| std::future::ready(Ok([(Ordinal(0), member.clone())].into()));
-        let found = survey((&Site::demo(), &ACCESS), pods(address), Some(earlier), dial).await;
+        let found = survey(&Site::demo(), &ACCESS, pods(address), Some(earlier), dial).await;
         let is_reused = found.unwrap().answers.is_some_and(|answers| answers.are_reused());
         (is_reused, recorded.lock().len())
     }

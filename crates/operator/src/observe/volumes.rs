@@ -3,40 +3,55 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result};
-use k8s_openapi::api::core::v1::{NodeSelectorTerm, PersistentVolumeClaim};
-use kube::{Api, Client};
-use planner::crd::RaftCluster;
-use planner::observed::{Location, Mark, ObservedStorage, ObservedVolume, Ordinal};
+use futures_util::future::try_join_all;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use kube::Api;
+use planner::observed::{
+    Location, Mark, ObservedPlatform, ObservedStorage, ObservedVolume, Ordinal,
+};
 
-use crate::cache::{Caches, ClaimRow, Row as _, VolumeRow};
+use super::Observer;
+use crate::cache::{Caches, ClaimRow, Row as _, nodes_of};
 use crate::names::Site;
 
-/// Label with a node's own hostname.
-pub(super) const HOSTNAME: &str = "kubernetes.io/hostname";
-
 /// Observes all claims with the cluster's label, and those of `ordinals` by name: a claim that has
-/// lost its label still holds a member's data.
+/// lost its label still holds a member's data. While the status has no cluster ID, only the claims
+/// can show that a cluster exists, so all are read without the cache.
 ///
 /// # Errors
 ///
 /// If the API server does not tell whether a claim exists.
 pub(super) async fn observe(
-    client: &Client,
-    caches: &Caches,
-    site: &Site,
+    observer: &Observer<'_>,
     ordinals: &BTreeSet<Ordinal>,
+    platform: &mut ObservedPlatform,
 ) -> Result<BTreeMap<Ordinal, ObservedVolume>> {
+    let Observer { client, caches, cluster, site, .. } = *observer;
     let found = caches.claims.of_cluster(site).into_iter();
     let mut claims: BTreeMap<Ordinal, ClaimRow> =
         found.filter_map(|(name, claim)| Some((site.ordinal_of_claim(&name)?, claim))).collect();
     let api: Api<PersistentVolumeClaim> = Api::namespaced(client.clone(), &site.namespace);
-    for ordinal in ordinals {
-        if !claims.contains_key(ordinal) {
-            let name = site.claim(*ordinal);
-            let found = api.get_opt(&name).await;
-            let found = found.with_context(|| format!("cannot read volume claim {name}"))?;
-            claims.extend(found.as_ref().and_then(ClaimRow::of).map(|claim| (*ordinal, claim)));
+    let is_new = cluster.status.as_ref().is_none_or(|status| status.cluster_id.is_none());
+    let unknown =
+        site.ordinals().filter(|at| is_new || (ordinals.contains(at) && !claims.contains_key(at)));
+    let api = &api;
+    let read = unknown.map(|ordinal| async move {
+        let name = site.claim(ordinal);
+        let found = api.get_opt(&name).await;
+        let found = found.with_context(|| format!("cannot read volume claim {name}"))?;
+        anyhow::Ok((ordinal, found.as_ref().and_then(ClaimRow::of)))
+    });
+    for (ordinal, claim) in try_join_all(read).await? {
+        if is_new {
+            note_used_volume(observer, ordinal, claim.as_ref(), platform);
         }
+        // Without the label or a pod, it may belong to another application.
+        match claim
+            .filter(|it| it.label.as_ref() == Some(&site.name) || ordinals.contains(&ordinal))
+        {
+            Some(claim) => claims.insert(ordinal, claim),
+            None => claims.remove(&ordinal),
+        };
     }
     Ok(claims
         .into_iter()
@@ -44,13 +59,38 @@ pub(super) async fn observe(
         .collect())
 }
 
+/// Records whether an ordinal has a volume that was not provisioned for this `RaftCluster`.
+fn note_used_volume(
+    observer: &Observer<'_>,
+    ordinal: Ordinal,
+    claim: Option<&ClaimRow>,
+    platform: &mut ObservedPlatform,
+) {
+    let Observer { caches, cluster, site, .. } = *observer;
+    let created = cluster.metadata.creation_timestamp.as_ref().map(|time| time.0);
+    let is_used = match claim {
+        Some(claim) if claim.has_source => true,
+        Some(claim) if claim.volume.is_some() => {
+            claim.storage.is_static || claim.storage.created < created
+        }
+        Some(_) | None => {
+            let name = format!("{}/{}", site.namespace, site.claim(ordinal));
+            let reserved = caches.volumes.find(|_, it| it.reserved_for.as_ref() == Some(&name));
+            platform.reserved_volumes.extend(reserved.map(|volume| (ordinal, volume)));
+            platform.reserved_volumes.contains_key(&ordinal)
+        }
+    };
+    if is_used {
+        platform.used_volumes.insert(ordinal);
+    }
+}
+
 /// Marks the volumes that are nearly full, if volumes may grow by themselves.
 pub(super) async fn ask_members(
-    caches: &Caches,
-    cluster: &RaftCluster,
-    site: &Site,
+    observer: &Observer<'_>,
     volumes: &mut BTreeMap<Ordinal, ObservedVolume>,
 ) {
+    let Observer { caches, cluster, site, polled, .. } = *observer;
     if cluster.spec.storage.max_size.is_none() {
         return;
     }
@@ -58,7 +98,7 @@ pub(super) async fn ask_members(
     let addresses = pods
         .filter_map(|(name, pod)| Some((Ordinal::of_pod(&name, &site.name)?, pod.address?)))
         .collect();
-    for ordinal in caches.usage.nearly_full(site, &addresses).await {
+    for ordinal in polled.usage.nearly_full(&addresses).await {
         if let Some(volume) = volumes.get_mut(&ordinal) {
             volume.storage.is_nearly_full = true;
         }
@@ -119,77 +159,5 @@ fn location(claim: &ClaimRow, caches: &Caches) -> Location {
             if is_there { Location::Present } else { Location::Gone }
         }
         Some(_) | None => Location::Present,
-    }
-}
-
-/// Returns the names of the nodes that a volume is bound to. `None` if other nodes can reach it as
-/// well, like a volume in a zone, which a new node of that zone can use.
-pub(crate) fn nodes_of(volume: &VolumeRow, selected: Option<&str>) -> Option<BTreeSet<String>> {
-    let mut nodes = BTreeSet::new();
-    // A node needs to match only one of the terms.
-    for term in volume.terms.as_ref()? {
-        nodes.extend(nodes_of_term(term, selected)?);
-    }
-    (!nodes.is_empty()).then_some(nodes)
-}
-
-fn nodes_of_term(term: &NodeSelectorTerm, selected: Option<&str>) -> Option<Vec<String>> {
-    let by_field = term.match_fields.iter().flatten().filter(|asked| asked.key == "metadata.name");
-    let by_label = term.match_expressions.iter().flatten().filter(|asked| {
-        let values = asked.values.as_deref().unwrap_or_default();
-        let is_selected = values.len() == 1 && values.first().map(String::as_str) == selected;
-        asked.key == HOSTNAME || is_selected
-    });
-    let mut named = by_field.chain(by_label).filter(|asked| asked.operator == "In");
-    named.next().and_then(|asked| asked.values.clone())
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::{Value, json};
-
-    use super::*;
-
-    fn nodes(terms: Value, selected: Option<&str>) -> Option<Vec<String>> {
-        let volume =
-            VolumeRow { terms: serde_json::from_value(terms).unwrap(), ..VolumeRow::default() };
-        nodes_of(&volume, selected).map(|nodes| nodes.into_iter().collect())
-    }
-
-    fn label(key: &str, values: &[&str]) -> Value {
-        json!({"matchExpressions": [{"key": key, "operator": "In", "values": values}]})
-    }
-
-    #[test]
-    fn volume_of_a_zone_lies_on_no_node() {
-        let zone = label("topology.kubernetes.io/zone", &["eu-1a"]);
-        let region = label("topology.kubernetes.io/region", &["eu-1"]);
-        assert_eq!(nodes(json!([zone]), Some("node-1")), None);
-        assert_eq!(nodes(json!([region]), None), None);
-        assert_eq!(nodes(Value::Null, Some("node-1")), None);
-        assert_eq!(nodes(json!([]), Some("node-1")), None);
-    }
-
-    #[test]
-    fn local_volume_lies_on_its_node() {
-        let local = label(HOSTNAME, &["node-1"]);
-        assert_eq!(nodes(json!([local]), None), Some(vec!["node-1".to_owned()]));
-        let field = json!({"matchFields":
-            [{"key": "metadata.name", "operator": "In", "values": ["node-2"]}]});
-        assert_eq!(nodes(json!([field]), None), Some(vec!["node-2".to_owned()]));
-        let driver = label("topology.topolvm.io/node", &["node-3"]);
-        assert_eq!(nodes(json!([driver]), Some("node-3")), Some(vec!["node-3".to_owned()]));
-        assert_eq!(nodes(json!([driver]), None), None, "nothing says that this is a node");
-    }
-
-    #[test]
-    fn volume_that_one_term_lets_others_reach_lies_on_no_node() {
-        let either = json!([label(HOSTNAME, &["node-1"]), label("zone", &["eu-1a"])]);
-        assert_eq!(nodes(either, None), None);
-        let both = json!([{"matchExpressions": [
-            {"key": "topology.kubernetes.io/zone", "operator": "In", "values": ["eu-1a"]},
-            {"key": HOSTNAME, "operator": "In", "values": ["node-1"]},
-        ]}]);
-        assert_eq!(nodes(both, None), Some(vec!["node-1".to_owned()]), "both must match");
     }
 }

@@ -1,5 +1,6 @@
 //! Clients with a certificate of their own, and the Secrets that hold it.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
@@ -10,6 +11,9 @@ use super::rule::{self, rules};
 /// Endings of the names of the operator's other Secrets, after the name of the cluster.
 const RESERVED: [&str; 6] =
     ["client-ca", "client-tls", "peer-ca", "peer-tls", "operator-token", "registry"];
+
+/// Ending of the name of the Secret with the servers' own certificate.
+pub const SERVER_SECRET: &str = ".server-tls";
 
 /// A client with a certificate of its own.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
@@ -42,7 +46,7 @@ pub struct ClientSecret<'a> {
     /// Name of the Secret.
     pub name: String,
     /// The client that it is for.
-    pub client: &'a ClientSpec,
+    pub client: Cow<'a, ClientSpec>,
     /// Whether it holds the client's certificate and key. Otherwise it holds only the authorities.
     pub has_certificate: bool,
     /// Whether the name is that of another Secret of the cluster, which must not be overwritten.
@@ -51,7 +55,24 @@ pub struct ClientSecret<'a> {
 
 /// Returns the names of the Secrets that the operator may create for the cluster itself.
 pub(crate) fn own_secrets(cluster: &str) -> impl Iterator<Item = String> {
-    RESERVED.iter().map(move |ending| format!("{cluster}-{ending}"))
+    let names = RESERVED.iter().map(move |ending| format!("{cluster}-{ending}"));
+    names.chain([format!("{cluster}{SERVER_SECRET}")])
+}
+
+/// Returns the Secret that all clients may use, for a cluster whose servers have their own key.
+#[must_use]
+pub fn shared_secret(cluster: &str) -> ClientSecret<'static> {
+    ClientSecret {
+        name: format!("{cluster}-client-tls"),
+        client: Cow::Owned(ClientSpec {
+            name: cluster.to_owned(),
+            secret_name: None,
+            authority_secret_name: None,
+            labels: BTreeMap::new(),
+        }),
+        has_certificate: true,
+        is_duplicate: false,
+    }
 }
 
 /// Returns the Secrets for the clients of the cluster `cluster`.
@@ -65,6 +86,7 @@ pub fn client_secrets<'a>(cluster: &str, clients: &'a [ClientSpec]) -> Vec<Clien
         let authorities = client.authority_secret_name.clone().map(|name| (name, false));
         for (name, has_certificate) in [own].into_iter().chain(authorities) {
             let is_duplicate = !used.insert(name.clone());
+            let client = Cow::Borrowed(client);
             secrets.push(ClientSecret { name, client, has_certificate, is_duplicate });
         }
     }

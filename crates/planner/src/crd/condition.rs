@@ -11,7 +11,8 @@ pub enum ConditionType {
     /// All requested voters serve, and the cluster matches its specification. The column STATUS
     /// shows the reason.
     Ready,
-    /// Clients are served: there is a leader, and a majority that can store entries.
+    /// Clients of the Service are served: it has a ready pod, and there is a leader with a majority
+    /// that can store entries.
     Available,
     /// An operation is in progress.
     Progressing,
@@ -136,6 +137,8 @@ pub enum Reason {
     QuorumHealthy,
     /// No leader answers at the moment.
     NoLeader,
+    /// A quorum follows the leader, but the Service is missing or has no ready pod.
+    NoEndpoints,
     /// Nothing is left to do (`Progressing`), or nothing blocks the operator (`Stalled`).
     Reconciled,
     /// An operation or a failure lasts longer than `progressDeadlineSeconds`.
@@ -266,7 +269,7 @@ pub enum Reason {
     NotCompared,
     /// Members answer, but cannot store entries, now or soon. The message says why.
     CannotStore,
-    /// The next step would lose data, or Kubernetes would refuse its result. The operator holds it
+    /// The next step would lose data, or a change cannot work or has failed. The operator holds it
     /// back, and the message names the remedy.
     Blocked,
     /// One node holds a majority of the voters.

@@ -65,7 +65,7 @@ fn small_definition(mut definition: Value) -> Value {
     strip(&mut definition, false);
     schemas(&mut definition).for_each(|schema| {
         schema["description"] = schema["properties"]["spec"]["description"].take();
-        open_status(&mut schema["properties"]["status"]);
+        finish_status(&mut schema["properties"]["status"]);
     });
     definition
 }
@@ -83,7 +83,7 @@ pub fn definition() -> Value {
     bound(&mut definition);
     leave_tls_open(&mut definition);
     schemas(&mut definition).for_each(|schema| schema["description"] = DESCRIPTION.into());
-    schemas(&mut definition).for_each(|schema| open_status(&mut schema["properties"]["status"]));
+    schemas(&mut definition).for_each(|schema| finish_status(&mut schema["properties"]["status"]));
     for schema in schemas(&mut definition) {
         let rules = schema["x-kubernetes-validations"].as_array_mut();
         rules.expect("the kind has rules").extend(rule::changes());
@@ -155,6 +155,14 @@ fn leave_tls_open(definition: &mut Value) {
             spec["tls"]["properties"][audience]["default"] = json!({});
         }
     }
+}
+
+/// Gives the status a default that describes no generation. Tools that follow kstatus, such as Helm
+/// and Flux, take an object without a status for finished. The API server drops the status of a new
+/// object before it validates it, and fills in this default when the object is read.
+fn finish_status(status: &mut Value) {
+    open_status(status);
+    status["default"] = json!({"observedGeneration": 0});
 }
 
 /// Removes the lists of allowed values from the status, so that a later version of the operator can

@@ -74,7 +74,7 @@ pub struct RaftBackupStatus {
     /// Until when the backup is kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<Time>,
-    /// The conditions `Complete` and `KeepDaysApplied`.
+    /// The conditions `Complete`, `KeepDaysApplied` and `Ready`, and `Stalled` if it is missing.
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<BackupCondition>,
 }
@@ -83,7 +83,7 @@ pub struct RaftBackupStatus {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupCondition {
-    /// `Complete` or `KeepDaysApplied`.
+    /// `Complete`, `KeepDaysApplied`, `Ready` or `Stalled`.
     pub r#type: String,
     /// `True`, `False` or `Unknown`.
     pub status: ConditionStatus,

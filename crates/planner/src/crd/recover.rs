@@ -39,14 +39,8 @@ pub enum ObstacleReason {
     NotApplicable,
 }
 
-impl ObstacleReason {
-    pub(crate) fn with(self, text: impl Into<String>) -> ObstacleStatus {
-        ObstacleStatus { reason: self, text: text.into(), members: Vec::new() }
-    }
-}
-
 /// An approved recovery that is not finished.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[serde(rename_all = "camelCase")]
 pub struct RecoveryStatus {
     /// ID of the approved proposal. The ID of the new cluster follows from it.
@@ -67,7 +61,7 @@ pub struct RecoveryStatus {
 }
 
 /// The volume to which the backups are restored, if no member survived.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq, Hash)]
 pub struct EmptyVolume {
     /// UID of the volume claim to which the backups are restored, if no member survived.
     #[serde(rename = "claimUID")]

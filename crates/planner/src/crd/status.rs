@@ -9,11 +9,13 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 use super::backup::BackupStatus;
+use super::cause::{Alarm, HeldChange, StorageCause};
 use super::condition::{ConditionStatus, ConditionType, Reason};
 use super::follow::FollowStatus;
 use super::image::ImageStatus;
 use super::raft_user::UsersStatus;
 use super::recover::{ObstacleStatus, ProposalStatus, RecoveryStatus};
+use super::remedy::Remedy;
 use super::restore::{OriginStatus, RestoreStatus};
 use super::revert::RevertStatus;
 use super::storage::{Retention, StorageFormat};
@@ -69,6 +71,15 @@ pub struct RaftClusterStatus {
     /// The operation in progress.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub operation: Option<Operation>,
+    /// A change that is held back. All pods get the last template that worked.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
+    pub held_change: Option<HeldChange>,
+    /// What you can do about the present problems of members and volumes, the most urgent first.
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "all_understood")]
+    pub remedies: Vec<Remedy>,
+    /// The most severe alarm that a leader last reported: `NoSpace`, `Corrupt` or `LogLost`.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
+    pub alarm: Option<Alarm>,
     /// State and lag of following the source. Absent without `spec.follow`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub follow: Option<FollowStatus>,
@@ -97,6 +108,10 @@ pub struct RaftClusterStatus {
     /// An approved recovery that is not finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<RecoveryStatus>,
+    /// Names in `spec.lost` that do not count, because a member may have served under them since
+    /// they were added.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub stale_lost: Vec<String>,
     /// The last member that was replaced because its data differed from the majority's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_divergence: Option<DivergenceStatus>,
@@ -299,6 +314,9 @@ pub struct MemberStatus {
     /// Why the member does not run or cannot store entries, if that is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
+    /// Why the member cannot store entries: `DiskFull`, `Damaged` or `Other`.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
+    pub storage_cause: Option<StorageCause>,
     /// Node on which the pod runs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node_name: Option<String>,
@@ -366,6 +384,12 @@ pub struct VolumeStatus {
     /// `spec.storage.retention.whenDeleted`, wait until this shows it.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub when_deleted: Option<Retention>,
+    /// Pods whose volumes may hold data, and have not answered. The bootstrap waits for them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unchecked: Vec<String>,
+    /// UIDs of the claims of such volumes that were found empty. Only before the bootstrap.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub empty: Vec<String>,
     /// Actual size of each volume, by pod name.
     #[schemars(extend("maxProperties" = 16))]
     pub actual: BTreeMap<String, String>,

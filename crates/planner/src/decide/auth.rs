@@ -14,7 +14,7 @@
 //! refuse the operator, and as long as their probes show that the others serve.
 
 use super::follow;
-use crate::crd::{ConditionStatus, ConditionType};
+use crate::crd::{ConditionStatus, ConditionType, Remedy, RemedyAction};
 use crate::observed::{AppliedPassword, AuthReport, Ordinal, Password, RootUser, View};
 use crate::step::{AuthStep, Next, Step};
 
@@ -162,6 +162,8 @@ pub(super) fn is_refused(view: &View<'_>, step: &Step) -> bool {
         | Step::MarkVolume { .. }
         | Step::Form { .. }
         | Step::DeletePod(..)
+        | Step::EvictPod(..)
+        | Step::RecordTemplate
         | Step::DeleteVolume(..) => false,
     }
 }
@@ -173,9 +175,12 @@ pub(super) fn refuses(view: &View<'_>, ordinal: Ordinal) -> bool {
 
 /// Describes why the operator has no rights, and what to do.
 pub(crate) fn denial(view: &View<'_>) -> String {
-    if is_token_wanted(view) {
-        format!("{DENIED} until their pods have restarted with its token")
-    } else {
-        format!("{DENIED}: add spec.auth, which gives it a token with all rights")
-    }
+    let restart = || format!("{DENIED} until their pods have restarted with its token");
+    missing_token(view).map_or_else(restart, |remedy| remedy.text)
+}
+
+/// Returns how to give the operator a token, unless it is to have one.
+pub(crate) fn missing_token(view: &View<'_>) -> Option<Remedy> {
+    let sentence = |add: &str| format!("{DENIED}: {add}, which gives it a token with all rights");
+    (!is_token_wanted(view)).then(|| view.advise(RemedyAction::AddAuth, &[], sentence))
 }

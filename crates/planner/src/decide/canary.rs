@@ -32,7 +32,7 @@ pub(crate) fn deadline(view: &View<'_>, before: Option<&Operation>, usual: Times
 
 /// Returns the only pod that has changed while others have not, and since when it is ready.
 fn canary<'a>(view: &View<'a>) -> Option<(Ordinal, &'a ObservedPod, Timestamp)> {
-    let wanted = view.revision()?;
+    let wanted = view.specified_revision()?;
     let mut changed = view.observed.pods.iter().filter(|(_, pod)| pod.revision == wanted);
     let (ordinal, pod) = changed.next()?;
     let is_only = changed.next().is_none() && view.observed.pods.len() > 1;

@@ -3,13 +3,13 @@
 //! A client's certificate follows that of the members to a new authority, so the members trust an
 //! authority before it signs for a client.
 
-use crate::crd::{ClientSecret, client_secrets};
+use crate::crd::{ClientSecret, client_secrets, shared_secret};
 use crate::observed::{Audience, ObservedClientSecret, ObservedLeaf, View};
 use crate::step::{ClientStep, Next, Step};
 
 /// Returns the next step for the Secrets.
 pub(super) fn step(view: &View<'_>) -> Next {
-    let secrets = client_secrets(&view.observed.cluster.name, &view.spec.clients);
+    let secrets = secrets(view);
     let wanted = || secrets.iter().filter(|secret| !secret.is_duplicate);
     let unwanted = view.observed.clients.iter().find_map(|(name, found)| match found {
         ObservedClientSecret::Own { uid, .. } if !wanted().any(|secret| secret.name == *name) => {
@@ -17,8 +17,14 @@ pub(super) fn step(view: &View<'_>) -> Next {
         }
         ObservedClientSecret::Own { .. } | ObservedClientSecret::Foreign => None,
     });
-    let step = unwanted.or_else(|| wanted().find_map(|secret| step_for(view, secret)));
-    step.map_or(Next::Nothing, |step| Next::Step(Step::Client(step)))
+    let steps = unwanted.into_iter().chain(wanted().filter_map(|secret| step_for(view, secret)));
+    view.first_untried(steps.map(Step::Client)).map_or(Next::Nothing, Next::Step)
+}
+
+fn secrets<'a>(view: &View<'a>) -> Vec<ClientSecret<'a>> {
+    let name = &view.observed.cluster.name;
+    let shared = view.observed.platform.has_server_secret.then(|| shared_secret(name));
+    shared.into_iter().chain(client_secrets(name, &view.spec.clients)).collect()
 }
 
 fn step_for(view: &View<'_>, secret: &ClientSecret<'_>) -> Option<ClientStep> {
@@ -55,7 +61,7 @@ pub(super) fn uses_old_authority(view: &View<'_>) -> bool {
 
 /// Describes the first Secret that the operator cannot write.
 pub(crate) fn problem(view: &View<'_>) -> Option<String> {
-    let secrets = client_secrets(&view.observed.cluster.name, &view.spec.clients);
+    let secrets = secrets(view);
     secrets.iter().find_map(|ClientSecret { name, client, is_duplicate, .. }| {
         let owner = match view.observed.clients.get(name) {
             _ if *is_duplicate => "is used for something else in this cluster",

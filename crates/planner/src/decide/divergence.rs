@@ -6,24 +6,25 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use versions::Version;
 
-use crate::crd::DivergenceStatus;
+use crate::crd::{DivergenceStatus, RemedyAction};
 use crate::observed::{DataReport, DataVerdict, Loss, MemberId, Ordinal, View};
+use crate::step::Next;
 
 /// Shortest time between two replacements of members that have diverged.
 const PAUSE_SECONDS: u32 = 24 * 60 * 60;
 
 /// Says what the replacement of a member in quarantine waits for; `None` if it may begin.
-pub(super) fn wait(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Option<String> {
+pub(super) fn wait(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Option<Next> {
     let name = view.pod_name(ordinal);
     if let Some(obstacle) = obstacle(view, ordinal, id) {
-        return Some(format!(
-            "{name} has other data than its cluster: {obstacle}; to replace it now, run {}",
-            view.replace_command(ordinal)
-        ));
+        let cause = format!("{name} has other data than its cluster: {obstacle}");
+        let sentence = |replace: &str| format!("{cause}; to replace it now, {replace}");
+        return Some(Next::Suggest(view.advise(RemedyAction::ReplaceMember, &[ordinal], sentence)));
     }
     let recorded = view.observed.cluster.status.last_divergence.as_ref();
     let is_recorded = recorded.is_some_and(|it| it.member_id == id.to_string());
-    (!is_recorded).then(|| format!("waiting until the replacement of {name} is in the status"))
+    (!is_recorded)
+        .then(|| Next::WaitFor(format!("waiting until the replacement of {name} is in the status")))
 }
 
 fn obstacle(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Option<String> {
@@ -74,7 +75,7 @@ pub(super) fn stopped_upgrade(view: &View<'_>) -> Option<String> {
     let differs = reports().any(|it| it.verdict.is_wrong() || it.verdict == DataVerdict::Disputed);
     let told = reports().filter_map(|it| Version::parse(&it.version));
     let is_upgrade = told.chain(super::versions::running(view)).any(|version| version < target);
-    (differs && is_upgrade).then(|| {
+    (differs && is_upgrade && view.hold.is_none()).then(|| {
         "waiting until the members' data is equal, before the upgrade continues: see the \
          condition DataConsistent"
             .to_owned()

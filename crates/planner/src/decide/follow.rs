@@ -68,7 +68,7 @@ pub(crate) fn is_promotion_wanted(view: &View<'_>) -> bool {
     view.spec.follow.as_ref().is_some_and(|follow| follow.promote)
 }
 
-fn is_source_lost(view: &View<'_>) -> bool {
+pub(super) fn is_source_lost(view: &View<'_>) -> bool {
     view.spec.follow.as_ref().is_some_and(|follow| follow.source_lost)
 }
 

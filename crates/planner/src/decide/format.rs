@@ -7,7 +7,7 @@
 
 use super::{autogrow, versions};
 use crate::Capability::{MemoryPlan, Segments};
-use crate::crd::{Reason, StorageFormat, in_bytes, quantity_of};
+use crate::crd::{RaftClusterSpec, Reason, StorageFormat, in_bytes, quantity_of};
 use crate::observed::{Identity, View};
 
 /// Space for the Raft log and the segments that are being written, in bytes.
@@ -33,7 +33,7 @@ pub(crate) fn has_segments(view: &View<'_>) -> bool {
             };
             match versions::running(view).first() {
                 Some(running) => running.supports(Segments),
-                None => Some(&*pod.revision) == view.revision(),
+                None => Some(&*pod.revision) == view.specified_revision(),
             }
         }
     }
@@ -81,12 +81,38 @@ fn is_starting(view: &View<'_>) -> bool {
     view.leader_report().is_none() && view.observed.cluster.status.quorum.is_none()
 }
 
-fn memory_limit(view: &View<'_>) -> Option<u64> {
-    in_bytes(&view.spec.resources.limits.as_ref()?.get("memory")?.0)
+/// Says so if a change lowers the quota or the memory limit below what the data of a member needs.
+pub(super) fn misfit(view: &View<'_>) -> Option<String> {
+    let before = view.observed.platform.working.as_ref().map(|working| &working.spec);
+    let quota = quota_bytes(view);
+    let had_more = before.is_some_and(|it| view.spec.server.quota_bytes < it.server.quota_bytes);
+    let lower_limit = memory_limit(view.spec).filter(|limit| {
+        before.is_some_and(|before| memory_limit(before).is_none_or(|before| *limit < before))
+    });
+    let mut needs = view.observed.pods.values().filter_map(|pod| pod.storage.needs);
+    if needs.clone().any(|it| (had_more || quota < it.quota_bytes) && quota <= it.counted_bytes) {
+        return Some(format!(
+            "the store is larger than the {} of spec.server.quotaBytes, so writes would stop",
+            quantity_of(quota)
+        ));
+    }
+    let limit = lower_limit?;
+    let shares = memory::Plan::new(memory::Inputs::container(usize::try_from(limit).ok()?)).store;
+    let share = if has_segments(view) { shares.index } else { shares.whole };
+    needs.any(|it| share as u64 <= it.pinned_bytes).then(|| {
+        format!(
+            "the keys need more than the {} of spec.resources.limits.memory, so writes would stop",
+            quantity_of(limit)
+        )
+    })
+}
+
+fn memory_limit(spec: &RaftClusterSpec) -> Option<u64> {
+    in_bytes(&spec.resources.limits.as_ref()?.get("memory")?.0)
 }
 
 fn lacks_memory(view: &View<'_>) -> bool {
-    memory_limit(view).is_some_and(|limit| limit < 2 * quota_bytes(view))
+    memory_limit(view.spec).is_some_and(|limit| limit < 2 * quota_bytes(view))
 }
 
 /// Says so if the data of older members may not fit into the memory plan of the requested version.
@@ -94,7 +120,7 @@ pub(crate) fn small_memory(view: &View<'_>) -> Option<String> {
     let stored = view.observed.pods.values().map(|pod| pod.storage.unplanned_bytes).max()?;
     // They do not say how many keys they have. The smallest take three times their counted size.
     let needed = memory::limit_for(usize::try_from(stored).ok()?.saturating_mul(3)) as u64;
-    let is_small = 0 < stored && memory_limit(view)? < needed;
+    let is_small = 0 < stored && memory_limit(view.spec)? < needed;
     let remedy = match has_segments(view) {
         true => "unless holdfast_index_bytes is below half of holdfast_index_limit_bytes",
         false => "or switch to spec.storage.format: Segments",

@@ -3,15 +3,67 @@
 //! No step releases the last copy of data or backups, and none gives up something that works
 //! before its replacement is known to be possible.
 
-use super::{last_copy, relocate};
+use super::{format, last_copy, relocate};
+use crate::crd::{Remedy, RemedyAction};
 use crate::observed::{Loss, Ordinal, Requirement, View};
 use crate::step::{Step, StorageStep};
 
 /// Returns why a step must wait for the user.
-pub(super) fn objection(view: &View<'_>, step: &Step) -> Option<String> {
-    last_copy::objection(view, &stopped_pods(view, step)).or_else(|| {
-        let unmet = &view.observed.platform.unmet;
-        requirements(view, step).iter().find_map(|it| unmet.get(it)).cloned()
+pub(super) fn objection(view: &View<'_>, step: &Step) -> Option<Remedy> {
+    if let Some(remedy) = last_copy::objection(view, &stopped_pods(view, step)) {
+        return Some(remedy);
+    }
+    let requirements = requirements(view, step);
+    if !requirements.is_empty()
+        && view.hold.is_none()
+        && let Some(cause) = format::misfit(view)
+    {
+        return Some(correction(view, &cause));
+    }
+    let unmet = view.fallback().map_or(&view.observed.platform.unmet, |working| &working.unmet);
+    requirements.into_iter().find_map(|it| Some(remedy(view, it, unmet.get(&it)?)))
+}
+
+/// Returns why a step must wait for a restore of files. The next pod would not wait for them.
+pub(super) fn interruption(view: &View<'_>, step: &Step) -> Option<Remedy> {
+    let is_filled = |ordinal: &Ordinal| {
+        view.pod(*ordinal).is_some_and(|pod| pod.is_being_filled && !pod.is_deleting)
+            && view.volume(*ordinal).is_some_and(|volume| !volume.is_deleting)
+    };
+    let ordinal = stopped_pods(view, step).into_iter().find(is_filled)?;
+    let name = view.pod_name(ordinal);
+    Some(view.advise(RemedyAction::DeleteVolumes, &[ordinal], |delete| {
+        format!("waiting until the files of {name} are restored; only if that has failed, {delete}")
+    }))
+}
+
+/// Returns what the user can do about a requirement that is not met.
+pub(super) fn remedy(view: &View<'_>, requirement: Requirement, cause: &str) -> Remedy {
+    match requirement {
+        Requirement::Reach(ordinal) | Requirement::ReachNow(ordinal) if view.spec.replicas == 1 => {
+            view.advise(RemedyAction::ScaleOut, &[ordinal], |scale| {
+                format!("{cause}: correct that, or add such a node; to move the member, {scale}")
+            })
+        }
+        Requirement::Reach(ordinal) => {
+            view.advise(RemedyAction::ReplaceMember, &[ordinal], |replace| {
+                format!(
+                    "{cause}: correct that, add such a node, or {replace}, which deletes its \
+                     volume claim and copies the data from the other members"
+                )
+            })
+        }
+        Requirement::StatefulSet
+        | Requirement::Pod(_)
+        | Requirement::Node
+        | Requirement::ReachNow(_)
+        | Requirement::Volume(_) => correction(view, cause),
+    }
+}
+
+pub(super) fn correction(view: &View<'_>, cause: &str) -> Remedy {
+    view.advise(RemedyAction::CorrectSpec, &[], |correct| {
+        format!("{cause}. The members stay as they are until you {correct}")
     })
 }
 
@@ -35,7 +87,7 @@ fn stopped_pods(view: &View<'_>, step: &Step) -> Vec<Ordinal> {
 
 /// Returns what the operator must check with Kubernetes before a step.
 pub(crate) fn requirements(view: &View<'_>, step: &Step) -> Vec<Requirement> {
-    if let Step::DeletePod(ordinal, _) = step {
+    if let Step::DeletePod(ordinal, _) | Step::EvictPod(ordinal, _) = step {
         return for_restart(view, *ordinal);
     }
     if let Step::RemoveMember(ordinal, _) | Step::Storage(StorageStep::Leave { ordinal, .. }) = step
@@ -46,7 +98,11 @@ pub(crate) fn requirements(view: &View<'_>, step: &Step) -> Vec<Requirement> {
     if let Step::TransferLeadership { from, .. } = step {
         return view.loss(*from).map(|_| for_removal(view, *from)).unwrap_or_default();
     }
-    replicas(step).map(|replicas| for_stateful_set(view, replicas)).unwrap_or_default()
+    let is_changed = view.observed.stateful_set.is_some() && !view.is_applied();
+    match replicas(step) {
+        Some(replicas) if is_changed && view.hold.is_none() => for_template(view, replicas),
+        Some(_) | None => Vec::new(),
+    }
 }
 
 fn for_restart(view: &View<'_>, ordinal: Ordinal) -> Vec<Requirement> {
@@ -59,8 +115,10 @@ fn for_restart(view: &View<'_>, ordinal: Ordinal) -> Vec<Requirement> {
         return Vec::new();
     }
     let mut needed = vec![Requirement::Pod(ordinal), Requirement::Reach(ordinal)];
-    // An autoscaler adds a node only for a pod that waits. A single member cannot afford to try.
-    needed.extend((view.voters().count() == 1).then_some(Requirement::Node));
+    // An autoscaler adds a node only for a pod that waits. That needs a quorum without the pod.
+    if matches!(view.voters().count(), 1 | 2) {
+        needed.push(Requirement::ReachNow(ordinal));
+    }
     needed
 }
 
@@ -76,16 +134,40 @@ fn for_removal(view: &View<'_>, ordinal: Ordinal) -> Vec<Requirement> {
 }
 
 /// A pod can be lost at any time, so the StatefulSet never gets a template that cannot replace it.
-fn for_stateful_set(view: &View<'_>, replicas: u32) -> Vec<Requirement> {
-    let set = view.observed.stateful_set.as_ref();
-    if set.is_none_or(|set| set.digest == view.observed.wanted_pods) {
-        return Vec::new();
-    }
+pub(super) fn for_template(view: &View<'_>, replicas: u32) -> Vec<Requirement> {
     let mut needed = vec![Requirement::StatefulSet];
-    let Some(ordinal) = (0..replicas).rev().map(Ordinal).find(|at| view.is_working(*at)) else {
+    // Without a template to fall back to, the change may be the cure for members that are down.
+    let can_fall_back = view
+        .observed
+        .platform
+        .working
+        .as_ref()
+        .is_some_and(|it| it.pods != view.observed.wanted_pods);
+    let has_data = |at: Ordinal| view.volume(at).is_some_and(|it| it.mark.member_id.is_some());
+    let ordinals = (0..replicas).rev().map(Ordinal);
+    let mut members = Vec::from_iter(
+        ordinals.filter(|at| view.is_working(*at) || (can_fall_back && has_data(*at))),
+    );
+    members.sort_by_key(|ordinal| !view.is_working(*ordinal));
+    let Some(&first) = members.first() else { return needed };
+    needed.push(Requirement::Pod(first));
+    needed.extend(relocate::is_pending(view).then_some(Requirement::Volume(first)));
+    // Members that move to other nodes or volumes need the new template, one after the other.
+    let is_going = |at: Ordinal| view.is_working(at) && view.loss(at).is_some();
+    if relocate::is_pending(view) || view.wanted().any(is_going) {
+        needed.push(Requirement::Node);
         return needed;
+    }
+    let is_vacant = |at: Ordinal| {
+        !has_data(at) || (view.leader_report().is_some() && view.member(at).is_none())
     };
-    needed.push(Requirement::Pod(ordinal));
-    needed.extend(relocate::is_pending(view).then_some(Requirement::Volume(ordinal)));
+    if view.wanted().any(is_vacant) {
+        return needed;
+    }
+    members.retain(|ordinal| ordinal.0 < view.spec.replicas);
+    needed.extend(members.into_iter().map(match view.spec.replicas {
+        1 => Requirement::ReachNow,
+        _ => Requirement::Reach,
+    }));
     needed
 }

@@ -3,6 +3,7 @@
 //! Kubernetes finishes the deletion of a volume claim when no pod on a node uses it any more. So
 //! whoever stops such a pod deletes the data.
 
+use crate::crd::{Reason, Remedy, RemedyAction};
 use crate::observed::{Alarm, Location, ObservedPod, Ordinal, View, has_former_data, quorum};
 
 fn holds_claims(pod: &ObservedPod) -> bool {
@@ -31,14 +32,14 @@ fn holds_data(view: &View<'_>, ordinal: Ordinal) -> bool {
 }
 
 /// Returns cause and remedy if the cluster could not come back after all its pods have stopped.
-pub(crate) fn danger(view: &View<'_>) -> Option<String> {
+pub(crate) fn danger(view: &View<'_>) -> Option<Remedy> {
     data_in_danger(view)
         .or_else(|| backups_in_danger(view))
         .or_else(|| Some(only_in_memory(view)?.1))
 }
 
 /// Returns why these pods must not stop.
-pub(super) fn objection(view: &View<'_>, stopped: &[Ordinal]) -> Option<String> {
+pub(super) fn objection(view: &View<'_>, stopped: &[Ordinal]) -> Option<Remedy> {
     if stopped.is_empty() {
         return None;
     }
@@ -52,34 +53,30 @@ pub(super) fn objection(view: &View<'_>, stopped: &[Ordinal]) -> Option<String> 
 }
 
 /// The part of [`danger`] that is about volume claims of members.
-pub(super) fn data_in_danger(view: &View<'_>) -> Option<String> {
+pub(super) fn data_in_danger(view: &View<'_>) -> Option<Remedy> {
     let holding = view.observed.pods.keys().filter(|ordinal| holds_data(view, **ordinal));
-    let names: Vec<String> = holding.map(|ordinal| view.pod_name(*ordinal)).collect();
+    let holding = Vec::from_iter(holding.copied());
+    let names = view.pod_names(&holding);
     let lasting = view.voters().filter(|(_, it)| view.has_lasting_copy(it) && view.stores(it));
     if names.is_empty() || quorum(view.voters().count()) <= lasting.count() {
         return None;
     }
-    let remedy = match (view.leader_report(), view.spec.replicas) {
-        (None, _) => "set the reclaim policy of the PersistentVolume to Retain".to_owned(),
-        (Some(_), _) if view.spec.paused => {
-            format!(
-                "first run {}",
-                view.kubectl(&format!("raft resume {}", view.observed.cluster.name))
-            )
-        }
-        (Some(_), 0 | 1) => {
-            format!("run {}, which copies it to new volumes", view.scale_command())
-        }
-        (Some(_), _) => "let the operator replace the members".to_owned(),
+    let (action, aside) = match (view.leader_report(), view.spec.replicas) {
+        (None, _) => (RemedyAction::RetainVolume, ""),
+        (Some(_), _) if view.spec.paused => (RemedyAction::Resume, " first"),
+        (Some(_), 0 | 1) => (RemedyAction::ScaleOut, ", which copies it to new volumes"),
+        (Some(_), _) => (RemedyAction::RetainVolume, ", or let the operator replace the members"),
     };
     let claims = match names.as_slice() {
         [name] => format!("claim of {name} is"),
         _ => format!("claims of {} are", names.join(", ")),
     };
-    Some(format!(
-        "the volume {claims} being deleted, and the data is lost when its pod stops. To save it, \
-         {remedy}; to give it up, delete the pod"
-    ))
+    Some(view.advise(action, &holding, |save| {
+        format!(
+            "the volume {claims} being deleted, and the data is lost when its pod stops. To save \
+             it, {save}{aside}; to give it up, delete the pod"
+        )
+    }))
 }
 
 fn backup_holders(view: &View<'_>) -> impl Iterator<Item = Ordinal> {
@@ -87,7 +84,7 @@ fn backup_holders(view: &View<'_>) -> impl Iterator<Item = Ordinal> {
     mounting.copied().filter(|ordinal| view.pod(*ordinal).is_some_and(holds_claims))
 }
 
-fn backups_in_danger(view: &View<'_>) -> Option<String> {
+fn backups_in_danger(view: &View<'_>) -> Option<Remedy> {
     let (claim, _) = view.observed.platform.deleted_backup_claim.as_ref()?;
     let other_way = match Vec::from_iter(backup_holders(view))[..] {
         [] => return None,
@@ -96,16 +93,18 @@ fn backups_in_danger(view: &View<'_>) -> Option<String> {
         }
         _ => String::new(),
     };
-    Some(format!(
-        "the volume claim {claim} is being deleted, and the backups are lost when the last pod \
-         stops. To save them, set the reclaim policy of its PersistentVolume to Retain. Name \
-         another repository in spec.backup.url{other_way}"
-    ))
+    let retain = view.instruction(RemedyAction::RetainVolume, &[]);
+    Some(view.advise(RemedyAction::ChangeRepository, &[], |change| {
+        format!(
+            "the volume claim {claim} is being deleted, and the backups are lost when the last pod \
+             stops. To save them, {retain}. Then {change}{other_way}"
+        )
+    }))
 }
 
 /// Returns the single member whose log was deleted, with cause and remedy. That holds while its
 /// process runs, also if it misses an answer.
-fn only_in_memory(view: &View<'_>) -> Option<(Ordinal, String)> {
+fn only_in_memory(view: &View<'_>) -> Option<(Ordinal, Remedy)> {
     let status = &view.observed.cluster.status;
     let known =
         || status.members.iter().find(|it| it.member_id.is_some()).map(|it| Ordinal(it.ordinal));
@@ -116,9 +115,18 @@ fn only_in_memory(view: &View<'_>) -> Option<(Ordinal, String)> {
         None => {
             view.pod(ordinal)
                 .is_some_and(|it| it.state.is_running() && !it.membership.is_awaiting())
-                && status.conditions.iter().any(|it| it.message.contains(cause))
+                && (status.alarm == Some(Alarm::LogLost) || is_log_lost_by_earlier_operator(view))
         }
     };
-    let remedy = "run `holdfast snapshot save` against it before you delete the pod";
-    is_lost.then(|| (ordinal, format!("the log of {} {cause}: {remedy}", view.pod_name(ordinal))))
+    let name = view.pod_name(ordinal);
+    let sentence =
+        |save: &str| format!("the log of {name} {cause}: {save} before you delete the pod");
+    is_lost.then(|| (ordinal, view.advise(RemedyAction::SaveSnapshot, &[ordinal], sentence)))
+}
+
+/// Operator 0.3.0 has no `status.alarm`.
+pub(crate) fn is_log_lost_by_earlier_operator(view: &View<'_>) -> bool {
+    let status = &view.observed.cluster.status;
+    let mut storage = status.conditions.iter().filter(|it| it.reason == Reason::VolumeLost);
+    status.remedies.is_empty() && storage.any(|it| versions::texts::tells_of_lost_log(&it.message))
 }

@@ -4,7 +4,7 @@
 //! restart costs nothing, if it is certain that they serve nobody.
 
 use super::{last_copy, roll};
-use crate::crd::{ConditionStatus, ConditionType};
+use crate::crd::{ConditionStatus, ConditionType, RemedyAction};
 use crate::observed::{ObservedPod, View, quorum};
 use crate::step::{Next, Step};
 
@@ -34,7 +34,7 @@ pub(crate) fn next_pod(view: &View<'_>) -> Next {
     let next = outdated.max_by_key(|(ordinal, _)| roll::keeps_volume(view, *ordinal));
     let Some((ordinal, pod)) = next else { return Next::Nothing };
     let name = view.pod_name(ordinal);
-    let command = view.kubectl(&format!("delete pod {name}"));
+
     let may_serve = view.observed.pods.values().any(ObservedPod::is_ready)
         || view.observed.recover.reports.values().any(|report| report.has_leader);
     let was_updated_before = |pod: &ObservedPod| {
@@ -59,9 +59,11 @@ pub(crate) fn next_pod(view: &View<'_>) -> Next {
     match obstacle {
         None => Next::Step(Step::DeletePod(ordinal, pod.uid.clone())),
         Some(_) if last_copy::objection(view, &[ordinal]).is_some() => Next::Nothing,
-        Some(why) => Next::WaitFor(format!(
-            "{name} lacks the latest specification ({why}): to restart it now, run {command}"
-        )),
+        // The next pod would fail in the same way.
+        Some(_) if roll::unproven(view).is_some() => Next::Nothing,
+        Some(why) => Next::Suggest(view.advise(RemedyAction::DeletePod, &[ordinal], |delete| {
+            format!("{name} lacks the latest specification ({why}): to restart it now, {delete}")
+        })),
     }
 }
 

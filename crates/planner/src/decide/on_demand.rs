@@ -138,8 +138,15 @@ pub fn backup_status(
     let is_complete = reason == BackupReason::Complete;
     let complete = (COMPLETE, is_complete, format!("{reason:?}"), text);
     let applied = (KEEP_DAYS_APPLIED, kept == KeepReason::Applied, format!("{kept:?}"), why);
-    let shown = [complete].into_iter().chain(left.map(|_| applied));
-    status.conditions = shown.map(|state| condition(backup, state, now)).collect();
+    let mut shown = vec![complete];
+    shown.extend(left.map(|_| applied));
+    // For kstatus. A backup that has expired has done all that was asked of it.
+    let is_finished = is_complete || reason == BackupReason::Expired;
+    shown.push(("Ready", is_finished, format!("{reason:?}"), text));
+    if reason == BackupReason::Missing {
+        shown.push(("Stalled", true, format!("{reason:?}"), text));
+    }
+    status.conditions = shown.into_iter().map(|state| condition(backup, state, now)).collect();
     status.observed_generation = backup.metadata.generation.unwrap_or_default();
     (status, pause)
 }

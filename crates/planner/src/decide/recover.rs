@@ -24,7 +24,10 @@ use std::cmp::Reverse;
 
 use k8s_openapi::jiff::Timestamp;
 
-use crate::crd::{ObstacleReason, ObstacleStatus, ProposalStatus, RecoveryStatus};
+use super::follow;
+use crate::crd::{
+    ObstacleReason, ObstacleStatus, ProposalStatus, RecoveryStatus, Remedy, RemedyAction,
+};
 use crate::observed::{
     BackupEnd, ClusterId, Identity, LogReport, MemberId, Membership, Ordinal, View,
     has_former_data, hash, is_recovery_due, may_be_following, quorum,
@@ -37,11 +40,29 @@ pub(crate) enum Assessment {
     /// Nothing: the cluster is not lost, or facts are still being collected.
     None,
     /// Nothing, and the conditions need not mention a recovery: members must return.
-    Futile(ObstacleStatus),
+    Futile(Obstacle),
     /// Something must be settled first.
-    Uncertain(ObstacleStatus),
+    Uncertain(Obstacle),
     /// This recovery is possible, if the user approves it.
     Proposal(ProposalStatus, Box<RecoveryStatus>),
+}
+
+/// Why there is no recovery, and what the user can do.
+pub(crate) struct Obstacle {
+    pub(crate) status: ObstacleStatus,
+    pub(crate) remedy: Option<Remedy>,
+}
+
+impl Obstacle {
+    fn new(reason: ObstacleReason, remedy: Remedy) -> Obstacle {
+        let Remedy { text, members, .. } = remedy.clone();
+        Obstacle { status: ObstacleStatus { reason, text, members }, remedy: Some(remedy) }
+    }
+
+    fn without_remedy(reason: ObstacleReason, text: &str) -> Obstacle {
+        let status = ObstacleStatus { reason, text: text.to_owned(), members: Vec::new() };
+        Obstacle { status, remedy: None }
+    }
 }
 
 /// A lost cluster, as the survivor that is to continue knows it.
@@ -123,15 +144,14 @@ impl<'a> LostCluster<'a> {
 
     /// Says so if `spec.lost` names the chosen survivor. It restarts to begin the new cluster, and
     /// would count as gone in that moment.
-    fn contradiction(&self, view: &View<'_>) -> Option<ObstacleStatus> {
+    fn contradiction(&self, view: &View<'_>) -> Option<Obstacle> {
         let name = view.pod_name(self.chosen.ordinal);
-        view.spec.lost.contains(&name).then(|| {
-            let text = format!(
-                "spec.lost names {name}, but it runs and has the newest data: remove it from \
-                 spec.lost, or stop it"
-            );
-            let reason = ObstacleReason::SurvivorDeclaredLost;
-            ObstacleStatus { reason, text, members: vec![name.clone()] }
+        is_declared(view, self.chosen.ordinal).then(|| {
+            let cause = format!("spec.lost names {name}, but it runs and has the newest data");
+            let sentence = |remove: &str| format!("{cause}: {remove}, or stop it");
+            let remedy =
+                view.advise(RemedyAction::RemoveFromLost, &[self.chosen.ordinal], sentence);
+            Obstacle::new(ObstacleReason::SurvivorDeclaredLost, remedy)
         })
     }
 
@@ -185,7 +205,7 @@ impl<'a> LostCluster<'a> {
     }
 
     /// Says which members must return or be declared lost.
-    fn uncertainty(&self, view: &View<'_>) -> ObstacleStatus {
+    fn uncertainty(&self, view: &View<'_>) -> Obstacle {
         let name = view.pod_name(self.chosen.ordinal);
         self.guard.uncertainty(view, &format!("{name} could continue alone"))
     }
@@ -226,14 +246,24 @@ pub(crate) fn assess(view: &View<'_>) -> Assessment {
         return Assessment::None;
     }
     if lost.is_majority() {
-        return Assessment::Futile(ObstacleReason::NotApplicable.with(
+        return Assessment::Futile(Obstacle::without_remedy(
+            ObstacleReason::NotApplicable,
             "a majority of the members runs with its data: if they elect no leader, check the \
              network between them and their logs",
         ));
     }
-    if may_be_following(view.spec, status) {
-        let text = "it copies another cluster: delete it with its volumes, and create it again";
-        return Assessment::Uncertain(ObstacleReason::NotApplicable.with(text));
+    // A recovery skips revisions, so the new cluster could not follow the source.
+    let takes_over = follow::is_promotion_wanted(view) && follow::is_source_lost(view);
+    if may_be_following(view.spec, status) && !takes_over {
+        let name = view.pod_name(lost.chosen.ordinal);
+        let remedy = view.advise(RemedyAction::DeclareSourceLost, &[], |declare| {
+            format!(
+                "{name} has a copy of the source, which may be the last one. If the source is \
+                 lost, {declare}. Otherwise create another RaftCluster that follows it, and keep \
+                 this one until that is in step"
+            )
+        });
+        return Assessment::Uncertain(Obstacle::new(ObstacleReason::NotApplicable, remedy));
     }
     if let Some(obstacle) = lost.contradiction(view) {
         return Assessment::Uncertain(obstacle);
@@ -282,15 +312,15 @@ pub(crate) fn step(view: &View<'_>) -> Next {
         return Next::WaitFor("the approved recovery does not fit any more".to_owned());
     }
     if let Some(obstacle) = lost.contradiction(view) {
-        return Next::WaitFor(obstacle.text);
+        return Next::WaitFor(obstacle.status.text);
     }
     if let Some((other, _)) = lost.others.first() {
         return Next::Step(Step::Recover(RecoverStep::Retire(*other)));
     }
     if lost.guard.could_return() {
-        return Next::WaitFor(lost.uncertainty(view).text);
+        return Next::WaitFor(lost.uncertainty(view).status.text);
     }
-    if !recovery.started {
+    if !recovery.started || !is_saved(view, lost.chosen.ordinal, recovery) {
         return Next::WaitFor("preparing the recovered cluster".to_owned());
     }
     if let Some(step) = stop_lost_pod(view) {
@@ -316,14 +346,44 @@ fn stop_lost_pod(view: &View<'_>) -> Option<Step> {
     Some(Step::DeletePod(*ordinal, pod.uid.clone()))
 }
 
-/// Returns whether `spec.lost` names an ordinal.
+/// Returns whether the claim on which the new cluster begins has a record of the recovery. Without
+/// the status, nothing else would tell that cluster from a foreign one.
+fn is_saved(view: &View<'_>, ordinal: Ordinal, recovery: &RecoveryStatus) -> bool {
+    view.volume(ordinal).is_none_or(|volume| {
+        volume.is_deleting || volume.record.saved.recovery().is_some_and(|(_, it)| it == recovery)
+    })
+}
+
+/// Returns whether `spec.lost` names the present member at an ordinal.
 pub(super) fn is_declared(view: &View<'_>, ordinal: Ordinal) -> bool {
-    view.spec.lost.contains(&view.pod_name(ordinal))
+    let name = view.pod_name(ordinal);
+    view.spec.lost.contains(&name) && !view.observed.cluster.status.stale_lost.contains(&name)
+}
+
+/// Returns the names in `spec.lost` that may be left over from an earlier loss: a member has served
+/// under them since, or they are older than the status.
+pub(crate) fn stale_declarations(view: &View<'_>) -> Vec<String> {
+    let status = &view.observed.cluster.status;
+    let is_stale = |name: &&String| {
+        let ordinal = Ordinal::of_pod(name, &view.observed.cluster.name);
+        let member = ordinal.and_then(|ordinal| view.member(ordinal));
+        member.is_some_and(|(_, member)| member.health.is_serving())
+            || status.stale_lost.contains(name)
+            || status.cluster_id.is_none()
+    };
+    view.spec.lost.iter().filter(is_stale).cloned().collect()
 }
 
 /// Returns what the user must settle before an approved recovery continues.
-pub(crate) fn obstacle(view: &View<'_>, recovery: &RecoveryStatus) -> Option<ObstacleStatus> {
-    LostCluster::of(view, Some(MemberId::parse(&recovery.member_id)?))?.contradiction(view)
+pub(crate) fn obstacle(view: &View<'_>, recovery: &RecoveryStatus) -> Option<Obstacle> {
+    if recovery.empty_volume.is_some() {
+        return restore::obstacle(view);
+    }
+    let member_id = MemberId::parse(&recovery.member_id)?;
+    let lost = LostCluster::of(view, Some(member_id))?;
+    // A survivor that has retired is silent until its next start.
+    let is_stuck = recovery.started && lost.guard.could_return();
+    lost.contradiction(view).or_else(|| is_stuck.then(|| lost.uncertainty(view)))
 }
 
 /// Returns the next state of an approved recovery. `None` if it must not continue.

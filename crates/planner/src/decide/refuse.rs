@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{format, restore, versions};
-use crate::crd::{BucketLookup, Reason};
+use crate::crd::{BucketLookup, Reason, Remedy, RemedyAction};
 use crate::observed::{ClusterId, Identity, Ordinal, RootUser, View};
 use crate::{Capability, Version};
 
@@ -13,7 +13,7 @@ pub(crate) enum Refusal {
     /// The specification is invalid. The operator changes nothing.
     Contradiction(String),
     /// Members or volumes belong to several clusters. The operator changes nothing.
-    Mismatch(String),
+    Mismatch(Remedy),
     /// The members cannot run with the requested version or settings. The operator does not update
     /// the pods.
     Version(Reason, String),
@@ -30,9 +30,19 @@ impl Refusal {
 
     pub(crate) fn message(&self) -> &str {
         match self {
-            Refusal::Contradiction(text) | Refusal::Mismatch(text) | Refusal::Version(_, text) => {
-                text
-            }
+            Refusal::Contradiction(text) | Refusal::Version(_, text) => text,
+            Refusal::Mismatch(remedy) => &remedy.text,
+        }
+    }
+
+    pub(crate) fn remedy(&self) -> Remedy {
+        match self {
+            Refusal::Contradiction(text) | Refusal::Version(_, text) => Remedy {
+                action: RemedyAction::CorrectSpec,
+                members: Vec::new(),
+                text: text.clone(),
+            },
+            Refusal::Mismatch(remedy) => remedy.clone(),
         }
     }
 }
@@ -142,21 +152,33 @@ fn tls_over_volumes(view: &View<'_>) -> Option<Refusal> {
     )))
 }
 
-fn mismatch(view: &View<'_>, ids: &BTreeSet<ClusterId>) -> String {
+/// The status is no proof of which cluster has the data that matters, so no side is called wrong.
+fn mismatch(view: &View<'_>, ids: &BTreeSet<ClusterId>) -> Remedy {
     let holders = |id: &ClusterId| {
-        let holds = |ordinal: &&Ordinal| {
-            let running = view.pod(**ordinal).and_then(|pod| pod.membership.cluster_id());
-            let marked = view.volume(**ordinal).and_then(|volume| volume.mark.cluster_id);
+        let holds = |ordinal: &Ordinal| {
+            let running = view.pod(*ordinal).and_then(|pod| pod.membership.cluster_id());
+            let marked = view.volume(*ordinal).and_then(|volume| volume.mark.cluster_id);
             [running, marked].contains(&Some(*id))
         };
-        let ordinals = view.observed.volumes.keys().filter(holds);
-        let pods: Vec<String> = ordinals.map(|ordinal| view.pod_name(*ordinal)).collect();
-        if pods.is_empty() { id.to_string() } else { format!("{id} on {}", pods.join(", ")) }
+        view.pod_names(&Vec::from_iter(view.observed.volumes.keys().copied().filter(holds)))
     };
-    let ids: Vec<String> = ids.iter().map(holders).collect();
-    format!(
-        "members and volumes belong to different clusters ({}): remove the foreign volumes; until \
-         then the operator changes nothing",
-        ids.join("; ")
-    )
+    let sides = ids.iter().map(|id| match &holders(id)[..] {
+        [] => format!("{id} only in the status"),
+        pods => format!("{id} on {}", pods.join(", ")),
+    });
+    let cause = format!(
+        "members and volumes belong to different clusters ({}), so the operator changes nothing",
+        Vec::from_iter(sides).join("; ")
+    );
+    if ids.iter().filter(|id| !holders(id).is_empty()).count() == 1 {
+        return view.advise(RemedyAction::Recreate, &[], |recreate| {
+            format!("{cause}. To continue with the cluster on the volumes, {recreate}")
+        });
+    }
+    view.advise(RemedyAction::SaveSnapshot, &[], |save| {
+        format!(
+            "{cause}. Each may have keys that the others lack: take a pod of each, and {save}. \
+             Then keep one cluster, and delete the volume claims and pods of the others"
+        )
+    })
 }

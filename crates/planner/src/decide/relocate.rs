@@ -67,7 +67,9 @@ fn is_stuck(view: &View<'_>, ordinal: Ordinal, volume: &ObservedVolume, since: T
 /// Removes the next member whose volume has another StorageClass than requested.
 pub(super) fn next_member(view: &View<'_>) -> Next {
     // New claims have the new class only once Kubernetes has processed the StatefulSet.
-    let (Some(since), Some(_)) = (since(view), view.revision()) else { return Next::Nothing };
+    let (Some(since), Some(_)) = (since(view), view.specified_revision()) else {
+        return Next::Nothing;
+    };
     let stuck =
         view.observed.volumes.iter().find(|(at, volume)| is_stuck(view, **at, volume, since));
     if let Some((ordinal, volume)) = stuck {

@@ -1,12 +1,17 @@
 //! Replaces members whose data is lost: removes the member, and frees its ordinal for the next one.
 
-use super::{divergence, harm, recover, versions};
-use crate::crd::in_bytes;
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+
+use super::{divergence, harm, recover, relocate, versions};
+use crate::crd::{Remedy, RemedyAction, in_bytes};
 use crate::observed::{
-    DataVerdict, Location, Loss, MemberId, Membership, ObservedMember, ObservedPod, ObservedVolume,
-    Ordinal, StorageFault, View,
+    DataVerdict, Location, Loss, Mark, MemberId, Membership, ObservedMember, ObservedPod,
+    ObservedVolume, Ordinal, StorageFault, View,
 };
 use crate::step::{Next, Step};
+
+/// Seconds for which a pod is down before the status says how to replace its member.
+const ADVICE_SECONDS: u32 = 60;
 
 /// Removes a member whose data is lost, if the others form a quorum without it.
 pub(super) fn lost_member(view: &View<'_>) -> Next {
@@ -17,7 +22,7 @@ pub(super) fn lost_member(view: &View<'_>) -> Next {
     let urgency = |next: &Next| match next {
         Next::Step(step) if harm::objection(view, step).is_none() => 3,
         Next::Step(_) | Next::WaitForUser(_) | Next::Delegate(..) => 2,
-        Next::WaitFor(_) => 1,
+        Next::WaitFor(_) | Next::Suggest(_) => 1,
         Next::Nothing => 0,
     };
     lost.max_by_key(urgency).unwrap_or(Next::Nothing)
@@ -34,18 +39,20 @@ fn removal(
         return Next::Nothing;
     }
     if loss == Loss::Diverged
-        && let Some(reason) = divergence::wait(view, ordinal, id)
+        && let Some(wait) = divergence::wait(view, ordinal, id)
     {
-        return Next::WaitFor(reason);
+        return wait;
     }
     let wait = |text: &str| Next::WaitFor(format!("{}: {text}", finding(view, ordinal, loss)));
-    let ask = |text: &str| Next::WaitForUser(format!("{}: {text}", finding(view, ordinal, loss)));
+    let ask = |action, why: &str| {
+        let sentence = |run: &str| format!("{}: {why}, {run}", finding(view, ordinal, loss));
+        Next::WaitForUser(view.advise(action, &[ordinal], sentence))
+    };
     if view.spec.replicas == 1 && view.voters().all(|(voter, _)| voter == id) && ordinal.0 == 0 {
-        return ask(&format!("run {}, so that others have its data", view.scale_command()));
+        return ask(RemedyAction::ScaleOut, "to copy its data to other members");
     }
     if !view.spec.repair.enabled && loss != Loss::Requested {
-        let command = view.replace_command(ordinal);
-        return ask(&format!("spec.repair.enabled is false, so run {command} to replace it"));
+        return ask(RemedyAction::ReplaceMember, "spec.repair.enabled is false; to replace it");
     }
     let seconds = view.spec.repair.replace_after_seconds;
     let is_due = match loss {
@@ -72,10 +79,7 @@ fn removal(
     if loss == Loss::Damaged
         && let Some(doubt) = doubt(view)
     {
-        return ask(&format!(
-            "{doubt}; to replace it anyway, run {}",
-            view.replace_command(ordinal)
-        ));
+        return ask(RemedyAction::ReplaceMember, &format!("{doubt}; to replace it anyway"));
     }
     if member.health.is_serving() && !do_others_vote(view, ordinal) {
         return wait("waiting for the other members to become voters");
@@ -90,6 +94,50 @@ fn removal(
         }
         None => Next::Step(Step::RemoveMember(ordinal, id)),
     }
+}
+
+/// Returns when the wait before the last pending replacement ends.
+pub(crate) fn due_at(view: &View<'_>) -> Option<Timestamp> {
+    let waits = |at| matches!(view.loss(at), Some(Loss::Gone | Loss::Damaged | Loss::Diverged));
+    let lost = view.members().filter(|(ordinal, ..)| waits(*ordinal));
+    let since = lost.filter_map(|(ordinal, id, _)| view.silent_since(ordinal, id)).max()?;
+    since.checked_add(SignedDuration::from_secs(view.spec.repair.replace_after_seconds.into())).ok()
+}
+
+/// Says how to replace pods that stay down. Only the user can tell a volume or a node that is late
+/// from one that is lost.
+pub(crate) fn advice(view: &View<'_>) -> Vec<Remedy> {
+    let seconds = ADVICE_SECONDS.min(view.spec.repair.replace_after_seconds);
+    let is_stuck = |ordinal: &Ordinal| {
+        let Some(pod) = view.pod(*ordinal) else { return false };
+        let since = match view.member(*ordinal) {
+            Some((id, _)) if view.can_spare_member(id) => view.silent_since(*ordinal, id),
+            Some(_) => None,
+            None => pod.created,
+        };
+        let has_volume = view.volume(*ordinal).is_some_and(|volume| {
+            volume.location == Location::Present && !volume.is_deleting && !volume.is_to_be_replaced
+        });
+        let has_other_cause = pod.is_ready()
+            || pod.is_being_filled
+            || pod.state.is_misconfigured()
+            || pod.tls_error.is_some()
+            || view.loss(*ordinal).is_some();
+        pod.membership == Membership::Silent
+            && has_volume
+            && !has_other_cause
+            && since.is_some_and(|since| view.has_passed(since, seconds))
+    };
+    if !view.can_commit() {
+        return Vec::new();
+    }
+    let advise = |ordinal| {
+        let name = view.pod_name(ordinal);
+        view.advise(RemedyAction::ReplaceMember, &[ordinal], |replace| {
+            format!("if the node, the volume or the files of {name} are lost for good, {replace}")
+        })
+    };
+    view.wanted().filter(is_stuck).map(advise).collect()
 }
 
 fn finding(view: &View<'_>, ordinal: Ordinal, loss: Loss) -> String {
@@ -108,7 +156,8 @@ fn doubt(view: &View<'_>) -> Option<&'static str> {
     if reports.any(|data| data.verdict == DataVerdict::Disputed) {
         return Some("the others disagree about their data");
     }
-    let is_changing = versions::running(view).iter().any(|it| it.to_string() != view.spec.version);
+    let version = &view.fallback().map_or(view.spec, |working| &working.spec).version;
+    let is_changing = versions::running(view).iter().any(|it| it.to_string() != *version);
     is_changing.then_some("the change of the version may be the cause")
 }
 
@@ -163,6 +212,7 @@ pub(super) fn pod_without_volume(view: &View<'_>) -> Next {
 pub(super) fn leftover_volume(view: &View<'_>) -> Next {
     let Some(leader_report) = view.leader_report() else { return Next::Nothing };
     let mut wait = Next::Nothing;
+    let mut steps = Vec::new();
     let mut ordinals: Vec<Ordinal> = view.wanted().collect();
     ordinals.sort_by_key(|ordinal| !recover::is_declared(view, *ordinal));
     for ordinal in ordinals {
@@ -176,12 +226,9 @@ pub(super) fn leftover_volume(view: &View<'_>) -> Next {
         });
         let Some(volume) = view.volume(ordinal) else {
             // The StatefulSet creates a volume claim only together with a pod.
-            match pod {
-                Some(pod) if !pod.is_deleting && !pod.state.is_running() => {
-                    return Next::Step(Step::DeletePod(ordinal, pod.uid.clone()));
-                }
-                Some(_) | None => continue,
-            }
+            let waiting = pod.filter(|pod| !pod.is_deleting && !pod.state.is_running());
+            steps.extend(waiting.map(|pod| Step::DeletePod(ordinal, pod.uid.clone())));
+            continue;
         };
         let marked = volume.mark.member_id;
         let is_needed = marked.is_some_and(|id| leader_report.members.contains_key(&id))
@@ -190,20 +237,40 @@ pub(super) fn leftover_volume(view: &View<'_>) -> Next {
         if is_needed || !(is_used || volume.location == Location::Gone || volume.is_deleting) {
             continue;
         }
-        if !volume.is_deleting {
-            return Next::Step(Step::DeleteVolume(ordinal, volume.uid.clone()));
+        if is_reusable(view, ordinal, volume) {
+            let cluster_id = Some(leader_report.cluster_id);
+            let mark = Mark { cluster_id, is_owned: volume.mark.is_owned, ..Mark::default() };
+            steps.push(Step::MarkVolume { ordinal, uid: volume.uid.clone(), mark });
+        } else if !volume.is_deleting {
+            steps.push(Step::DeleteVolume(ordinal, volume.uid.clone()));
+        } else if let Some(pod) = pod.filter(|pod| !pod.is_deleting) {
+            steps.push(Step::DeletePod(ordinal, pod.uid.clone()));
+        } else {
+            wait = deletion_awaited(view, ordinal);
         }
-        if let Some(pod) = pod.filter(|pod| !pod.is_deleting) {
-            return Next::Step(Step::DeletePod(ordinal, pod.uid.clone()));
-        }
-        let name = view.pod_name(ordinal);
-        let remedy = match pod.is_some_and(|pod| pod.is_node_silent) {
-            true => ": its node does not answer; start the node, or delete it",
-            false => "",
-        };
-        wait = Next::WaitFor(format!("waiting until the volume of {name} is deleted{remedy}"));
     }
-    wait
+    view.first_untried(steps.into_iter()).map_or(wait, Next::Step)
+}
+
+fn deletion_awaited(view: &View<'_>, ordinal: Ordinal) -> Next {
+    let text = format!("waiting until the volume of {} is deleted", view.pod_name(ordinal));
+    if !view.pod(ordinal).is_some_and(|pod| pod.is_node_silent) {
+        return Next::WaitFor(text);
+    }
+    Next::Suggest(view.advise(RemedyAction::StartOrDeleteNode, &[ordinal], |start| {
+        format!("{text}: its node does not answer; {start}")
+    }))
+}
+
+/// Returns whether the next member takes the volume of a removed one: it is empty, and a new claim
+/// might get no other.
+fn is_reusable(view: &View<'_>, ordinal: Ordinal, volume: &ObservedVolume) -> bool {
+    let is_empty = view.pod(ordinal).is_some_and(|pod| pod.membership.is_awaiting());
+    let stays = volume.location == Location::Present
+        && !volume.is_deleting
+        && !is_unusable(view, ordinal, volume)
+        && !relocate::is_due(view, ordinal);
+    volume.storage.is_static && is_empty && stays
 }
 
 /// Returns whether no member can join on a volume: it is damaged, the user has given it up, or the
@@ -211,6 +278,11 @@ pub(super) fn leftover_volume(view: &View<'_>) -> Next {
 fn is_unusable(view: &View<'_>, ordinal: Ordinal, volume: &ObservedVolume) -> bool {
     let is_too_large = volume.location == Location::Unbound
         && in_bytes(&view.spec.storage.size.0) < volume.storage.requested
-        && view.revision().is_some();
-    volume.is_to_be_replaced || view.fault(ordinal) == Some(StorageFault::Damaged) || is_too_large
+        && view.specified_revision().is_some();
+    // The cache may still show the pod that had the previous claim.
+    let is_damaged = view.fault(ordinal) == Some(StorageFault::Damaged)
+        && volume.location == Location::Present
+        && view.pod(ordinal).is_some_and(|pod| !pod.is_deleting);
+    let is_switched_off = view.observed.recover.out_of_service.contains(&ordinal);
+    volume.is_to_be_replaced || is_damaged || is_too_large || is_switched_off
 }

@@ -4,12 +4,13 @@
 //! come first, and also run while the cluster is paused or its specification is refused.
 
 use crate::crd::Retention;
-use crate::observed::{Identity, ObservedVolume, Ordinal, View};
+use crate::observed::{ClusterId, Identity, ObservedVolume, Ordinal, View};
 use crate::step::{RetentionStep, Step};
 
 /// Returns the next step.
 pub(super) fn step(view: &View<'_>) -> Option<Step> {
-    volume(view).or_else(|| authorities(view)).or_else(|| record(view)).map(Step::Retention)
+    let steps = volume(view).into_iter().chain(authorities(view)).chain(record(view));
+    view.first_untried(steps.map(Step::Retention))
 }
 
 /// Returns what happens to the volumes if the `RaftCluster` is deleted now.
@@ -53,7 +54,19 @@ fn authorities(view: &View<'_>) -> Option<RetentionStep> {
 }
 
 fn record(view: &View<'_>) -> Option<RetentionStep> {
+    let status = &view.observed.cluster.status;
+    // A new status must first take over what the claims have saved.
+    let id = ClusterId::parse(status.cluster_id.as_ref()?)?;
+    if view.identity != Identity::Known(id) {
+        return None;
+    }
     let record = view.record();
-    let (ordinal, volume) = own(view).find(|(_, volume)| volume.record != record)?;
-    Some(RetentionStep::Record(ordinal, volume.uid.clone(), record))
+    // A recovery may restore the backups to a volume that has no mark.
+    let restoring = staying(view).filter(|(ordinal, volume)| {
+        status.recovery.as_ref().is_some_and(|it| it.member == view.pod_name(*ordinal))
+            || volume.record.saved.recovery().is_some_and(|(lost, _)| lost == id)
+    });
+    let (ordinal, volume) =
+        restoring.chain(own(view)).find(|(_, volume)| volume.record != record)?;
+    Some(RetentionStep::Record(ordinal, volume.uid.clone(), Box::new(record)))
 }

@@ -1,11 +1,27 @@
 //! Rolls out changes: restarts outdated pods one at a time, the leader's last.
 
 use super::{auth, canary, divergence, harm, scale};
-use crate::crd::{OperationType, UpdateStrategy};
+use crate::crd::{ConditionStatus, ConditionType, OperationType, RemedyAction, UpdateStrategy};
 use crate::observed::{
-    Identity, MemberId, ObservedMember, ObservedPod, ObservedVolume, Ordinal, View,
+    Child, Identity, MemberId, ObservedMember, ObservedPod, ObservedVolume, Ordinal, View, quorum,
 };
 use crate::step::{Next, Step};
+
+/// Seconds for which an update waits for a quorum before downtime is considered.
+const DOWNTIME_PATIENCE_SECONDS: u32 = 20;
+
+/// Turns the deletion of a ready pod into an eviction, unless the budget would never allow that.
+/// Only the API server knows whether a drain has just taken another pod.
+pub(super) fn by_eviction(view: &View<'_>, step: Step) -> Step {
+    let Step::DeletePod(ordinal, uid) = &step else { return step };
+    let ready = view.observed.pods.values().filter(|pod| pod.is_ready()).count();
+    let available_min = view.observed.budget.as_ref().and_then(|budget| budget.available_min);
+    let is_allowed = available_min.is_some_and(|min| u64::from(min) < ready as u64);
+    let serves = view.pod(*ordinal).is_some_and(ObservedPod::is_ready)
+        && view.observed.cluster.status.recovery.is_none()
+        && (view.leader_report().is_none() || view.member(*ordinal).is_some());
+    if is_allowed && serves { Step::EvictPod(*ordinal, uid.clone()) } else { step }
+}
 
 /// Restarts an outdated pod in which no member runs.
 pub(super) fn broken_pod(view: &View<'_>) -> Next {
@@ -32,7 +48,11 @@ fn first_restart<'a>(
     pods: impl Iterator<Item = (Ordinal, &'a ObservedPod)>,
 ) -> Option<(Ordinal, Step)> {
     let steps = pods.map(|(ordinal, pod)| (ordinal, Step::DeletePod(ordinal, pod.uid.clone())));
-    steps.max_by_key(|(_, step)| harm::objection(view, step).is_none())
+    steps.max_by_key(|(_, step)| {
+        harm::objection(view, step).is_none()
+            && harm::interruption(view, step).is_none()
+            && view.error_of(step).is_none()
+    })
 }
 
 /// Says why no further process may be stopped for the new pod template: the last pod that was
@@ -68,10 +88,17 @@ pub(super) fn refused_pod(view: &View<'_>) -> Next {
         return supervised(view, ordinal);
     }
     // Pods that are learners or no members are never ready.
-    let stable = view.observed.pods.values().filter(|pod| !pod.is_deleting && is_stable(view, pod));
+    let is_fit = |pod: &ObservedPod| !pod.is_deleting && is_stable(view, pod);
+    let stable = view.observed.pods.values().filter(|pod| is_fit(pod)).count();
     let known = view.observed.cluster.status.quorum.as_ref().map(|quorum| quorum.voters);
-    let voters = known.unwrap_or(view.spec.replicas);
-    if stable.count() < usize::try_from(voters).unwrap_or(usize::MAX) {
+    let voters = usize::try_from(known.unwrap_or(view.spec.replicas)).unwrap_or(usize::MAX);
+    // A member that is lost can only be replaced after this restart.
+    let is_stuck = has_waited(view) && is_template_sound(view);
+    if stable < voters && !(is_stuck && quorum(voters) + usize::from(is_fit(pod)) <= stable) {
+        if is_stuck && quorum(voters) <= stable {
+            let cause = "the members refuse the operator until they restart, and one is missing";
+            return with_downtime(view, ordinal, cause);
+        }
         return Next::WaitFor(format!(
             "waiting until all {voters} voters are ready and stable, to restart one"
         ));
@@ -97,6 +124,14 @@ pub(super) fn next_pod(view: &View<'_>) -> Next {
         Some((_, step)) => return Next::Step(step),
         None => {}
     }
+    let is_missing = |child: &Child| {
+        view.observed.wanted.contains_key(child) && !view.observed.children.contains_key(child)
+    };
+    if let Some(child) =
+        [Child::ServiceAccount, Child::PeerService, Child::PullSecret].into_iter().find(is_missing)
+    {
+        return Next::WaitFor(format!("waiting for the {child}, which new pods need"));
+    }
     if !is_supervised(view)
         && let Some(wait) = unsettled(view).or_else(|| canary::trial(view))
     {
@@ -115,7 +150,7 @@ pub(super) fn next_pod(view: &View<'_>) -> Next {
         && !member.is_learner
     {
         if !view.can_restart(id) {
-            return Next::WaitFor(view.quorum_awaited(ordinal));
+            return without_quorum(view, ordinal, pod);
         }
         if leads(ordinal)
             && !is_supervised(view)
@@ -136,6 +171,60 @@ pub(super) fn next_pod(view: &View<'_>) -> Next {
         return supervised(view, ordinal);
     }
     Next::Step(Step::DeletePod(ordinal, pod.uid.clone()))
+}
+
+/// Decides about a pod that the quorum needs. Its restart may be what the missing member waits for.
+fn without_quorum(view: &View<'_>, ordinal: Ordinal, pod: &ObservedPod) -> Next {
+    let wait = view.quorum_awaited(ordinal);
+    if !has_waited(view) || !keeps_volume(view, ordinal) {
+        return Next::WaitFor(wait);
+    }
+    let is_pair =
+        view.voters().count() == 2 && view.voters().all(|(_, it)| view.has_current_copy(it));
+    let lacks_room = |at: Ordinal| {
+        view.member(at).is_none()
+            && view.problem(at).is_some()
+            && view.pod(at).is_none_or(|pod| pod.node.is_none())
+    };
+    // Like a single member, two voters can only be updated with downtime. The third pod must come
+    // after them, because a StatefulSet gives free room to the lowest ordinal.
+    let makes_room = is_pair
+        && view.observed.platform.shrinking.contains(&ordinal)
+        && view.members().all(|(at, ..)| at < Ordinal(2))
+        && lacks_room(Ordinal(2));
+    if makes_room && !is_supervised(view) {
+        Next::Step(Step::DeletePod(ordinal, pod.uid.clone()))
+    } else if makes_room || ((is_pair || auth::is_denied(view)) && is_template_sound(view)) {
+        with_downtime(view, ordinal, &wait)
+    } else {
+        Next::WaitFor(wait)
+    }
+}
+
+fn with_downtime(view: &View<'_>, ordinal: Ordinal, cause: &str) -> Next {
+    let Some(pod) = view.pod(ordinal) else { return Next::Nothing };
+    let sentence = |delete: &str| format!("{cause}. If that lasts, {delete}");
+    let remedy = view.advise(RemedyAction::AcceptDowntime, &[ordinal], sentence);
+    Next::Delegate(Step::DeletePod(ordinal, pod.uid.clone()), remedy)
+}
+
+/// Returns whether pods have been outdated for a while, and none is on its way back.
+fn has_waited(view: &View<'_>) -> bool {
+    let is_old = |since| view.has_passed(since, DOWNTIME_PATIENCE_SECONDS);
+    let mut conditions = view.observed.cluster.status.conditions.iter();
+    let updated = conditions.find(|it| it.r#type == ConditionType::MembersUpdated);
+    let is_settled = |pod: &ObservedPod| {
+        pod.is_ready() || pod.is_node_silent || (!pod.is_deleting && pod.created.is_none_or(is_old))
+    };
+    updated
+        .is_some_and(|it| it.status == ConditionStatus::False && is_old(it.last_transition_time.0))
+        && view.observed.pods.values().all(is_settled)
+}
+
+/// Returns whether nothing suggests that a restarted pod would stay away.
+fn is_template_sound(view: &View<'_>) -> bool {
+    view.observed.platform.working.as_ref().is_some_and(|working| working.is_applied)
+        || unproven(view).is_none()
 }
 
 /// Waits until the pod that an update restarted last serves again.
@@ -168,9 +257,10 @@ fn is_stable(view: &View<'_>, pod: &ObservedPod) -> bool {
 fn supervised(view: &View<'_>, ordinal: Ordinal) -> Next {
     let Some(pod) = view.pod(ordinal) else { return Next::Nothing };
     let name = view.pod_name(ordinal);
+    let wait = format!("waiting for you to delete pod {name} (spec.update.strategy is Supervised)");
     Next::Delegate(
         Step::DeletePod(ordinal, pod.uid.clone()),
-        format!("waiting for you to delete pod {name} (spec.update.strategy is Supervised)"),
+        view.advise(RemedyAction::DeletePod, &[ordinal], |delete| format!("{wait}: {delete}")),
     )
 }
 
@@ -217,7 +307,9 @@ fn unsettled(view: &View<'_>) -> Option<String> {
         let member = view.member(ordinal);
         // Only voters become ready.
         let votes = member.is_some_and(|(_, member)| !member.is_learner);
-        if (member.is_none() && !runs) || (!votes && cannot_join) {
+        // Without rights, the operator cannot replace a lost member before this restart.
+        let is_lost = auth::is_denied(view) && view.loss(ordinal).is_some();
+        if (member.is_none() && !runs) || (!votes && cannot_join) || is_lost {
             continue;
         }
         let Some(pod) = view.pod(ordinal).filter(|pod| !pod.is_deleting) else {

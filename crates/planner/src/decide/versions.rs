@@ -36,6 +36,6 @@ pub(crate) fn has_started(view: &View<'_>) -> bool {
         PodState::Waiting(why) => matches!(why.as_str(), "CrashLoopBackOff" | "Error"),
     };
     let pods = view.observed.pods.values();
-    let mut changed = pods.filter(|pod| view.revision() == Some(&pod.revision));
+    let mut changed = pods.filter(|pod| view.specified_revision() == Some(&pod.revision));
     changed.any(ran)
 }

@@ -26,7 +26,8 @@ pub(crate) enum Progress {
 /// Returns the step that brings the StatefulSet in line with the specification.
 pub(super) fn apply_stateful_set(view: &View<'_>, replicas: u32) -> Step {
     let set = view.observed.stateful_set.as_ref();
-    let differs = |claims: &String| *claims != view.observed.wanted_claims;
+    let wanted = view.fallback().map_or(&view.observed.wanted_claims, |working| &working.claims);
+    let differs = |claims: &String| claims != wanted;
     match set.filter(|set| set.claims.as_ref().is_some_and(differs)) {
         Some(set) => {
             let uid = set.uid.clone();

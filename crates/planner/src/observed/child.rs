@@ -1,9 +1,12 @@
 //! Observed Kubernetes objects that belong to a cluster, other than pods and volumes.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::Hash;
 
 use super::id::Uid;
+use super::requirement::Requirement;
+use crate::crd::RaftClusterSpec;
 
 /// An observed child.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -40,6 +43,21 @@ pub struct ObservedStatefulSet {
     /// Whether volumes grow to the requested size. False if an early build of version 0.1.0
     /// applied the StatefulSet last.
     pub follows_size: bool,
+}
+
+/// The last pod template with which a member has served. The StatefulSet has a record of it.
+#[derive(Clone, Debug)]
+pub struct WorkingTemplate {
+    /// The specification that it was built from.
+    pub spec: RaftClusterSpec,
+    /// Digest of the StatefulSet, as that specification gives it now.
+    pub pods: String,
+    /// Digest of its volume claim templates.
+    pub claims: String,
+    /// Whether the StatefulSet was built from that specification.
+    pub is_applied: bool,
+    /// The requirements of an earlier plan that this template does not meet, each with its cause.
+    pub unmet: BTreeMap<Requirement, String>,
 }
 
 /// An object that follows directly from the specification.

@@ -4,9 +4,44 @@
 //! counts. Every decision about a quorum is made here.
 
 use super::id::{MemberId, Ordinal};
-use super::member::{Alarm, ObservedMember};
+use super::member::ObservedMember;
 use super::pod::{ObservedPod, StorageFault};
 use super::view::{View, quorum};
+use crate::crd::Alarm;
+
+/// What a voter does for its cluster. The operator and the plugin decide restarts by it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Fitness {
+    /// Whether it stores the leader's entries, has caught up, and its pod stays.
+    pub has_current_copy: bool,
+    /// Whether its pod is ready.
+    pub is_ready: bool,
+    /// Whether it may be doing something for the cluster.
+    pub is_working: bool,
+    /// What keeps it from storing entries, now or soon.
+    pub fault: Option<StorageFault>,
+}
+
+impl Fitness {
+    /// Returns whether this voter can do the work of `victim`. A weakness that both have does not
+    /// count, or no cure could reach a cluster whose members all have it.
+    #[must_use]
+    pub fn can_stand_in(self, victim: Fitness) -> bool {
+        self.has_current_copy
+            && (self.fault.is_none() || victim.fault.is_some() || !victim.is_working)
+            && (self.is_ready || !victim.is_ready)
+    }
+
+    /// Returns whether the other voters form a quorum while this one restarts. Waiting would not
+    /// help a single member, nor one that stores nothing.
+    #[must_use]
+    pub fn can_restart(self, others: &[Fitness]) -> bool {
+        let stand_ins = others.iter().filter(|other| other.can_stand_in(self)).count();
+        others.is_empty()
+            || self.fault == Some(StorageFault::Blocked)
+            || quorum(others.len() + 1) <= stand_ins
+    }
+}
 
 impl<'a> View<'a> {
     /// Returns what keeps the process at an ordinal from storing entries, now or soon.
@@ -68,14 +103,13 @@ impl<'a> View<'a> {
             && serving().count() - short < quorum(self.voters().count())
     }
 
-    /// Returns whether `other` can do the work of `victim`. A weakness that both have does not
-    /// count, or no cure could reach a cluster whose members all have it.
-    fn can_stand_in(&self, other: &ObservedMember, victim: &ObservedMember) -> bool {
-        let is_ready = |member| self.pod_of(member).is_some_and(ObservedPod::is_ready);
-        let works = victim.ordinal.is_some_and(|ordinal| self.is_working(ordinal));
-        self.has_current_copy(other)
-            && (self.fault_of(other).is_none() || self.fault_of(victim).is_some() || !works)
-            && (is_ready(other) || !is_ready(victim))
+    fn fitness(&self, member: &ObservedMember) -> Fitness {
+        Fitness {
+            has_current_copy: self.has_current_copy(member),
+            is_ready: self.pod_of(member).is_some_and(ObservedPod::is_ready),
+            is_working: member.ordinal.is_some_and(|ordinal| self.is_working(ordinal)),
+            fault: self.fault_of(member),
+        }
     }
 
     fn listed(&self, id: MemberId) -> Option<&'a ObservedMember> {
@@ -84,9 +118,11 @@ impl<'a> View<'a> {
 
     /// Returns the other voters that can do the work of `victim`.
     fn stand_ins(&self, victim: MemberId) -> impl Iterator<Item = (MemberId, &'a ObservedMember)> {
-        let leaving = self.listed(victim);
+        let leaving = self.listed(victim).map(|member| self.fitness(member));
         let others = self.voters().filter(move |(id, _)| *id != victim);
-        others.filter(move |(_, other)| leaving.is_some_and(|it| self.can_stand_in(other, it)))
+        others.filter(move |(_, other)| {
+            leaving.is_some_and(|it| self.fitness(other).can_stand_in(it))
+        })
     }
 
     /// Returns whether a member serves from a volume that outlives its pod.
@@ -107,13 +143,11 @@ impl<'a> View<'a> {
         others > 0 && quorum(others) <= fit.count()
     }
 
-    /// Returns whether the other voters form a quorum while `victim` restarts. Waiting would not
-    /// help a single member, nor one that stores nothing.
+    /// Returns whether a member may restart: see [`Fitness::can_restart`].
     pub(crate) fn can_restart(&self, victim: MemberId) -> bool {
-        let voters = self.voters().count();
-        voters == 1
-            || self.listed(victim).and_then(|it| self.fault_of(it)) == Some(StorageFault::Blocked)
-            || quorum(voters) <= self.stand_ins(victim).count()
+        let others = self.voters().filter(|(id, _)| *id != victim);
+        let others = Vec::from_iter(others.map(|(_, member)| self.fitness(member)));
+        self.listed(victim).is_some_and(|it| it.is_learner || self.fitness(it).can_restart(&others))
     }
 
     /// Returns the next leader if `leader` must go: a voter that can do its work, and stays in the

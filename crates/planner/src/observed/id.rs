@@ -61,12 +61,6 @@ impl Ordinal {
         format!("{cluster}-{self}")
     }
 
-    /// Returns the command that replaces the member with this ordinal, as messages show it.
-    #[must_use]
-    pub fn replace_command(self, namespace: &str, cluster: &str) -> String {
-        format!("`kubectl raft replace {cluster} {} -n {namespace}`", self.pod_name(cluster))
-    }
-
     /// Parses the ordinal at the end of a pod's name. Ordinals compare as numbers: `demo-10` comes
     /// after `demo-9`.
     #[must_use]

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::id::{ClusterId, MemberId, Ordinal};
+use crate::crd::Alarm;
 
 /// The report of a leader that confirmed its role.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,17 +18,6 @@ pub struct LeaderReport {
     pub members: BTreeMap<MemberId, ObservedMember>,
     /// The most severe alarm that is raised.
     pub alarm: Option<Alarm>,
-}
-
-/// An alarm of a cluster, in the order of severity.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Alarm {
-    /// `NOSPACE`: writes are refused.
-    NoSpace,
-    /// `CORRUPT`: reads and writes are refused.
-    Corrupt,
-    /// `CORRUPT`, raised by the only member because its log was deleted. It cannot start again.
-    LogLost,
 }
 
 /// An entry of the member list.

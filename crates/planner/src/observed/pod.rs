@@ -34,6 +34,8 @@ pub struct ObservedPod {
     pub membership: Membership,
     /// Whether the process is restoring the backup with which the cluster begins.
     pub is_restoring: bool,
+    /// Whether the pod waits while a tool such as Velero restores the files of its volume.
+    pub is_being_filled: bool,
     /// What the process says about its data. `None` if it is silent, or older than 0.3.0.
     pub data: Option<DataReport>,
     /// What the member says about its storage, or said when it last failed.
@@ -54,6 +56,19 @@ pub struct StorageReport {
     /// The size of its keys and their history in bytes, if its version has no memory plan. It is
     /// rounded, so that it seldom changes.
     pub unplanned_bytes: u64,
+    /// What its data needs. `None` if it does not tell its status.
+    pub needs: Option<Needs>,
+}
+
+/// What the data of a member needs, in bytes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Needs {
+    /// Bytes that count against the quota. Versions before 0.4.0 tell only the live data.
+    pub counted_bytes: u64,
+    /// The quota with which the member runs.
+    pub quota_bytes: u64,
+    /// Memory that it cannot evict. 0 before version 0.4.0.
+    pub pinned_bytes: u64,
 }
 
 /// What keeps a member from storing entries.
@@ -168,6 +183,18 @@ impl Membership {
 }
 
 impl PodState {
+    /// Returns whether the node cannot create the container: it lacks the image or a variable.
+    pub(crate) fn is_misconfigured(&self) -> bool {
+        const REASONS: [&str; 5] = [
+            "ErrImagePull",
+            "ImagePullBackOff",
+            "ErrImageNeverPull",
+            "InvalidImageName",
+            "CreateContainerConfigError",
+        ];
+        matches!(self, PodState::Waiting(reason) if REASONS.contains(&reason.as_str()))
+    }
+
     /// Returns whether the process runs.
     #[must_use]
     pub fn is_running(&self) -> bool {

@@ -18,6 +18,8 @@ pub struct ObservedRecovery {
     pub out_of_service: BTreeSet<Ordinal>,
     /// What each pod that answers reports about the backups. Only with `spec.backup`.
     pub backups: BTreeMap<Ordinal, BackupEnd>,
+    /// The members in the lists of those that answer. No leader has confirmed them.
+    pub listed: BTreeMap<Ordinal, MemberId>,
 }
 
 impl ObservedRecovery {

@@ -11,8 +11,11 @@ pub enum Requirement {
     Pod(Ordinal),
     /// Some node matches the wanted pods.
     Node,
-    /// If nodes match the wanted pods, one of them can reach this member's volume.
+    /// A node that matches the wanted pods can reach this member's volume, or an autoscaler could
+    /// add one.
     Reach(Ordinal),
+    /// Such a node exists now.
+    ReachNow(Ordinal),
     /// The API server accepts the wanted claim in place of this one, and it can get a volume.
     Volume(Ordinal),
 }

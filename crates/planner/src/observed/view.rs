@@ -1,16 +1,18 @@
 //! Answers the planner's questions about the observed state.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 use super::Observed;
 use super::backup::BackupReport;
-use super::id::{ClusterId, MemberId, Ordinal};
+use super::child::WorkingTemplate;
+use super::id::{MemberId, Ordinal};
+use super::identity::{Identity, identity, is_former, is_preceded};
 use super::member::{LeaderReport, ObservedMember};
 use super::pod::{Membership, ObservedPod, StorageFault};
 use super::volume::{Location, ObservedVolume, Record, Resize};
-use crate::crd::{MemberStatus, RaftClusterSpec, RaftClusterStatus};
+use crate::crd::{HeldChange, MemberStatus, RaftClusterSpec, RaftClusterStatus, Remedy};
 
 /// Seconds that a node may take to grow a file system that is in use.
 const NODE_PATIENCE_SECONDS: u32 = 120;
@@ -26,19 +28,18 @@ pub(crate) struct View<'a> {
     /// Whether Kubernetes still deletes an earlier `RaftCluster` of the same name. Its members and
     /// volumes do not count.
     pub(crate) is_preceded: bool,
+    /// Why the pods get the last working template, if they do.
+    pub(crate) hold: Option<Hold>,
     leader_report: Option<&'a LeaderReport>,
     members: BTreeMap<Ordinal, (MemberId, &'a ObservedMember)>,
 }
 
-/// Identity of the cluster, from all sources that know its ID.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Identity {
-    /// No source has an ID: the cluster was never created.
-    NotFormed,
-    /// All sources agree.
-    Known(ClusterId),
-    /// Sources disagree.
-    Mixed(BTreeSet<ClusterId>),
+/// A change of the pods that is held back.
+#[derive(Clone, Debug)]
+pub(crate) struct Hold {
+    pub(crate) change: HeldChange,
+    /// `None` if a refusal of the specification says what to do.
+    pub(crate) remedy: Option<Remedy>,
 }
 
 /// Why a member's data will not return.
@@ -79,7 +80,7 @@ impl<'a> View<'a> {
             }
         }
         let identity = if is_preceded { Identity::NotFormed } else { identity(observed) };
-        View { spec, observed, identity, is_preceded, leader_report, members }
+        View { spec, observed, identity, is_preceded, hold: None, leader_report, members }
     }
 
     pub(crate) fn leader_report(&self) -> Option<&'a LeaderReport> {
@@ -194,11 +195,26 @@ impl<'a> View<'a> {
 
     /// Returns the snapshot file or other repository that the first pod restores before it starts.
     pub(crate) fn pending_source(&self) -> Option<&'a str> {
-        self.spec
-            .restore
-            .as_ref()?
-            .outside_source()
-            .filter(|_| self.identity == Identity::NotFormed)
+        let is_due = self.identity == Identity::NotFormed
+            && self.observed.cluster.status.volumes.unchecked.is_empty();
+        if is_due { self.spec.restore.as_ref()?.outside_source() } else { None }
+    }
+
+    /// Returns whether the volume at an ordinal is known to be empty, before the bootstrap.
+    pub(crate) fn is_found_empty(&self, ordinal: Ordinal) -> bool {
+        let known = &self.observed.cluster.status.volumes.empty;
+        self.can_join(ordinal) || self.volume(ordinal).is_some_and(|it| known.contains(&it.uid.0))
+    }
+
+    /// Returns the ordinals whose volumes may hold a cluster, and have not answered.
+    pub(crate) fn unchecked(&self) -> Vec<Ordinal> {
+        if self.identity != Identity::NotFormed {
+            return Vec::new();
+        }
+        // The container that restores a source checks the first volume itself.
+        let has_source = self.spec.restore.as_ref().is_some_and(|it| it.outside_source().is_some());
+        let used = self.observed.platform.used_volumes.range(Ordinal(has_source.into())..);
+        used.copied().filter(|ordinal| !self.is_found_empty(*ordinal)).collect()
     }
 
     /// Returns what the process at an ordinal says about its data.
@@ -213,7 +229,8 @@ impl<'a> View<'a> {
             return Some(Loss::Requested);
         }
         let is_empty = self.pod(ordinal).is_some_and(|pod| pod.membership.is_awaiting());
-        if is_empty && member.has_started && !member.health.is_serving() {
+        let is_switched_off = self.observed.recover.out_of_service.contains(&ordinal);
+        if (is_empty || is_switched_off) && member.has_started && !member.health.is_serving() {
             return Some(Loss::Gone);
         }
         let Some(volume) = self.volume(ordinal) else {
@@ -236,9 +253,35 @@ impl<'a> View<'a> {
         self.leader_report.and(self.observed.backup.as_ref())
     }
 
-    /// Returns the error of the last step, if it was `step`.
+    /// Returns the error of a step, if its last attempt failed.
     pub(crate) fn error_of(&self, step: &impl ToString) -> Option<&'a str> {
-        self.observed.last_error.as_ref()?.strip_prefix(&step.to_string())?.strip_prefix(": ")
+        Some(&self.observed.failures[self.failure_rank(step)?].error)
+    }
+
+    /// Returns a key that sorts steps: those that have not failed, and then the oldest failure.
+    pub(crate) fn failure_rank(&self, step: &impl ToString) -> Option<usize> {
+        self.observed.failures.iter().position(|failure| failure.step == step.to_string())
+    }
+
+    /// Chooses among steps that do not depend on each other.
+    pub(crate) fn first_untried<S: ToString>(&self, steps: impl Iterator<Item = S>) -> Option<S> {
+        steps.min_by_key(|step| self.failure_rank(step))
+    }
+
+    /// Returns the last working template, if the pods get it in place of the wanted one.
+    pub(crate) fn fallback(&self) -> Option<&'a WorkingTemplate> {
+        self.hold.as_ref().and(self.observed.platform.working.as_deref())
+    }
+
+    /// Returns whether the StatefulSet has the template that the pods are to get.
+    pub(crate) fn is_applied(&self) -> bool {
+        let digest = self.fallback().map_or(&self.observed.wanted_pods, |working| &working.pods);
+        self.observed.stateful_set.as_ref().is_some_and(|set| set.digest == *digest)
+    }
+
+    /// Returns the revision of the pods that match the specification, if new pods get it.
+    pub(crate) fn specified_revision(&self) -> Option<&'a str> {
+        if self.hold.is_none() { self.revision() } else { None }
     }
 
     /// Returns whether `seconds` have passed since a moment.
@@ -250,7 +293,7 @@ impl<'a> View<'a> {
     /// not yet processed by Kubernetes.
     pub(crate) fn revision(&self) -> Option<&'a str> {
         let set = self.observed.stateful_set.as_ref().filter(|_| !self.is_template_due())?;
-        if set.digest == self.observed.wanted_pods { set.revision.as_deref() } else { None }
+        if self.is_applied() { set.revision.as_deref() } else { None }
     }
 
     /// Returns whether the cluster gets the latest generation of the pod template now, because the
@@ -265,7 +308,9 @@ impl<'a> View<'a> {
             true => !is_applied && set.replicas == 0,
             false => is_applied && set.revision.as_ref().is_some_and(is_unused),
         };
-        is_changed && cluster.status.template_for(&self.spec.version) < RaftClusterStatus::TEMPLATE
+        is_changed
+            && self.hold.is_none()
+            && cluster.status.template_for(&self.spec.version) < RaftClusterStatus::TEMPLATE
     }
 
     /// Returns what the status and the cluster's volume claims have recorded.
@@ -281,16 +326,6 @@ impl<'a> View<'a> {
         format!("`kubectl {arguments} -n {}`", self.observed.cluster.namespace)
     }
 
-    /// Returns the command that gives a single member two others.
-    pub(crate) fn scale_command(&self) -> String {
-        self.kubectl(&format!("scale raftcluster {} --replicas 3", self.observed.cluster.name))
-    }
-
-    /// Returns the command that replaces a member.
-    pub(crate) fn replace_command(&self, ordinal: Ordinal) -> String {
-        ordinal.replace_command(&self.observed.cluster.namespace, &self.observed.cluster.name)
-    }
-
     /// Returns the outdated pods, which must be restarted.
     pub(crate) fn outdated(&self) -> impl DoubleEndedIterator<Item = (Ordinal, &'a ObservedPod)> {
         let revision = self.revision();
@@ -302,7 +337,7 @@ impl<'a> View<'a> {
 
     /// Returns whether all pods are known to be as wanted.
     pub(crate) fn are_pods_current(&self) -> bool {
-        self.revision().is_some() && self.outdated().next().is_none()
+        self.specified_revision().is_some() && self.outdated().next().is_none()
     }
 
     /// Returns whether a pod must restart: it differs from the wanted revision, or its volume can
@@ -330,10 +365,14 @@ impl<'a> View<'a> {
         if self.pending_source().is_some() {
             return asked.min(1);
         }
-        if asked == 0 || self.identity == Identity::NotFormed {
+        if asked == 0 {
             return asked;
         }
         let up_to = |ordinal: Option<Ordinal>| ordinal.map_or(0, |ordinal| ordinal.0 + 1);
+        if self.identity == Identity::NotFormed {
+            // Only a pod can tell what a volume holds.
+            return asked.max(up_to(self.unchecked().pop()));
+        }
         if self.leader_report().is_some() {
             // A member keeps its pod until it has been removed from the cluster.
             return asked.max(up_to(self.members().next_back().map(|(ordinal, ..)| ordinal)));
@@ -341,62 +380,19 @@ impl<'a> View<'a> {
         // The member list is unknown: pods that may be members stay or return, and nothing else
         // changes.
         let kept = up_to(self.highest_marked());
+        let known = self.observed.cluster.status.members.iter().filter(|it| it.member_id.is_some());
+        let known = Vec::from_iter(known.map(|member| Ordinal(member.ordinal)));
+        if known.iter().any(|at| self.pod(*at).is_none() && self.problem(*at).is_some())
+            && self.observed.cluster.status.quorum.is_some()
+        {
+            // Pods that have not joined may have taken the place of a member in a quota.
+            return kept.max(up_to(known.last().copied()));
+        }
         match self.observed.stateful_set.as_ref().map(|set| set.replicas) {
             None | Some(0) => asked.max(kept),
             Some(replicas) => replicas.max(kept),
         }
     }
-}
-
-/// Returns whether volumes of an earlier `RaftCluster` of the same name still exist, or members
-/// whose volume claims are gone already. Their cluster ID must not come into the status, because
-/// their data is about to be deleted.
-fn is_preceded(observed: &Observed) -> bool {
-    let is_going = |(ordinal, pod): (&Ordinal, &ObservedPod)| {
-        pod.membership.cluster_id().is_some() && !observed.volumes.contains_key(ordinal)
-    };
-    observed.cluster.status.cluster_id.is_none()
-        && (observed.volumes.values().any(|volume| volume.is_leftover)
-            || observed.pods.iter().any(is_going))
-}
-
-/// Collects the cluster ID from the status, the volumes, the pods and the leader.
-fn identity(observed: &Observed) -> Identity {
-    let status = observed.cluster.status.cluster_id.as_deref().and_then(ClusterId::parse);
-    let marks = observed.volumes.values().filter_map(|volume| volume.mark.cluster_id);
-    let pods = observed.pods.values().filter_map(|pod| match &pod.membership {
-        Membership::Member { cluster_id, .. } => Some(*cluster_id),
-        Membership::Silent | Membership::Awaiting(_) => None,
-    });
-    let leader_report =
-        observed.leader_report.as_ref().map(|leader_report| leader_report.cluster_id);
-    let mut ids: BTreeSet<ClusterId> = status.into_iter().chain(marks).chain(pods).collect();
-    ids.extend(leader_report);
-    drop_former(observed, &mut ids);
-    match (ids.len(), ids.first()) {
-        (0, _) | (_, None) => Identity::NotFormed,
-        (1, Some(id)) => Identity::Known(*id),
-        _ => Identity::Mixed(ids),
-    }
-}
-
-/// Removes the IDs of lost clusters from those that were found.
-fn drop_former(observed: &Observed, ids: &mut BTreeSet<ClusterId>) {
-    let status = &observed.cluster.status;
-    let lost = status.cluster_id.as_deref().and_then(ClusterId::parse);
-    if let (Some(lost), Some(recovery)) = (lost, &status.recovery)
-        && recovery.started
-        && ids.contains(&lost.recovered(&recovery.id))
-    {
-        ids.remove(&lost);
-    }
-    let is_recorded = |id| observed.volumes.values().any(|it| it.record.former.contains(&id));
-    ids.retain(|id| !(is_former(status, *id) || lost.is_none() && is_recorded(*id)));
-}
-
-/// Returns whether an ID is that of a lost cluster.
-fn is_former(status: &RaftClusterStatus, id: ClusterId) -> bool {
-    status.former_cluster_ids.contains(&id.to_string())
 }
 
 /// Returns whether the volume at an ordinal holds data of a lost cluster.

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::hash::Hash;
 
 use k8s_openapi::jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 
 use super::id::{ClusterId, MemberId, Uid};
 use crate::Version;
-use crate::crd::{RaftClusterStatus, StorageFormat, in_bytes};
+use crate::crd::{Alarm, RaftClusterStatus, RecoveryStatus, StorageFormat, in_bytes};
 
 /// An observed volume claim, with the volume that it is bound to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -61,6 +62,32 @@ pub struct Record {
     pub has_token: bool,
     /// The lost clusters that this one continues. Other kept volumes may still have their data.
     pub former: BTreeSet<ClusterId>,
+    /// What only the status knows.
+    pub saved: SavedStatus,
+}
+
+/// The fields of the status that cannot be observed again. They are read only if it is lost.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct SavedStatus {
+    /// `status.token`, which is among the flags of the pods.
+    pub token: Option<String>,
+    /// `status.template`.
+    pub template: Option<u32>,
+    /// The ID of a lost cluster, and its approved recovery.
+    pub recovery: Option<(String, RecoveryStatus)>,
+    /// `status.volumes.movingSince`, in seconds since 1970.
+    pub moving_since: Option<i64>,
+    /// Whether `status.alarm` is `LogLost`.
+    pub is_log_lost: bool,
+}
+
+impl SavedStatus {
+    /// Returns the lost cluster, and its approved recovery.
+    pub(crate) fn recovery(&self) -> Option<(ClusterId, &RecoveryStatus)> {
+        let (lost, recovery) = self.recovery.as_ref()?;
+        Some((ClusterId::parse(lost)?, recovery))
+    }
 }
 
 impl Record {
@@ -76,10 +103,17 @@ impl Record {
                 .iter()
                 .filter_map(|id| ClusterId::parse(id))
                 .collect(),
+            saved: SavedStatus {
+                token: status.token.clone(),
+                template: status.template,
+                recovery: status.cluster_id.clone().zip(status.recovery.clone()),
+                moving_since: status.volumes.moving_since.as_ref().map(|since| since.0.as_second()),
+                is_log_lost: status.alarm == Some(Alarm::LogLost),
+            },
         }
     }
 
-    /// Returns what either record knows.
+    /// Returns what either record knows, with the saved status of this one.
     #[must_use]
     pub fn merge(self, other: &Record) -> Record {
         Record {
@@ -87,6 +121,7 @@ impl Record {
             floor: self.floor.max(other.floor),
             has_token: self.has_token || other.has_token,
             former: &self.former | &other.former,
+            saved: self.saved,
         }
     }
 }
@@ -114,6 +149,8 @@ pub struct ObservedStorage {
     pub created: Option<Timestamp>,
     /// Whether the StorageClass allows volumes to grow, if known.
     pub is_expandable: Option<bool>,
+    /// Whether the volume existed before its claim. The next claim may then find none.
+    pub is_static: bool,
     /// Whether less than a fifth of the volume is free. Only known with `storage.maxSize`.
     pub is_nearly_full: bool,
     /// Progress of a change of the size.

@@ -48,7 +48,8 @@ fn amounts(text: &str) -> Option<BTreeMap<&str, u128>> {
 }
 
 /// Returns the thousandths in a quantity.
-fn thousandths(quantity: &str) -> Option<u128> {
+#[must_use]
+pub fn thousandths(quantity: &str) -> Option<u128> {
     match quantity.strip_suffix('m') {
         Some(number) => number.parse::<u64>().ok().map(u128::from),
         None if quantity == "0" => Some(0),

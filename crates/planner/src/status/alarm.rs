@@ -1,29 +1,37 @@
 //! Explains the alarms of a cluster.
 
-use crate::observed::{Alarm, ObservedCluster, View};
+use crate::crd::{Alarm, Remedy, RemedyAction};
+use crate::observed::View;
 
 /// Returns cause and remedy of the alarm that is raised, if there is one.
 pub(super) fn message(view: &View<'_>) -> Option<String> {
-    let ObservedCluster { name, namespace, .. } = &view.observed.cluster;
-    Some(match view.leader_report()?.alarm? {
-        Alarm::NoSpace if view.is_out_of_space() => {
-            let short = view.members().filter(|(ordinal, ..)| view.fault(*ordinal).is_some());
-            let names =
-                Vec::from_iter(short.map(|(ordinal, ..)| view.pod_name(ordinal))).join(", ");
-            format!(
-                "the alarm NOSPACE refuses writes, because the disk is full on {names}: raise \
-                 spec.storage.size"
-            )
-        }
-        Alarm::NoSpace => format!(
-            "the alarm NOSPACE refuses writes: delete keys (`kubectl raft top {name} -n \
-             {namespace}` shows the largest), or raise spec.server.quotaBytes, \
-             spec.storage.size or the memory limit; it then ends by itself within a minute"
-        ),
+    match view.leader_report()?.alarm? {
+        Alarm::NoSpace => remedy(view).map(|remedy| remedy.text),
         // It is reported as a danger to the last copy.
-        Alarm::LogLost => return None,
-        Alarm::Corrupt => "the alarm CORRUPT refuses reads and writes, usually because a copy of \
-                           this cluster was promoted: send the clients to that copy"
-            .to_owned(),
-    })
+        Alarm::LogLost => None,
+        Alarm::Corrupt => Some(
+            "the alarm CORRUPT refuses reads and writes, usually because a copy of this cluster \
+             was promoted: send the clients to that copy"
+                .to_owned(),
+        ),
+    }
+}
+
+/// Returns how to end the alarm `NOSPACE`, if it is raised.
+pub(super) fn remedy(view: &View<'_>) -> Option<Remedy> {
+    if view.leader_report()?.alarm? != Alarm::NoSpace {
+        return None;
+    }
+    let cause = "the alarm NOSPACE refuses writes";
+    if !view.is_out_of_space() {
+        return Some(view.advise(RemedyAction::MakeRoom, &[], |make_room| {
+            format!("{cause}: {make_room}; it then ends by itself within a minute")
+        }));
+    }
+    let ordinals = view.members().map(|(ordinal, ..)| ordinal);
+    let short = Vec::from_iter(ordinals.filter(|ordinal| view.fault(*ordinal).is_some()));
+    let names = view.pod_names(&short).join(", ");
+    Some(view.advise(RemedyAction::GrowVolumes, &short, |grow| {
+        format!("{cause}, because the disk is full on {names}: {grow}")
+    }))
 }

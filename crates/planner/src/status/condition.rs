@@ -1,5 +1,6 @@
 //! Computes the conditions of the status, with reasons and messages.
 
+mod available;
 mod tls;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -8,12 +9,12 @@ use super::{
     alarm, auth, backup, data, follow, ignored, recover, restore, revert, spread, volumes,
 };
 use crate::crd::{
-    Condition, ConditionStatus, ConditionType, MemberPhase, MemberRole, MemberStatus,
-    OperationType, RaftClusterStatus, Reason, RevertPhase, UpdateStrategy,
+    Condition, ConditionStatus, ConditionType, MemberPhase, MemberRole, OperationType,
+    RaftClusterStatus, Reason, RevertPhase, UpdateStrategy,
 };
 use crate::decide::refuse::Refusal;
 use crate::decide::{self, Decision};
-use crate::observed::{Identity, LogReport, Membership, ObservedPod, Ordinal, View, quorum};
+use crate::observed::{Ordinal, View};
 use crate::step::Next;
 
 /// Maximum number of pods whose problems are named in one message.
@@ -30,9 +31,9 @@ pub(super) fn conditions(
     status: &RaftClusterStatus,
 ) -> Vec<Condition> {
     let from_parts = |(state, reason, text)| State(state, reason, text);
-    let State(state, reason, mut text) = available(view);
-    if let Next::WaitFor(restart) = decide::leaderless::next_pod(view) {
-        text = format!("{text}; {restart}");
+    let State(state, reason, mut text) = available::condition(view, decision);
+    if let Next::Suggest(restart) = decide::leaderless::next_pod(view) {
+        text = format!("{text}; {}", restart.text);
     }
     let available = from_parts(recover::explain(view, status, (state, reason, text)));
     let ready = ready(view, decision, status, &available);
@@ -125,6 +126,7 @@ fn ready(
     let blocked = decision.objection.clone().or_else(|| {
         // With more members, the operator replaces them by itself.
         decide::last_copy::danger(view)
+            .map(|remedy| remedy.text)
             .filter(|_| view.spec.replicas <= 1 || status.operation.is_none())
     });
     if let Some(text) = blocked.filter(|_| view.can_commit() || view.spec.replicas == 0) {
@@ -146,7 +148,9 @@ fn ready(
     let resumes = operation.is_some_and(|operation| {
         operation.r#type == OperationType::Resume && view.observed.now <= operation.deadline.0
     });
-    if *is_available != ConditionStatus::True {
+    // A restarted pod leads for a moment before its probe has run.
+    let is_restarting = *why == Reason::NoEndpoints && operation.is_some();
+    if *is_available != ConditionStatus::True && !is_restarting {
         if resumes && *why != Reason::DataLost {
             let text = "waiting for the members to start on their volumes";
             return no(Reason::Bootstrapping, &format!("{text}{}", pod_problems(view)));
@@ -159,6 +163,7 @@ fn ready(
         return match shortage(view) {
             _ if !is_complete => no(Reason::Repairing, &missing(view, status)),
             Some(text) => no(Reason::CannotStore, &text),
+            None if let Some((reason, text)) = follow::shortfall(view, status) => no(reason, &text),
             None => yes(Reason::Healthy, "all members serve"),
         };
     };
@@ -183,6 +188,8 @@ fn missing(view: &View<'_>, status: &RaftClusterStatus) -> String {
     });
     let serving = status.members.iter().filter(|member| member.ready && is_fit(member.phase));
     let others = serving.filter_map(|it| Some(format!("; {}: {}", it.name, it.problem.as_ref()?)));
+    let advice = decide::repair::advice(view).into_iter().take(1);
+    let others = others.chain(advice.map(|remedy| format!("; {}", remedy.text)));
     format!("not serving: {}{}", Vec::from_iter(names).join(", "), String::from_iter(others))
 }
 
@@ -211,103 +218,6 @@ fn is_fit(phase: MemberPhase) -> bool {
         | MemberPhase::Replacing
         | MemberPhase::Leaving => false,
     }
-}
-
-fn available(view: &View<'_>) -> State {
-    if view.can_commit() && !view.is_out_of_space() {
-        return yes(Reason::QuorumHealthy, "a quorum follows the leader");
-    }
-    if view.leader_report().is_some() {
-        let text =
-            format!("there is a leader, but no majority can store entries{}", pod_problems(view));
-        return no(Reason::CannotStore, &text);
-    }
-    if view.spec.replicas == 0 {
-        return no(Reason::Hibernated, "spec.replicas is 0: the cluster hibernates");
-    }
-    if view.identity == Identity::NotFormed || is_first_alone(view) {
-        return no(Reason::Bootstrapping, "waiting for the first member to bootstrap the cluster");
-    }
-    if decide::auth::is_denied(view) {
-        return State(ConditionStatus::Unknown, Reason::OperatorDenied, decide::auth::denial(view));
-    }
-    let known = &view.observed.cluster.status.quorum;
-    let voters = known.as_ref().map_or(view.spec.replicas, |quorum| quorum.voters);
-    let voters = usize::try_from(voters).unwrap_or(usize::MAX).max(1);
-    let empty = voter_pods(view).filter(|(_, pod)| pod.membership.is_awaiting()).count();
-    if voters < empty + quorum(voters) {
-        let text = format!(
-            "{empty} of {voters} members have empty volumes, and a quorum needs {} with data: \
-             restore volumes or backups; the operator does not create an empty cluster{}",
-            quorum(voters),
-            pod_problems(view)
-        );
-        return no(Reason::DataLost, &text);
-    }
-    without_leader(view, voters)
-}
-
-/// Returns the pods of the voters that a leader last reported, or all pods if none has. A learner,
-/// or a pod that has not joined, neither helps the quorum nor has data that the quorum needs.
-fn voter_pods<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a Ordinal, &'a ObservedPod)> {
-    let is_known = view.observed.cluster.status.quorum.is_some();
-    let votes = |it: &MemberStatus| it.member_id.is_some() && it.role != MemberRole::Learner;
-    view.observed
-        .pods
-        .iter()
-        .filter(move |(at, _)| !is_known || view.before(**at).is_none_or(votes))
-}
-
-/// Tells why members that have their data have no leader.
-fn without_leader(view: &View<'_>, voters: usize) -> State {
-    let is_silent = |pod: &ObservedPod| pod.membership == Membership::Silent;
-    let running = || {
-        voter_pods(view).filter(|(_, pod)| {
-            pod.state.is_running() && !pod.is_deleting && !(pod.is_node_silent && is_silent(pod))
-        })
-    };
-    let (runs, needed, problems) = (running().count(), quorum(voters), pod_problems(view));
-    if runs < needed {
-        let text = format!(
-            "{runs} of {voters} members run, and a quorum needs {needed}: waiting for more members \
-             to start{problems}"
-        );
-        return no(Reason::QuorumLost, &text);
-    }
-    let is_reachable = running().any(|(_, pod)| !is_silent(pod));
-    // Kubernetes shows the pods of a failed node as ready until it has noticed the failure.
-    let lost = running().filter(|(_, pod)| is_silent(pod) && pod.ready_since.is_some());
-    let lost: Vec<String> = lost.map(|(ordinal, _)| view.pod_name(*ordinal)).collect();
-    if is_reachable && runs - lost.len() < needed {
-        let text = format!(
-            "{} do not answer, and a quorum needs {needed} of {voters} members: check their \
-             nodes{problems}",
-            lost.join(", ")
-        );
-        return no(Reason::QuorumLost, &text);
-    }
-    if needed <= lost.len() && view.observed.recover.reports.values().all(LogReport::can_vote) {
-        let cause = if running().any(|(_, pod)| pod.tls_error.is_some()) {
-            "check the certificates"
-        } else {
-            "their nodes have just failed, or a NetworkPolicy blocks it (spec.networkPolicy allows \
-             it)"
-        };
-        let text =
-            format!("the members are ready, but none answers the operator: {cause}{problems}");
-        return State(ConditionStatus::Unknown, Reason::Unreachable, text);
-    }
-    no(Reason::NoLeader, &format!("the members run, but have no leader{problems}"))
-}
-
-/// Returns whether the first member has been bootstrapped, but has not led yet. The empty volumes
-/// of the others are no loss then.
-fn is_first_alone(view: &View<'_>) -> bool {
-    let mut founders = view.observed.volumes.iter().filter(|(_, volume)| volume.mark.is_founder);
-    let status = &view.observed.cluster.status;
-    let is_restored = status.restore.as_ref().is_some_and(|restore| restore.source.is_some());
-    status.quorum.is_none()
-        && (is_restored || founders.any(|(ordinal, _)| !view.can_join(*ordinal)))
 }
 
 fn progressing(view: &View<'_>, decision: &Decision, status: &RaftClusterStatus) -> State {
@@ -367,6 +277,11 @@ fn degraded(view: &View<'_>, status: &RaftClusterStatus) -> State {
     if absent.any(|ordinal| overdue || view.problem(ordinal).is_some()) {
         return yes(Reason::MemberDown, &missing(view, status));
     }
+    if let Some((reason @ (Reason::CutOff | Reason::Parted), text)) =
+        follow::shortfall(view, status)
+    {
+        return yes(reason, &text);
+    }
     match spread::violation(view) {
         Some(text) => yes(Reason::SpreadViolated, &text),
         None => no(Reason::AllMembersServe, "all voters serve"),
@@ -382,9 +297,8 @@ fn updated(view: &View<'_>, decision: &Decision) -> State {
     }
     let outdated: Vec<String> =
         view.outdated().map(|(ordinal, _)| view.pod_name(ordinal)).collect();
-    let set = view.observed.stateful_set.as_ref();
-    let is_applied = set.is_some_and(|set| set.digest == view.observed.wanted_pods);
-    let text = match (outdated.is_empty(), is_applied) {
+
+    let text = match (outdated.is_empty(), view.is_applied()) {
         (true, true) => "waiting for Kubernetes to process the changed StatefulSet".to_owned(),
         (true, false) => "waiting for the operator to apply the StatefulSet".to_owned(),
         (false, _) => format!("pods that need a restart: {}", outdated.join(", ")),
@@ -397,7 +311,8 @@ fn updated(view: &View<'_>, decision: &Decision) -> State {
         }
         UpdateStrategy::Automatic if decision.step.is_none() => {
             let wait = decision.waits.first().map_or("", String::as_str);
-            let text = if wait == text { text } else { format!("{text}; {wait}") };
+            let text =
+                if wait == text || wait.is_empty() { text } else { format!("{text}; {wait}") };
             no(Reason::WaitingForQuorum, &text)
         }
         UpdateStrategy::Automatic => no(Reason::Updating, &text),
@@ -444,7 +359,11 @@ fn stalled(
         Some(operation) if operation.deadline.0 < view.observed.now && !view.spec.paused => {
             yes(Reason::DeadlineExceeded, &operation.message)
         }
-        None if ready.0 == ConditionStatus::False && is_long_unready(view) => {
+        // A copy takes as long as the size of the source needs.
+        None if ready.0 == ConditionStatus::False
+            && !matches!(ready.1, Reason::Copying | Reason::CopyingAgain)
+            && is_long_unready(view) =>
+        {
             yes(Reason::DeadlineExceeded, &ready.2)
         }
         Some(_) | None => no(Reason::Reconciled, "the operator can continue"),
@@ -462,7 +381,7 @@ fn is_long_unready(view: &View<'_>) -> bool {
 
 fn consistent(decision: &Decision) -> State {
     match &decision.refusal {
-        Some(Refusal::Mismatch(text)) => no(Reason::Mismatch, text),
+        Some(Refusal::Mismatch(remedy)) => no(Reason::Mismatch, &remedy.text),
         Some(Refusal::Contradiction(_) | Refusal::Version(..)) | None => {
             yes(Reason::Consistent, "all members and volumes belong to the same cluster")
         }

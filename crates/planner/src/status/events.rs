@@ -116,6 +116,16 @@ type State<'a> = Option<(ConditionStatus, Reason, &'a str)>;
 /// Returns the event for a quorum that is lost or back. If the operator cannot tell, there is none.
 fn quorum_change(before: &RaftClusterStatus, (old, new): (State<'_>, State<'_>)) -> Option<Event> {
     let ((was, why_before, _), (is, why, text)) = (old?, new?);
+    // These reasons keep clients from a cluster that has its quorum.
+    let quorum = |state, why| {
+        if matches!(why, Reason::NoEndpoints | Reason::AlarmRaised | Reason::Mismatch) {
+            ConditionStatus::True
+        } else {
+            state
+        }
+    };
+    let was = quorum(was, why_before);
+    let is = quorum(is, why);
     let is_alone = before.quorum.as_ref().is_some_and(|quorum| quorum.voters == 1);
     let operation = before.operation.as_ref().map(|operation| operation.r#type);
     if is_alone && operation == Some(OperationType::Update) {
@@ -143,7 +153,13 @@ fn backup_resumed((old, new): (State<'_>, State<'_>)) -> Option<Event> {
 fn operations(before: &RaftClusterStatus, after: &RaftClusterStatus, events: &mut Vec<Event>) {
     let old = before.operation.as_ref().map(|operation| operation.r#type);
     let new = after.operation.as_ref().map(|operation| operation.r#type);
-    if old != new {
+    let failure =
+        |status: &RaftClusterStatus| status.held_change.clone().filter(|it| it.ordinal.is_some());
+    if let (None, Some(change)) = (failure(before), failure(after)) {
+        events.push(event(EventReason::UpdateBlocked, Severity::Warning, change.cause));
+    }
+    let is_taken_back = old == Some(OperationType::Update) && after.held_change.is_some();
+    if old != new && !is_taken_back {
         if let Some(reason) = old.and_then(|kind| edge(kind, EventReason::ScaleFinished)) {
             let voters = after.quorum.as_ref().map_or(0, |quorum| quorum.voters);
             let text = if reason == EventReason::ScaleFinished {
@@ -210,7 +226,7 @@ fn step_event(view: &View<'_>, step: &Step) -> Option<Event> {
                 format!("transferred leadership from {from} to {to}"),
             )
         }
-        Step::DeletePod(ordinal, _) => {
+        Step::DeletePod(ordinal, _) | Step::EvictPod(ordinal, _) => {
             let text = format!("deleted pod {} to replace it", view.pod_name(*ordinal));
             (EventReason::PodRecreated, text)
         }
@@ -230,6 +246,7 @@ fn step_event(view: &View<'_>, step: &Step) -> Option<Event> {
         | Step::Certificate(_)
         | Step::Client(_)
         | Step::UpdateMetadata
+        | Step::RecordTemplate
         | Step::Retention(_)
         | Step::EndJob { .. }
         | Step::ApplyStatefulSet { .. }

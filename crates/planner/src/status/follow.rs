@@ -125,6 +125,16 @@ pub(super) fn following(
     }
 }
 
+/// Returns reason and message if a standby has no copy yet, or its copy is getting old.
+pub(super) fn shortfall(view: &View<'_>, status: &RaftClusterStatus) -> Option<(Reason, String)> {
+    view.spec.follow.as_ref()?;
+    if matches!(status.follow.as_ref()?.state, FollowState::Following | FollowState::Promoted) {
+        return None;
+    }
+    let (state, reason, text) = following(view, status);
+    (state == ConditionStatus::False).then_some((reason, text))
+}
+
 /// Returns status, reason and message of the condition `Promoted`.
 pub(super) fn promoted(
     view: &View<'_>,
@@ -140,7 +150,8 @@ pub(super) fn promoted(
     }
     let no = |reason, text: &str| (ConditionStatus::False, reason, text.to_owned());
     if let Some(step @ Step::Follow(_)) = &decision.step {
-        let doing = view.observed.last_error.clone().unwrap_or_else(|| step.to_string());
+        let doing =
+            view.error_of(step).map_or(step.to_string(), |error| format!("{step}: {error}"));
         return no(Reason::Promoting, &doing);
     }
     if !is_promotion_wanted(view) {

@@ -48,6 +48,8 @@ pub(super) fn message(view: &View<'_>, status: &RaftClusterStatus) -> Option<Str
         let ordinal = Ordinal::of_pod(pod, &view.observed.cluster.name);
         if !is_listed || ordinal.is_none() {
             found.push(format!("spec.lost names {pod}, which is no pod of this cluster"));
+        } else if view.leader_report().is_none() && status.stale_lost.contains(pod) {
+            found.push(format!("spec.lost has named {pod} since before this loss: remove it"));
         } else if view.leader_report().is_some() {
             found.push(format!("spec.lost names {pod}, but only counts when a majority is lost"));
         }

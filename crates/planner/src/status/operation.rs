@@ -24,6 +24,12 @@ pub(super) fn operation(view: &View<'_>, decision: &Decision) -> Option<Operatio
     if kind == OperationType::Update {
         deadline = decide::canary::deadline(view, same, deadline);
     }
+    if kind == OperationType::Replace {
+        // The wait before a replacement is no part of it.
+        let after_wait = decide::repair::due_at(view).and_then(|due| due.checked_add(span).ok());
+        deadline =
+            after_wait.into_iter().chain(same.map(|it| it.deadline.0)).fold(deadline, Ord::max);
+    }
     Some(Operation {
         r#type: kind,
         message: message.unwrap_or_else(|| "waiting for the members to answer".to_owned()),
@@ -127,6 +133,7 @@ fn of(step: &Step) -> Option<Ordinal> {
         | Step::Promote(ordinal, _)
         | Step::RemoveMember(ordinal, _)
         | Step::DeletePod(ordinal, _)
+        | Step::EvictPod(ordinal, _)
         | Step::DeleteVolume(ordinal, _) => Some(*ordinal),
         Step::TransferLeadership { from, .. } => Some(*from),
         Step::Storage(step) => step.ordinal(),
@@ -137,6 +144,7 @@ fn of(step: &Step) -> Option<Ordinal> {
         | Step::Certificate(_)
         | Step::Client(_)
         | Step::UpdateMetadata
+        | Step::RecordTemplate
         | Step::Retention(_)
         | Step::EndJob { .. }
         | Step::Auth(_)

@@ -70,7 +70,10 @@ fn activity(view: &View<'_>, step: &Step) -> String {
         Step::TransferLeadership { from, to, .. } => {
             format!("moving the leadership from {} to {}", pod(from), pod(to))
         }
-        Step::DeletePod(ordinal, _) => format!("restarting {}", pod(ordinal)),
+        Step::RecordTemplate => "recording the working pod template".to_owned(),
+        Step::DeletePod(ordinal, _) | Step::EvictPod(ordinal, _) => {
+            format!("restarting {}", pod(ordinal))
+        }
         Step::DeleteVolume(ordinal, _) => format!("deleting the old volume of {}", pod(ordinal)),
     }
 }

@@ -2,20 +2,20 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use crate::crd::{ConditionStatus, MemberStatus, RaftClusterStatus, Reason, RecoveryStatus};
+use crate::crd::{
+    ConditionStatus, MemberStatus, RaftClusterStatus, Reason, RecoveryStatus, Remedy, RemedyAction,
+};
 use crate::decide::recover::{Assessment, assess, continued, new_id, obstacle, step};
 use crate::observed::{
     Membership, ObservedPod, Ordinal, StorageFault, View, has_former_data, recovery_due_at,
 };
 use crate::step::{Event, EventReason, Next, PublishAfter, Severity};
 
-/// Fills in the fields of the status about a recovery.
-pub(super) fn report(view: &View<'_>, status: &mut RaftClusterStatus) {
+/// Fills in the fields of the status about a recovery, and returns what the user can do for it.
+pub(super) fn report(view: &View<'_>, status: &mut RaftClusterStatus) -> Option<Remedy> {
     let before = &view.observed.cluster.status;
     status.former_cluster_ids.clone_from(&before.former_cluster_ids);
-    if before.cluster_id.is_none() {
-        status.former_cluster_ids = view.record().former.iter().map(ToString::to_string).collect();
-    }
+
     if let Some(id) = new_id(view) {
         status.former_cluster_ids.extend(before.cluster_id.clone());
         status.cluster_id = Some(id.to_string());
@@ -25,7 +25,7 @@ pub(super) fn report(view: &View<'_>, status: &mut RaftClusterStatus) {
             leader.since = Time(view.observed.now);
         }
         // The token stays: it is a flag of the pods, and a change would restart the only member.
-        return;
+        return None;
     }
     let assessment = assess(view);
     status.recovery = match (&before.recovery, &assessment) {
@@ -37,14 +37,18 @@ pub(super) fn report(view: &View<'_>, status: &mut RaftClusterStatus) {
         }
         (None, _) => None,
     };
-    match (&status.recovery, assessment) {
-        (Some(recovery), _) => status.obstacle = obstacle(view, recovery),
-        (None, Assessment::Proposal(proposal, _)) => status.proposal = Some(proposal),
-        (None, Assessment::Uncertain(found) | Assessment::Futile(found)) => {
-            status.obstacle = Some(found);
+    let found = match (&status.recovery, assessment) {
+        (Some(recovery), _) => obstacle(view, recovery)?,
+        (None, Assessment::Proposal(proposal, _)) => {
+            let text = proposal.text.clone();
+            status.proposal = Some(proposal);
+            return Some(Remedy { action: RemedyAction::Approve, members: Vec::new(), text });
         }
-        (None, Assessment::None) => {}
-    }
+        (None, Assessment::Uncertain(found) | Assessment::Futile(found)) => found,
+        (None, Assessment::None) => return None,
+    };
+    status.obstacle = Some(found.status);
+    damage_remedy(view).or(found.remedy)
 }
 
 /// Returns the node on which a member last answered.
@@ -74,7 +78,10 @@ pub(super) fn explain(
     }
     if let Some(recovery) = &view.observed.cluster.status.recovery {
         let text = match step(view) {
-            Next::WaitFor(wait) | Next::WaitForUser(wait) | Next::Delegate(_, wait) => wait,
+            Next::WaitFor(wait) => wait,
+            Next::Suggest(remedy) | Next::WaitForUser(remedy) | Next::Delegate(_, remedy) => {
+                remedy.text
+            }
             Next::Step(_) | Next::Nothing => {
                 format!("{} continues alone as a new cluster", recovery.member)
             }
@@ -83,7 +90,7 @@ pub(super) fn explain(
     }
     let text = match assess(view) {
         Assessment::Futile(_) if let Some(remedy) = damage_remedy(view) => {
-            format!("{text}; {remedy}")
+            format!("{text}; {}", remedy.text)
         }
         Assessment::None | Assessment::Futile(_) => {
             match (reason, recovery_due_at(view.spec, status)) {
@@ -96,7 +103,7 @@ pub(super) fn explain(
                 _ => text,
             }
         }
-        Assessment::Uncertain(obstacle) => format!("{text}; {}", obstacle.text),
+        Assessment::Uncertain(obstacle) => format!("{text}; {}", obstacle.status.text),
         Assessment::Proposal(proposal, _) => match &view.spec.approve {
             Some(other) if *other != proposal.id => format!(
                 "{text}; {}, not to {other}, which approves nothing at present",
@@ -109,18 +116,18 @@ pub(super) fn explain(
 }
 
 /// Names the way to the backups if all members with data report damage.
-fn damage_remedy(view: &View<'_>) -> Option<String> {
+fn damage_remedy(view: &View<'_>) -> Option<Remedy> {
     let members = view.observed.cluster.status.members.iter().filter(|it| it.member_id.is_some());
-    let damaged = members.map(|it| {
-        (view.fault(Ordinal(it.ordinal)) == Some(StorageFault::Damaged))
-            .then(|| format!(" pvc/data-{0} pod/{0}", it.name))
-    });
-    let objects = damaged.collect::<Option<String>>().filter(|_| view.spec.backup.is_some())?;
-    Some(format!(
-        "to give up the damaged files and continue with the backups, run {} and then {}",
-        view.kubectl(&format!("delete{objects}")),
-        view.kubectl(&format!("raft recover {}", view.observed.cluster.name))
-    ))
+    let members = Vec::from_iter(members.map(|member| Ordinal(member.ordinal)));
+    let are_damaged = members.iter().all(|at| view.fault(*at) == Some(StorageFault::Damaged));
+    if members.is_empty() || !are_damaged || view.spec.backup.is_none() {
+        return None;
+    }
+    let recover = view.kubectl(&format!("raft recover {}", view.observed.cluster.name));
+    let goal = "to give up the damaged files and continue with the backups";
+    Some(view.advise(RemedyAction::DeleteVolumes, &members, |delete| {
+        format!("{goal}, {delete} and then {recover}")
+    }))
 }
 
 /// Returns the events for changes of the status.

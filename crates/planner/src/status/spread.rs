@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::crd::{AntiAffinity, Reason};
+use crate::crd::{AntiAffinity, Reason, RemedyAction};
 use crate::observed::{Domain, Ordinal, View, quorum};
 
 /// Returns reason and message of the condition `MajorityAtRisk`, if it holds.
@@ -29,9 +29,9 @@ fn shared<'a>(
     let names: Vec<String> = together.iter().map(|ordinal| view.pod_name(*ordinal)).collect();
     Some(format!(
         "{} share the {kind} {place}, and are a majority: if it fails, the cluster stops. When \
-         spec.podTemplate allows another {kind} that has room, move one with {}",
+         spec.podTemplate allows another {kind} that has room, {} to move one",
         names.join(", "),
-        view.replace_command(*together.last()?)
+        view.instruction(RemedyAction::ReplaceMember, &[*together.last()?])
     ))
 }
 

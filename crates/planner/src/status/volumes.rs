@@ -32,8 +32,8 @@ fn move_event(
 /// Returns the condition `StorageReady`.
 pub(super) fn condition(view: &View<'_>) -> (ConditionStatus, Reason, String) {
     let no = |reason, text| (ConditionStatus::False, reason, text);
-    if let Some(text) = last_copy::danger(view) {
-        return no(Reason::VolumeLost, text);
+    if let Some(remedy) = last_copy::danger(view) {
+        return no(Reason::VolumeLost, remedy.text);
     }
     let members = view.members().map(|(ordinal, _, member)| (ordinal, member.has_started));
     let lost = members.filter(|(ordinal, has_started)| {

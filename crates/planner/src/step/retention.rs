@@ -10,7 +10,7 @@ pub enum RetentionStep {
     /// Remove the `RaftCluster` from the owners of a volume claim.
     KeepVolume(Ordinal, Uid),
     /// Write a record to a volume claim.
-    Record(Ordinal, Uid, Record),
+    Record(Ordinal, Uid, Box<Record>),
     /// Make these volume claims owners of the Secret with the authorities.
     KeepAuthorities(Audience, Vec<(Ordinal, Uid)>),
 }

@@ -79,6 +79,8 @@ impl World {
             | Step::MarkVolume { .. }
             | Step::Form { .. }
             | Step::DeletePod(..)
+            | Step::EvictPod(..)
+            | Step::RecordTemplate
             | Step::DeleteVolume(..) => unreachable!("not about members"),
         }
         true

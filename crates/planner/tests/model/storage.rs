@@ -113,7 +113,7 @@ impl World {
             match step {
                 RetentionStep::KeepVolume(_, uid) => volume.mark.is_owned &= volume.uid != *uid,
                 RetentionStep::Record(_, uid, record) if volume.uid == *uid => {
-                    volume.record = record.clone()
+                    volume.record.clone_from(record)
                 }
                 RetentionStep::Record(..) | RetentionStep::KeepAuthorities(..) => {}
             }

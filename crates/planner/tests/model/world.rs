@@ -213,7 +213,7 @@ impl World {
             platform: Default::default(),
             auth: self.auth_seen(cache),
             problems: BTreeMap::new(),
-            last_error: None,
+            failures: Vec::new(),
             is_plain: None,
             recover: self.recover_seen(),
             leader_report: self.heard_report(),
@@ -271,6 +271,7 @@ impl World {
             }
             mount(self.objects.volumes.get_mut(&ordinal).unwrap());
             let pod = ObservedPod {
+                is_being_filled: false,
                 data: None,
                 storage: Default::default(),
                 created: None,
@@ -406,7 +407,10 @@ impl World {
                 volume.mark = mark.clone();
             }
             Step::Form { ordinal, pod, token, .. } => return self.form(*ordinal, pod, token),
-            Step::DeletePod(ordinal, uid) => return self.delete_pod(*ordinal, uid),
+            Step::RecordTemplate => unreachable!("only the operator's model has templates"),
+            Step::DeletePod(ordinal, uid) | Step::EvictPod(ordinal, uid) => {
+                return self.delete_pod(*ordinal, uid);
+            }
             Step::DeleteVolume(ordinal, uid) => {
                 let volume = self.objects.volumes.get_mut(ordinal);
                 let Some(volume) = volume.filter(|volume| volume.uid == *uid) else { return false };

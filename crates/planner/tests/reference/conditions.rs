@@ -48,7 +48,6 @@ kubectl wait raftcluster demo --for=condition=Available     # waits until client
 
 /// Returns the reasons that a condition has with each of [`STATES`].
 #[rustfmt::skip]
-#[expect(clippy::too_many_lines, reason = "a table with a row for each condition")]
 fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
     use Reason::*;
     match kind {
@@ -56,12 +55,14 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
             &[Healthy, Paused, Hibernated],
             &[Bootstrapping, Scaling, Updating, Resizing, Repairing, NoLeader, QuorumLost, DataLost,
               Recovering, Hibernated, Paused, Unreachable, OperatorDenied, InvalidSpec, Mismatch,
-              UnsupportedVersion, DowngradeForbidden, AlarmRaised, CannotStore, Blocked],
+              UnsupportedVersion, DowngradeForbidden, AlarmRaised, CannotStore, Blocked,
+              NoEndpoints, NotFollowing, Copying, CutOff, CopyingAgain, Parted],
             &[Unreachable],
         ],
         ConditionType::Available => [
             &[QuorumHealthy],
-            &[Bootstrapping, NoLeader, QuorumLost, DataLost, Recovering, Hibernated, CannotStore],
+            &[Bootstrapping, NoLeader, QuorumLost, DataLost, Recovering, Hibernated, CannotStore,
+              NoEndpoints, AlarmRaised, Mismatch],
             &[Unreachable, OperatorDenied],
         ],
         ConditionType::Progressing => [
@@ -71,7 +72,7 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
             &[],
         ],
         ConditionType::Degraded => [
-            &[AlarmRaised, MemberDown, CannotStore, LearnerStuck, SpreadViolated],
+            &[AlarmRaised, MemberDown, CannotStore, LearnerStuck, SpreadViolated, CutOff, Parted],
             &[AllMembersServe, NoLeader],
             &[OperatorDenied],
         ],
@@ -174,12 +175,21 @@ pub(super) fn page() -> String {
         }
     }
 
+    text.push_str(
+        "\n### Ready and Stalled\n\nFor Helm and Flux, with the reason of `Complete`. `Ready` is \
+         true if that is `Complete` or `Expired`, and `Stalled` if it is `Missing`.\n",
+    );
     writeln!(text, "\n## The condition Ready of a RaftUser\n\n{table}").unwrap();
     for (name, meaning) in variants(USERS, "UserReason") {
         let state = if name == "Applied" { ConditionStatus::True } else { ConditionStatus::False };
         writeln!(text, "| {state:?} | `{name}` | {meaning} |").unwrap();
     }
 
+    text.push_str("\n## Remedies\n\nThe values of `status.remedies[].action`.\n\n");
+    text.push_str("| action | meaning |\n| --- | --- |\n");
+    for (name, meaning) in variants(include_str!("../../src/crd/remedy.rs"), "RemedyAction") {
+        writeln!(text, "| `{name}` | {meaning} |").unwrap();
+    }
     text.push_str("\n## Events\n\n| reason | meaning |\n| --- | --- |\n");
     for (name, meaning) in variants(EVENTS, "EventReason") {
         writeln!(text, "| `{name}` | {meaning} |").unwrap();

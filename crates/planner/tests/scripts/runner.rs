@@ -21,10 +21,10 @@ use planner::crd::{
     UpdateStrategy, in_bytes,
 };
 use planner::observed::{
-    Audience, AuthReport, Child, ClusterId, Domain, ExternalCertificate, FollowReport, Health,
-    LeaderReport, MemberId, Membership, Observed, ObservedAuth, ObservedBudget, ObservedChild,
-    ObservedCluster, ObservedMember, ObservedPod, ObservedRecovery, ObservedStatefulSet, Ordinal,
-    PodState, RootUser, Uid, Validity,
+    Audience, AuthReport, Child, ClusterId, Domain, ExternalCertificate, FailedStep, FollowReport,
+    Health, LeaderReport, MemberId, Membership, Observed, ObservedAuth, ObservedBudget,
+    ObservedChild, ObservedCluster, ObservedMember, ObservedPod, ObservedRecovery,
+    ObservedStatefulSet, Ordinal, PodState, RootUser, Uid, Validity,
 };
 use planner::plan;
 use planner::users::gate;
@@ -95,7 +95,7 @@ impl ScriptRunner {
             rehearsal: Default::default(),
             revert: Default::default(),
             problems: BTreeMap::new(),
-            last_error: None,
+            failures: Vec::new(),
             is_plain: None,
             recover: ObservedRecovery::default(),
             leader_report: None,
@@ -145,6 +145,7 @@ impl ScriptRunner {
             ready_since: None,
             node: Some(format!("node-{ordinal}")),
             is_restoring: false,
+            is_being_filled: false,
             data: None,
             storage: Default::default(),
             created: None,
@@ -522,8 +523,12 @@ impl Runner for ScriptRunner {
             "complaint" => {
                 self.observed.problems.insert(Ordinal(number()), words[1].1.to_owned());
             }
-            "setback" if first == "none" => self.observed.last_error = None,
-            "setback" => self.observed.last_error = Some(first.to_owned()),
+            "setback" if first == "none" => self.observed.failures.clear(),
+            "setback" => {
+                let (step, error) = first.split_once(": ").expect("a step and its error");
+                self.observed.failures.retain(|failure| failure.step != step);
+                self.observed.failures.push(FailedStep { step: step.into(), error: error.into() });
+            }
             "issuer-error" => self.observed.issuer_error = Some(first.to_owned()),
             "volumes-without-tls" => self.observed.is_plain = Some(true),
             "issued" => self.issued(first),

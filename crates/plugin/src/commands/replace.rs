@@ -66,7 +66,11 @@ async fn ensure_spare(kubernetes: &Kubernetes, cluster: &Cluster, pod: &str) -> 
         "it is the only voter: wait until others have joined"
     );
     // The others already do without a member that is down, and the operator checks that again.
-    if survey.members.get(pod).is_some_and(|member| member.state != State::Down) {
+    if survey
+        .members
+        .get(pod)
+        .is_some_and(|member| matches!(member.state, State::Fit | State::Behind))
+    {
         survey.restart(pod, Downtime::Refused)?;
     }
     Ok(())

@@ -11,6 +11,7 @@ use etcd_api::holdfast::{StateRequest, Storage};
 use futures_util::future::join_all;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt as _;
+use planner::observed::StorageFault;
 use serde_json::Value;
 
 use super::{Link, Members, in_time, is_ready, pods, status};
@@ -77,7 +78,9 @@ impl Members {
             let status = in_time(async { Ok(status(link.clone()).await?) }).await;
             let status = status.ok()?;
             let storage = in_time(storage(link.clone(), &status)).await.ok()?;
-            storage.problem.is_empty().then(|| (pod.as_str(), position(&status)))
+            let kind = if storage.is_blocked { StorageFault::Blocked } else { StorageFault::Short };
+            let fault = (!storage.problem.is_empty()).then_some(kind);
+            Some((pod.as_str(), (position(&status), fault)))
         });
         let positions: BTreeMap<_, _> = join_all(again).await.into_iter().flatten().collect();
         let pods = pods(kubernetes, cluster).await?;
@@ -85,7 +88,12 @@ impl Members {
         let members = list.into_inner().members.into_iter().map(|member| {
             let is_ready = pods.iter().any(|pod| pod.name_any() == member.name && is_ready(pod));
             let found = positions.get(member.name.as_str()).filter(|_| is_ready);
-            let state = State::of(member.id, found, lead, lag_max.unwrap_or(0));
+            let state = State::of(member.id, found.map(|it| &it.0), lead, lag_max.unwrap_or(0));
+            let state = match found.and_then(|(_, fault)| *fault) {
+                Some(fault) if state == State::Fit => State::Faulty(fault),
+                Some(_) => State::Down,
+                None => state,
+            };
             let name = Some(member.name).filter(|name| !name.is_empty());
             let name = name.unwrap_or_else(|| format!("member {:x}", member.id));
             (name, Member { id: member.id, is_learner: member.is_learner, state })

@@ -1,7 +1,8 @@
 //! Renders summaries as text.
 
-use etcd_api::DISK_FULL;
 use jiff::Timestamp;
+use planner::crd::StorageCause;
+use planner::texts;
 
 use super::{BackupSummary, Problem, Restorable, Summary};
 use crate::cluster::{Member, Range};
@@ -61,6 +62,10 @@ fn member(member: &Member, summary: &Summary, detail: Detail, now: Timestamp) ->
     let labelled = |label: &str, value: &Option<String>| {
         value.as_ref().map(|value| format!("{label} {value}")).unwrap_or_default()
     };
+    let lacks_space = match &member.storage_cause {
+        Some(cause) => *cause == format!("{:?}", StorageCause::DiskFull),
+        None => member.problem.as_deref().is_some_and(texts::tells_of_full_disk),
+    };
     let progress = match (member.last_seen, member.lag) {
         // Without a leader, the operator sets this time for the survivors too.
         (Some(since), _) if summary.leader.is_none() => {
@@ -68,9 +73,7 @@ fn member(member: &Member, summary: &Summary, detail: Detail, now: Timestamp) ->
         }
         (Some(since), _) => format!("silent for {}", span(since, now)),
         (None, None) if member.phase == "Unhealthy" => "stores nothing".to_owned(),
-        (None, Some(_)) if member.problem.as_ref().is_some_and(|it| it.starts_with(DISK_FULL)) => {
-            DISK_FULL.to_owned()
-        }
+        (None, Some(_)) if lacks_space => "the disk is full".to_owned(),
         (None, Some(lag)) => format!("lag {lag}"),
         (None, None) => String::new(),
     };

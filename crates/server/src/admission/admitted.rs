@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use backup::lost::{LostBackups, LostCluster};
 use etcd_api::holdfast::admission_server::Admission;
+use etcd_api::holdfast::storage::Cause;
 use etcd_api::holdfast::{
     FormRequest, FormResponse, LatestBackupRequest, LatestBackupResponse, RecoverRequest,
     RecoverResponse, RetireRequest, RetireResponse, StateRequest, StateResponse, Storage,
@@ -12,7 +13,7 @@ use etcd_api::holdfast::{
 use member::Identity;
 use mvcc::Revision;
 use raft::RoleKind;
-use replica::{Behind, Published};
+use replica::{Behind, Published, Resource};
 use services::Sender;
 use settings::{ClusterStart, Config};
 use tokio::sync::{Mutex, Notify};
@@ -117,7 +118,21 @@ fn storage(status: &replica::Status) -> Storage {
     let hung = is_blocked.then(|| "the disk does not complete writes".to_owned());
     let problem = status.shortage.as_ref().map(member::describe_shortage).or(hung);
     let has_segments = status.storage_format == Some(replica::StorageFormat::Segments);
-    Storage { problem: problem.unwrap_or_default(), is_blocked, has_segments }
+    let cause = match status.shortage.as_ref().map(|shortage| shortage.of) {
+        Some(Resource::Space) => Cause::DiskFull,
+        Some(Resource::Other) => Cause::OtherShortage,
+        None if is_blocked => Cause::DiskHung,
+        None => Cause::Unspecified,
+    };
+    let value_bytes = if has_segments { 0 } else { status.footprint.value_bytes };
+    Storage {
+        problem: problem.unwrap_or_default(),
+        is_blocked,
+        has_segments,
+        cause: cause.into(),
+        counted_bytes: store::counted_bytes(status.live_bytes, status.sizes.past_bytes as u64),
+        pinned_bytes: (status.footprint.index_bytes + value_bytes) as u64,
+    }
 }
 
 impl Admitted {

@@ -73,7 +73,7 @@ const ALLOWED: &[Allowed] = &[
             "xxhash-rust",
         ]),
     },
-    Allowed { name: "etcd-api", workspace: &[], outside: Outside::Any },
+    Allowed { name: "etcd-api", workspace: &["versions"], outside: Outside::Any },
     Allowed { name: "checks", workspace: &["etcd-api"], outside: Outside::Only(&[]) },
     Allowed { name: "metrics", workspace: &[], outside: Outside::Blocking },
     Allowed { name: "settings", workspace: &[], outside: Outside::Blocking },

@@ -7,6 +7,7 @@ use anyhow::{Context, Result, ensure};
 use xtask::run::wait_for;
 
 use crate::cluster::Cluster;
+use crate::e2e::accidents;
 use crate::e2e::adopted;
 use crate::e2e::backups;
 use crate::e2e::certificates;
@@ -97,9 +98,9 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
     ),
     of(
         "bad-image",
-        "the version changes to one without an image, and back",
+        "the version changes to one without an image, and the operator takes that back",
         Cost::Minutes,
-        Stage::Operated(bad_image),
+        Stage::Operated(accidents::bad_image),
     ),
     of(
         "scaled",
@@ -224,6 +225,9 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
         Cost::Minutes,
         Stage::Own(troubles::troubled),
     ),
+    of("rebound", "retained volumes mount late", Cost::Minutes, Stage::Own(accidents::rebound)),
+    of("token-lost", "token and a disk are lost", Cost::Minutes, Stage::Own(accidents::token)),
+    of("standby", "a standby has the last copy", Cost::Minutes, Stage::Own(accidents::standby)),
     of(
         "member-differs",
         "a member returns with other data, stops serving, and is replaced",
@@ -350,18 +354,6 @@ fn rolled(target: &Target, _: &Cluster) -> Result<()> {
     let before = target.pods()?;
     target.patch(r#"{"spec":{"resources":{"requests":{"memory":"72Mi"}}}}"#)?;
     target.wait_until_whole(3, &before, ROLL_LIMIT)
-}
-
-fn bad_image(target: &Target, _: &Cluster) -> Result<()> {
-    let version = env!("CARGO_PKG_VERSION");
-    target.patch(r#"{"spec":{"version":"0.4.99"}}"#)?;
-    wait_for("a pod to try the missing image", LIMIT, || {
-        let format = "jsonpath={.items[*].status.containerStatuses[*].state.waiting.reason}";
-        let reasons = target.ask(&["get", "pods", "-o", format])?;
-        Ok(reasons.contains("Pull").then_some(()))
-    })?;
-    target.patch(&format!(r#"{{"spec":{{"version":"{version}"}}}}"#))?;
-    whole(target)
 }
 
 fn scaled(target: &Target, _: &Cluster) -> Result<()> {

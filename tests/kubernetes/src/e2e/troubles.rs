@@ -13,18 +13,18 @@ use crate::e2e::certified::TestRun;
 use crate::e2e::probe_client::Seen;
 use crate::e2e::target::{NAME, Target};
 
-fn edit(target: &Target, spec: Value) -> Result<()> {
+pub(super) fn edit(target: &Target, spec: Value) -> Result<()> {
     target.patch(&json!({"spec": spec}).to_string())
 }
 
-fn await_message(target: &Target, condition: &str, text: &str) -> Result<()> {
+pub(super) fn await_message(target: &Target, condition: &str, text: &str) -> Result<()> {
     wait_for(&format!("{condition} to say {text:?}"), LIMIT, || {
         let told = target.status(&format!("conditions[?(@.type==\"{condition}\")].message"))?;
         Ok(told.contains(text).then_some(()))
     })
 }
 
-fn await_members(target: &Target, members: u32) -> Result<()> {
+pub(super) fn await_members(target: &Target, members: u32) -> Result<()> {
     target.wait_until_whole(members, &BTreeMap::new(), ROLL_LIMIT)
 }
 
@@ -70,7 +70,7 @@ pub(super) fn troubled(run: &TestRun<'_>) -> Result<Seen> {
     target.plugin.expect(NAME, "key", "value").map(|()| Seen::default())
 }
 
-fn directory(target: &Target, ordinal: u32) -> Result<String> {
+pub(super) fn directory(target: &Target, ordinal: u32) -> Result<String> {
     let claim = format!("pvc/data-{NAME}-{ordinal}");
     let volume = target.ask(&["get", &claim, "-o=jsonpath={.spec.volumeName}"])?;
     target.ask(&["get", "pv", &volume, "-o=jsonpath={.spec.local.path}"])

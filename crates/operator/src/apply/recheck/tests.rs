@@ -47,7 +47,7 @@ pub(in crate::apply) fn view() -> View {
         rehearsal: Default::default(),
         revert: Default::default(),
         problems: BTreeMap::new(),
-        last_error: None,
+        failures: Vec::new(),
         is_plain: None,
         recover: ObservedRecovery::default(),
         leader_report: None,
@@ -55,7 +55,7 @@ pub(in crate::apply) fn view() -> View {
     View {
         observed,
         wanted: BTreeMap::new(),
-        wanted_pods: Value::Null,
+        templates: Default::default(),
         outdated_metadata: Vec::new(),
         members: BTreeMap::new(),
         answers: None,

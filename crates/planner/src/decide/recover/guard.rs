@@ -5,7 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::crd::{ObstacleReason, ObstacleStatus};
+use super::{Obstacle, is_declared};
+use crate::crd::{ObstacleReason, RemedyAction};
 use crate::observed::{
     Location, MemberId, NodeState, ObservedVolume, Ordinal, StorageFault, View, quorum,
 };
@@ -29,6 +30,8 @@ pub(super) struct Guard {
     known: BTreeSet<MemberId>,
     /// The voters in the log of the survivor that continues.
     voters: BTreeSet<MemberId>,
+    /// Whether no leader has reported since the status began. Any member may be the only voter.
+    is_unconfirmed: bool,
 }
 
 impl Guard {
@@ -37,7 +40,9 @@ impl Guard {
         let (mut gone, mut missing) = (BTreeMap::new(), Vec::new());
         let known = view.observed.cluster.status.members.iter();
         let known = known.filter_map(|member| MemberId::parse(member.member_id.as_ref()?));
-        let known: BTreeSet<MemberId> = known.collect();
+        let is_copy = view.observed.recover.is_copy();
+        let known: BTreeSet<MemberId> = if is_copy { BTreeSet::new() } else { known.collect() };
+        let is_unconfirmed = view.observed.cluster.status.quorum.is_none() && !is_copy;
         for id in known.union(&voters).filter(|id| !survivors.contains(id)) {
             let ordinal = ordinal_of(view, *id);
             match ordinal.and_then(|ordinal| Some((ordinal, gone_for(view, ordinal, *id)?))) {
@@ -45,7 +50,7 @@ impl Guard {
                 None => missing.push((*id, ordinal)),
             }
         }
-        Guard { gone, missing, known, voters }
+        Guard { gone, missing, known, voters, is_unconfirmed }
     }
 
     /// Returns how many of the missing members must be certainly gone, so that the others can never
@@ -54,6 +59,9 @@ impl Guard {
     /// The survivors may have missed the last changes of the configuration, so the members that the
     /// operator knows count too. If their number is even, one of them may be a learner.
     fn surplus(&self) -> usize {
+        if self.is_unconfirmed {
+            return self.missing.len();
+        }
         let surplus = |members: &BTreeSet<MemberId>, quorum: usize| {
             let missing = self.missing.iter().filter(|(id, _)| members.contains(id)).count();
             (missing + 1).saturating_sub(quorum)
@@ -87,19 +95,33 @@ impl Guard {
             let others: Vec<String> = others.into_iter().map(|at| view.pod_name(at)).collect();
             text.push_str(&format!(" Others lose their data and join: {}.", others.join(", ")));
         }
-        text + &format!(" To start this, set spec.approve to {id}")
+        text + &format!(" To start this, {} to {id}", view.instruction(RemedyAction::Approve, &[]))
     }
 
     /// Says which members must return or be declared lost.
-    pub(super) fn uncertainty(&self, view: &View<'_>, possibility: &str) -> ObstacleStatus {
+    pub(super) fn uncertainty(&self, view: &View<'_>, possibility: &str) -> Obstacle {
+        let reason = ObstacleReason::MembersMayReturn;
+        let missing = Vec::from_iter(self.missing.iter().filter_map(|(_, at)| *at));
+        let is_stale = |at: &&Ordinal| {
+            view.spec.lost.contains(&view.pod_name(**at)) && !is_declared(view, **at)
+        };
+        if let Some(&ordinal) = missing.iter().find(is_stale) {
+            let name = view.pod_name(ordinal);
+            let remedy = view.advise(RemedyAction::RemoveFromLost, &[ordinal], |remove| {
+                format!(
+                    "{possibility}, but {name} may return. Its entry in spec.lost may be left over \
+                     from an earlier loss: {remove}, and add it again only if this member is lost"
+                )
+            });
+            return Obstacle::new(reason, remedy);
+        }
         let is_damaged = |at: &Ordinal| view.fault(*at) == Some(StorageFault::Damaged);
-        let damaged = self.missing.iter().filter_map(|(_, at)| *at).filter(is_damaged);
-        let members = Vec::from_iter(damaged.map(|ordinal| view.pod_name(ordinal)));
-        if self.surplus().max(1) <= members.len() {
-            let (name, lost) = (&view.observed.cluster.name, members.join(","));
-            let command = view.kubectl(&format!("raft recover {name} --lost {lost}"));
-            let text = format!("{possibility}, if you give up the damaged members: run {command}");
-            return ObstacleStatus { reason: ObstacleReason::MembersMayReturn, text, members };
+        let damaged = Vec::from_iter(missing.iter().copied().filter(is_damaged));
+        if self.surplus().max(1) <= damaged.len() {
+            let remedy = view.advise(RemedyAction::DeclareLost, &damaged, |declare| {
+                format!("{possibility}, if you give up the damaged members: {declare}")
+            });
+            return Obstacle::new(reason, remedy);
         }
         let members = self.missing.iter().map(|(id, ordinal)| {
             let Some(ordinal) = ordinal else { return format!("member {id}") };
@@ -108,20 +130,25 @@ impl Guard {
             format!("{}{node}", view.pod_name(*ordinal))
         });
         let surplus = self.surplus();
-        let text = format!(
-            "{possibility}, but the members that do not answer may still form a quorum: \
-             start them again; or make sure that {surplus} of {} cannot return, and delete the \
-             node, taint it with node.kubernetes.io/out-of-service, or name the pod in spec.lost",
-            members.collect::<Vec<String>>().join(", ")
-        );
+        let members = Vec::from_iter(members).join(", ");
+        // The instruction names no pod, because only the user knows which one is lost.
+        let mut remedy = view.advise(RemedyAction::DeclareLost, &[], |declare| {
+            format!(
+                "{possibility}, but the members that do not answer may still form a quorum: start \
+                 them again; or make sure that {surplus} of {members} cannot return, and delete \
+                 the node, taint it with node.kubernetes.io/out-of-service, or {declare}"
+            )
+        });
+        remedy.members = view.pod_names(&missing);
         let is_cut_off = |ordinal: &Ordinal| {
             let node = view.before(*ordinal).and_then(|before| before.data_node.as_ref());
             let state = node.and_then(|node| view.observed.recover.nodes.get(node));
             state.is_some_and(|state| *state != NodeState::Ready)
         };
-        let cut_off = self.missing.iter().filter_map(|(_, at)| *at).filter(is_cut_off);
-        let members = cut_off.map(|ordinal| view.pod_name(ordinal)).collect();
-        ObstacleStatus { reason: ObstacleReason::MembersMayReturn, text, members }
+        let mut obstacle = Obstacle::new(reason, remedy);
+        obstacle.status.members =
+            view.pod_names(&Vec::from_iter(missing.into_iter().filter(is_cut_off)));
+        obstacle
     }
 }
 
@@ -142,7 +169,7 @@ pub(super) fn gone_for(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Optio
         // It runs on its data, whatever `spec.lost` says.
         return None;
     }
-    if view.spec.lost.contains(&view.pod_name(ordinal)) {
+    if is_declared(view, ordinal) {
         return Some(Gone::Declared);
     }
     let is_empty = view.pod(ordinal).is_some_and(|pod| pod.membership.is_awaiting());

@@ -9,8 +9,10 @@ use std::collections::BTreeSet;
 use k8s_openapi::jiff::Timestamp;
 
 use super::guard::{Guard, without_claim};
-use super::{Assessment, backup_revision, last_seen, proposal_id, stop_lost_pod};
-use crate::crd::{EmptyVolume, ObstacleReason, ProposalStatus, RecoveryStatus};
+use super::{
+    Assessment, Obstacle, backup_revision, is_saved, last_seen, proposal_id, stop_lost_pod,
+};
+use crate::crd::{EmptyVolume, ObstacleReason, ProposalStatus, RecoveryStatus, RemedyAction};
 use crate::observed::{Identity, Location, ObservedVolume, Ordinal, View, may_be_following};
 use crate::step::{Next, RecoverStep, Step};
 
@@ -33,14 +35,20 @@ pub(super) fn assess(view: &View<'_>) -> Assessment {
     if view.observed.pods.values().any(|pod| pod.is_restoring) {
         return Assessment::None;
     }
+    let futile = |reason, cause: &str| {
+        let remedy =
+            view.advise(RemedyAction::StartMembers, &[], |start| format!("{cause}: {start}"));
+        Assessment::Futile(Obstacle::new(reason, remedy))
+    };
     if is_data_there(view) {
-        let text = "the members that answer cannot continue alone: start the others again";
-        return Assessment::Futile(ObstacleReason::NotApplicable.with(text));
+        return futile(
+            ObstacleReason::NotApplicable,
+            "the members that answer cannot continue alone",
+        );
     }
     if view.spec.backup.is_none() || is_copy {
-        let text = "no member with data answers, and there are no backups to restore: start one \
-                    member again";
-        return Assessment::Futile(ObstacleReason::NoData.with(text));
+        let cause = "no member with data answers, and there are no backups to restore";
+        return futile(ObstacleReason::NoData, cause);
     }
     if guard.gone.is_empty() {
         return Assessment::Futile(guard.uncertainty(view, POSSIBILITY));
@@ -53,17 +61,21 @@ pub(super) fn assess(view: &View<'_>) -> Assessment {
         Some((at, EmptyVolume { claim_uid, node }))
     });
     let Some((ordinal, volume)) = founder else {
-        let gone: Vec<String> = guard.gone.keys().map(|at| view.pod_name(*at)).collect();
-        return Assessment::Uncertain(ObstacleReason::NoData.with(format!(
-            "{POSSIBILITY}, but no pod runs on an empty volume: delete the volume claim and the \
-             pod of one of {}",
-            gone.join(", ")
-        )));
+        let first = Vec::from_iter(guard.gone.keys().copied().take(1));
+        let remedy = view.advise(RemedyAction::DeleteVolumes, &first, |delete| {
+            format!("{POSSIBILITY}, but no pod runs on an empty volume: {delete}")
+        });
+        return Assessment::Uncertain(Obstacle::new(ObstacleReason::NoData, remedy));
     };
     let (revision, until) =
         match view.observed.recover.backups.get(&ordinal).map(|end| end.stored()) {
             Some(Ok(end)) => end,
-            Some(Err(why)) => return Assessment::Uncertain(ObstacleReason::NoData.with(why)),
+            Some(Err(why)) => {
+                return Assessment::Uncertain(Obstacle::without_remedy(
+                    ObstacleReason::NoData,
+                    &why,
+                ));
+            }
             None => return Assessment::None,
         };
     let id = proposal_id(&format!("{cluster_id} {} {revision} {:?}", volume.claim_uid, guard.gone));
@@ -76,6 +88,12 @@ pub(super) fn assess(view: &View<'_>) -> Assessment {
         ..RecoveryStatus::default()
     };
     Assessment::Proposal(ProposalStatus { id, text }, Box::new(recovery))
+}
+
+/// Returns what the user must settle before an approved recovery continues.
+pub(super) fn obstacle(view: &View<'_>) -> Option<Obstacle> {
+    let guard = guard(view);
+    (guard.could_return() && !is_data_there(view)).then(|| guard.uncertainty(view, POSSIBILITY))
 }
 
 /// Says what is lost if a pod begins a new cluster with the backups.
@@ -134,10 +152,9 @@ pub(super) fn step(view: &View<'_>, recovery: &RecoveryStatus) -> Next {
         (volume(view, recovery), backup_revision(recovery), &view.identity)
     else {
         let node = recovery.empty_volume.as_ref().map_or("", |volume| &volume.node);
-        return Next::WaitFor(format!(
-            "{name} may have begun the new cluster on node {node}: bring the node back, or switch \
-             it off and delete it"
-        ));
+        return Next::Suggest(view.advise(RemedyAction::StartOrDeleteNode, &[], |start| {
+            format!("{name} may have begun the new cluster on node {node}: {start} once it is off")
+        }));
     };
     let Some(pod) = view.pod(ordinal).filter(|_| view.can_join(ordinal)) else {
         return Next::WaitFor(view.awaited(ordinal));
@@ -151,7 +168,10 @@ pub(super) fn step(view: &View<'_>, recovery: &RecoveryStatus) -> Next {
     }
     let guard = guard(view);
     if guard.could_return() {
-        return Next::WaitFor(guard.uncertainty(view, POSSIBILITY).text);
+        return Next::WaitFor(guard.uncertainty(view, POSSIBILITY).status.text);
+    }
+    if !is_saved(view, ordinal, recovery) {
+        return Next::WaitFor("preparing the recovered cluster".to_owned());
     }
     if let Some(step) = stop_lost_pod(view) {
         return Next::Step(step);

@@ -16,7 +16,7 @@ impl ScriptRunner {
             let made = plan(&self.spec, &self.observed);
             match &made.step {
                 Some(Step::Retention(RetentionStep::Record(ordinal, _, record))) => {
-                    self.observed.volumes.get_mut(ordinal).unwrap().record = record.clone();
+                    self.observed.volumes.get_mut(ordinal).unwrap().record.clone_from(record);
                 }
                 Some(Step::Retention(RetentionStep::KeepAuthorities(audience, claims))) => {
                     let pki = self.observed.certificates.get_mut(audience).unwrap();

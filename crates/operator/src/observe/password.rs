@@ -1,26 +1,37 @@
 //! Passwords in Secrets that specifications name. Only their keyed hashes are kept. The Secrets
 //! lack the operator's label, so they are not watched but polled.
 
-use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
 use parking_lot::Mutex;
 use planner::crd::PasswordRef;
-use planner::observed::{Password, Uid};
+use planner::observed::{ClusterId, Password, Uid};
+use planner::users::Login;
+use tokio::time::Instant;
 
 use crate::auth;
+use crate::members::Member;
 use crate::names::Site;
 
 /// Age at which a Secret is read again.
 const READ_AGAIN: Duration = Duration::from_secs(10);
 
-/// The passwords of the users `root`, by namespace and cluster.
+/// What is known of the password of a cluster's user `root`.
 #[derive(Debug, Default)]
-pub(crate) struct RootPasswords {
-    clusters: Mutex<BTreeMap<(String, String), KnownPassword>>,
+pub(crate) struct RootPassword {
+    read: Mutex<Option<KnownPassword>>,
+    tried: Mutex<Option<(Attempt, Login)>>,
+}
+
+/// What the result of a login depends on.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Attempt {
+    pub(crate) cluster_id: ClusterId,
+    pub(crate) auth_revision: u64,
+    pub(crate) digest: String,
 }
 
 #[derive(Debug)]
@@ -32,7 +43,7 @@ struct KnownPassword {
     digest: String,
 }
 
-impl RootPasswords {
+impl RootPassword {
     /// Returns the password for a cluster, as a hash that `token` is the key of. A password that
     /// was read recently is not read again.
     ///
@@ -46,11 +57,10 @@ impl RootPasswords {
         from: &PasswordRef,
         token: &Uid,
     ) -> Result<Password> {
-        let key = (site.namespace.clone(), site.name.clone());
         let is_fresh = |known: &&KnownPassword| {
             known.from == *from && known.token == *token && known.read_at.elapsed() < READ_AGAIN
         };
-        if let Some(known) = self.clusters.lock().get(&key).filter(is_fresh) {
+        if let Some(known) = self.read.lock().as_ref().filter(is_fresh) {
             return Ok(Password::Digest(known.digest.clone()));
         }
         let api: Api<Secret> = Api::namespaced(client.clone(), &site.namespace);
@@ -68,12 +78,27 @@ impl RootPasswords {
         let digest = auth::digest(&operator, &password);
         let (from, token) = (from.clone(), token.clone());
         let known = KnownPassword { from, token, read_at: Instant::now(), digest: digest.clone() };
-        self.clusters.lock().insert(key, known);
+        *self.read.lock() = Some(known);
         Ok(Password::Digest(digest))
     }
 
-    /// Forgets a deleted cluster.
-    pub(crate) fn forget(&self, namespace: &str, name: &str) {
-        self.clusters.lock().remove(&(namespace.to_owned(), name.to_owned()));
+    /// Returns whether the store accepts the password. `None` if that cannot be found out now.
+    pub(crate) async fn try_login(
+        &self,
+        secrets: &Api<Secret>,
+        from: &PasswordRef,
+        member: &Member,
+        attempt: Attempt,
+    ) -> Option<Login> {
+        if let Some((tried, login)) = &*self.tried.lock()
+            && *tried == attempt
+        {
+            return Some(*login);
+        }
+        let secret = secrets.get_opt(&from.name).await.ok()?;
+        let password = auth::password(secret.as_ref(), from).ok()?;
+        let login = member.login("root".to_owned(), password).await.ok()?;
+        *self.tried.lock() = Some((attempt, login));
+        Some(login)
     }
 }

@@ -1,0 +1,55 @@
+//! Causes of problems, as fields of the status. Programs decide by these, and never by messages.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// An alarm of a cluster, in the order of severity.
+#[derive(
+    JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord,
+)]
+pub enum Alarm {
+    /// `NOSPACE`: writes are refused.
+    NoSpace,
+    /// `CORRUPT`: reads and writes are refused.
+    Corrupt,
+    /// `CORRUPT`, raised by the only member because its log was deleted. It cannot start again.
+    LogLost,
+}
+
+/// Why a member cannot store entries, now or soon.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StorageCause {
+    /// Its volume is full, or nearly full.
+    DiskFull,
+    /// It cannot start with its files.
+    Damaged,
+    /// Another cause, such as a disk that does not complete writes.
+    Other,
+}
+
+/// A change of the pods that the operator holds back.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+pub struct HeldChange {
+    /// Digest of the pod template that is held back.
+    pub digest: String,
+    /// `Refused`, `TooSmall`, `Failed` or `NoNode`.
+    pub reason: HoldReason,
+    /// Explanation of the reason.
+    pub cause: String,
+    /// Ordinal of the member on which the change failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ordinal: Option<u32>,
+}
+
+/// Why a change of the pods is held back.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HoldReason {
+    /// Kubernetes or the members' version cannot run it. It continues once the cause is gone.
+    Refused,
+    /// The data does not fit into its quota or memory. It continues once the data fits.
+    TooSmall,
+    /// It failed on the first member. Only another change of the pods is tried.
+    Failed,
+    /// No node came for the first member. It is tried again when such a node exists.
+    NoNode,
+}
