@@ -124,6 +124,10 @@ rules:
   - apiGroups: [""]
     resources: [pods, persistentvolumeclaims]
     verbs: [get, list, watch, patch, delete]
+  # So that the PodDisruptionBudget keeps an update and a drain from stopping two members.
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]
   # To check that a new pod or claim would be accepted, before one that works is given up.
   - apiGroups: [""]
     resources: [pods, persistentvolumeclaims]
@@ -399,4 +403,4 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: holdfast-operator
                     app.kubernetes.io/instance: "holdfast-operator"
-# Sources: dd8c4912
+# Sources: c8794b33

@@ -7,6 +7,7 @@ groups:
       - alert: HoldfastQuorumLost
         expr: |-
           holdfast_cluster_available == 0 unless on (namespace, name) holdfast_cluster_members_wanted == 0
+          unless on (namespace, name) holdfast_cluster_condition{type="Available", reason="Copying"}
         for: 1m
         labels:
           severity: critical

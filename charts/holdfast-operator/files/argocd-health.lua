@@ -12,6 +12,7 @@ local reasons = {
   NoEndpoints = "Degraded",
   CutOff = "Degraded",
   Parted = "Degraded",
+  SourceWrites = "Degraded",
 }
 local status = obj.status or {}
 if status.observedGeneration ~= obj.metadata.generation then

@@ -4067,6 +4067,29 @@ spec:
                 token:
                   description: "Input for the cluster ID and the IDs of the first members. Once set, it does not change."
                   type: "string"
+                trial:
+                  description: "Why the first changed member does not serve. If that lasts, the change is taken back."
+                  properties:
+                    digest:
+                      description: "Digest of the pod template."
+                      type: "string"
+                    ordinal:
+                      description: "Ordinal of the member."
+                      minimum: 0.0
+                      type: "integer"
+                    since:
+                      description: "When the operator first saw this symptom."
+                      format: "date-time"
+                      type: "string"
+                    symptom:
+                      description: "`Refused`, `Crashing`, `Unscheduled`, `NotStarted` or `NotReady`."
+                      type: "string"
+                  required:
+                    - "digest"
+                    - "ordinal"
+                    - "since"
+                    - "symptom"
+                  type: "object"
                 users:
                   description: "The last comparison of the store's users with the RaftUsers."
                   properties:

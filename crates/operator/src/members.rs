@@ -50,7 +50,7 @@ const RESTORE_LIMIT: Duration = Duration::from_secs(20);
 /// member that must know about users has not connected.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct TooEarly(pub(crate) String);
+pub(crate) struct TooEarly(String);
 
 /// Authentication is on, and the member refuses the operator.
 #[derive(Debug, thiserror::Error)]

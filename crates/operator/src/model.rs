@@ -96,14 +96,19 @@ impl Run {
         }
     }
 
+    /// Brings the caches of some kinds up to date.
+    fn deliver(&mut self, arrives: impl Fn(&str) -> bool) {
+        for (kind, object, is_gone) in self.world.lock().changes.extract_if(.., |it| arrives(&it.0))
+        {
+            self.feed.deliver(&kind, &object, is_gone);
+        }
+    }
+
     /// Reconciles once. Returns whether there was a step or a new status.
     async fn reconcile(&mut self, is_fresh: bool) -> (bool, bool) {
         // The cache of pods lags more than the others.
         let is_partial = !is_fresh && self.additions.as_mut().is_some_and(Rng::bool);
-        let arrives = |(kind, ..): &mut (String, _, _)| is_fresh || (is_partial && kind != PODS);
-        for (kind, object, is_gone) in self.world.lock().changes.extract_if(.., arrives) {
-            self.feed.deliver(&kind, &object, is_gone);
-        }
+        self.deliver(|kind| is_fresh || (is_partial && kind != PODS));
         let mut object = self.world.lock().cluster().clone();
         let cluster: RaftCluster = serde_json::from_value(object.clone()).unwrap();
         let lifetimes = Site::lifetimes_in(&cluster.spec.tls);
@@ -336,11 +341,21 @@ impl Run {
     /// Lets the operator work and the user follow its advice, until the cluster is healthy.
     async fn take_advice(&mut self, remedies_max: u32) {
         let mut losses = self.additions.as_mut().map_or(0, |rng| rng.u8(..6).saturating_sub(3));
+        let mut has_waited = false;
         for _ in 0..remedies_max {
             self.settle().await;
-            if self.is_healthy() || !self.world.lock().follow_advice() {
+            if self.is_healthy() {
                 return;
             }
+            if !self.world.lock().follow_advice() {
+                if std::mem::replace(&mut has_waited, true) {
+                    return;
+                }
+                println!("user: waits for the deadline");
+                self.world.lock().now += Duration::from_mins(10);
+                continue;
+            }
+            has_waited = false;
             // The status may also vanish in the middle of a repair or a recovery.
             if losses > 0 && self.pace.bool() {
                 losses -= 1;

@@ -130,7 +130,8 @@ impl Observer<'_> {
         let mut volumes = volumes::observe(self, &ordinals, &mut platform).await?;
         volumes::ask_members(self, &mut volumes).await;
         let set = caches.sets.get(site, &site.name);
-        let (templates, working) = Templates::of(resolved, site, &object.token(), set.as_ref());
+        let (templates, working) =
+            Templates::of(resolved, site, &object.token(), set.as_ref(), &pods.observed);
         platform.lacks_working = working.is_none();
         platform.working = working;
         let stateful_set = set.map(|row| row.observed);

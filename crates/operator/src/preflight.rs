@@ -70,6 +70,7 @@ impl Preflight<'_> {
             }
             Requirement::Reach(ordinal) => placement.stranded(self.site, ordinal),
             Requirement::ReachNow(ordinal) => placement.lack_of_node(self.site, ordinal),
+            Requirement::RoomForThree => self.lack_of_room().await?,
             Requirement::Node => (!placement.has_node()).then(|| NO_NODE.to_owned()),
             Requirement::StatefulSet => self.dry_run::<StatefulSet>(self.set().clone()).await?,
             Requirement::Pod(ordinal) => match self.missing_mount().await? {
@@ -136,6 +137,27 @@ impl Preflight<'_> {
             Err(kube::Error::Api(status)) if status.code == 403 => Ok(None),
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Says why three wanted pods may not fit into the quotas.
+    async fn lack_of_room(&self) -> Result<Option<String>> {
+        let quotas = match self.api::<ResourceQuota>().list(&ListParams::default()).await {
+            Err(kube::Error::Api(status)) if status.code == 403 => {
+                return Ok(Some(
+                    "a third pod is refused, and the quotas cannot be read".to_owned(),
+                ));
+            }
+            quotas => quotas?,
+        };
+        let mut present = Vec::new();
+        for ordinal in self.view.observed.pods.keys() {
+            let pod = self.api::<Pod>().get_opt(&ordinal.pod_name(&self.site.name)).await?;
+            present.extend(pod.map(|pod| json!(pod)));
+        }
+        let present = Vec::from_iter(&present);
+        let wanted = self.pod(Ordinal(0));
+        let why = quotas.iter().find_map(|it| quota::exceeded_by_all(it, &present, &[&wanted; 3]));
+        Ok(why.map(|why| format!("three pods do not fit, because {why}")))
     }
 
     fn pod(&self, ordinal: Ordinal) -> Value {

@@ -3,11 +3,12 @@
 //! An annotation of the StatefulSet records what the working one was built from. It is built again
 //! from that, so that it has today's token and owner.
 
+use std::collections::BTreeMap;
 use std::mem::discriminant;
 use std::sync::Arc;
 
 use planner::crd::{RaftCluster, RaftClusterSpec, VersionStatus};
-use planner::observed::{Audience, WorkingTemplate};
+use planner::observed::{Audience, ObservedPod, Ordinal, WorkingTemplate};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -62,12 +63,27 @@ impl Templates {
         site: &Site,
         token: &str,
         set: Option<&SetRow>,
+        pods: &BTreeMap<Ordinal, ObservedPod>,
     ) -> (Templates, Option<Box<WorkingTemplate>>) {
         let wanted = Template::of(&resolved, site, token);
-        let recorded = set.and_then(|set| set.working.clone());
+        let recorded = set.and_then(|set| {
+            // The next change ends a trial. It has passed if a pod is ready with its template,
+            // unless that pod is a canary.
+            let is_proof = |pod: &&ObservedPod| {
+                pod.is_ready() && Some(&pod.revision) == set.observed.revision.as_ref()
+            };
+            let has_passed = |record: &Arc<str>| {
+                let has_canary =
+                    earlier(&resolved, record).is_some_and(|it| 0 < it.spec.update.canary_seconds);
+                let needed = if has_canary && 1 < pods.len() { 2 } else { 1 };
+                needed <= pods.values().filter(is_proof).count()
+            };
+            let ended = set.on_trial.clone().filter(|_| set.observed.digest != wanted.digest);
+            ended.filter(has_passed).or_else(|| set.working.clone())
+        });
         let mut templates = Templates { wanted, recorded, ..Templates::default() };
         let observed = set.and_then(|set| {
-            let earlier = earlier(&resolved, set.working.as_ref()?)?;
+            let earlier = earlier(&resolved, templates.recorded.as_ref()?)?;
             let working = if earlier.spec == resolved.spec
                 && children::generation(&earlier) == children::generation(&resolved)
             {
@@ -82,7 +98,7 @@ impl Templates {
                 spec: earlier.spec,
                 pods: working.digest.clone(),
                 claims: working.claims.clone(),
-                is_applied: !set.is_on_trial,
+                is_applied: set.on_trial.is_none(),
                 unmet: Default::default(),
             }))
         });

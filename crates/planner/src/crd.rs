@@ -41,7 +41,7 @@ pub use backup::{
     Compression, EncryptionKeyRef, KeepSpec, KeysRef, OtherHistory, PlatformIdentity, Rehearsal,
     RestorableRange, ServerSideEncryption,
 };
-pub use cause::{Alarm, HeldChange, HoldReason, StorageCause};
+pub use cause::{Alarm, HeldChange, HoldReason, StorageCause, Symptom, TrialStatus};
 pub(crate) use clients::own_secrets;
 pub use clients::{ClientSecret, ClientSpec, SERVER_SECRET, client_secrets, shared_secret};
 pub use condition::{ConditionStatus, ConditionType, Reason};

@@ -108,6 +108,8 @@ const LEADERLESS: &[Check] = &[
     volumes::growth,
     roll::broken_pod,
     roll::refused_pod,
+    roll::refusing_survivor,
+    roll::crowding_pod,
     leaderless::next_pod,
     clients::step,
     metadata,
@@ -266,7 +268,10 @@ fn marks(view: &View<'_>) -> Next {
             mark.member_id = Some(seated);
             mark.is_founder = false;
         }
-        if (mark != volume.mark || !volume.is_labelled) && !volume.is_deleting {
+        if (mark != volume.mark || !volume.is_labelled)
+            && !volume.is_deleting
+            && !view.is_foreign(*ordinal)
+        {
             steps.push(Step::MarkVolume { ordinal: *ordinal, uid: volume.uid.clone(), mark });
         }
     }

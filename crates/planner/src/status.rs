@@ -73,6 +73,7 @@ pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus 
         }),
         operation: operation::operation(view, decision),
         held_change: view.hold.as_ref().map(|hold| hold.change.clone()),
+        trial: decide::change::trial(view),
         remedies: Vec::new(),
         alarm: alarm(view),
         stale_lost: decide::recover::stale_declarations(view),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use planner::crd::{RaftBackup, RaftBackupSpec, RaftBackupStatus};
+use planner::crd::{ConditionStatus, RaftBackup, RaftBackupSpec, RaftBackupStatus};
 use planner::{BackupAnswer, BackupRequest, backup_request, backup_status};
 
 fn days(days: u64) -> Duration {
@@ -14,7 +14,14 @@ fn days(days: u64) -> Duration {
 /// Stores the status after an answer on some day. Returns the day of the expiry and the reasons.
 fn answer(backup: &mut RaftBackup, day: u64, answer: Option<BackupAnswer>) -> String {
     let (status, _) = backup_status(backup, answer.as_ref(), Timestamp::UNIX_EPOCH + days(day));
-    let reasons: Vec<&str> = status.conditions.iter().map(|found| &*found.reason).collect();
+    let holds = |kind| {
+        status.conditions.iter().any(|it| it.r#type == kind && it.status == ConditionStatus::True)
+    };
+    let reason = &*status.conditions[0].reason;
+    assert_eq!(holds("Ready"), ["Complete", "Expired"].contains(&reason), "{reason}");
+    assert_eq!(holds("Stalled"), reason == "Missing", "{reason}");
+    let own = status.conditions.iter().take_while(|found| found.r#type != "Ready");
+    let reasons: Vec<&str> = own.map(|found| &*found.reason).collect();
     let expiry = status.expires_at.as_ref().map(|time| time.0.as_second() / 86_400);
     let text = format!("{expiry:?} {}", reasons.join(" "));
     backup.status = Some(status);

@@ -301,6 +301,17 @@ fn lost_secret_does_not_lower_the_generation() {
 }
 
 #[test]
+fn user_of_a_sleeping_cluster_is_ready_until_it_is_changed() {
+    let mut user = settled().objects.user.unwrap();
+    let asleep = Verdict::new(UserReason::Hibernated, "waiting");
+    for (generation, state) in [(0, "True"), (0, "True"), (1, "False"), (1, "False")] {
+        user.metadata.generation = Some(generation);
+        user.status = Some(users::status(&user, &asleep, Timestamp::UNIX_EPOCH));
+        assert_eq!(format!("{:?}", user.ready().unwrap().status), state);
+    }
+}
+
+#[test]
 fn user_stays_ready_during_an_election_but_not_during_other_waits() {
     let mut user = settled().objects.user.unwrap();
     user.metadata.generation = Some(0);

@@ -203,9 +203,7 @@ fn revert_stage(cluster: &Cluster, request: &RevertRequest) -> Result<Stage> {
             }
             Stage::Proposed(proposal)
         }
-        None if revert.id.is_some()
-            && revert.phase.as_deref().is_none_or(|it| it == "Proposed") =>
-        {
+        None if revert.id.is_some() && revert.phase.as_deref() == Some("Proposed") => {
             Stage::Waiting("waiting for the approved changes to be written".to_owned())
         }
         None => Stage::Waiting(revert.text.clone()),

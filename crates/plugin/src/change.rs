@@ -52,8 +52,10 @@ pub(crate) fn restart(cluster: &Cluster, downtime: Downtime, now: Timestamp) -> 
     ensure!(!is_single || downtime == Downtime::Accepted, Refusal::OnlyMember);
     let available = cluster.condition(ConditionType::Available);
     let (name, ready, all) = (cluster.name(), cluster.status.ready_members, cluster.spec.replicas);
+    // The change that is tried again may be what makes the others ready.
+    let is_retry = cluster.is_advised(planner::crd::RemedyAction::RetryChange);
     ensure!(
-        ready >= all || available.is_some_and(|it| it.has_reason(Reason::NoLeader)),
+        ready >= all || is_retry || available.is_some_and(|it| it.has_reason(Reason::NoLeader)),
         "only {ready} of {all} members of {name} are ready, so the restart would stop halfway: \
          restart a single member, or see {}",
         cluster.command("status")

@@ -294,7 +294,7 @@ impl Cluster {
 
     /// Returns whether a quorum follows a leader, even if clients of the Service are not served.
     pub(crate) fn has_quorum(&self) -> bool {
-        let others = [Reason::NoEndpoints, Reason::AlarmRaised, Reason::Mismatch];
+        let others = [Reason::Copying, Reason::NoEndpoints, Reason::AlarmRaised, Reason::Mismatch];
         let available = self.condition(ConditionType::Available);
         available.is_some_and(|it| it.is_true() || others.iter().any(|why| it.has_reason(*why)))
     }
@@ -303,6 +303,11 @@ impl Cluster {
     pub(crate) fn advised_pod(&self, action: RemedyAction) -> Option<&str> {
         let remedy = self.status.remedies.iter().find(|it| it.action == format!("{action:?}"))?;
         remedy.members.first().map(String::as_str)
+    }
+
+    /// Returns whether the status has a remedy with this action.
+    pub(crate) fn is_advised(&self, action: RemedyAction) -> bool {
+        self.status.remedies.iter().any(|it| it.action == format!("{action:?}"))
     }
 
     /// Returns whether the status describes the present specification.
@@ -403,6 +408,11 @@ impl Cluster {
     /// Returns the command that removes the obstacle of a recovery, if there is one.
     pub(crate) fn obstacle_command(&self) -> Option<String> {
         let obstacle = self.status.obstacle.as_ref().filter(|it| !it.members.is_empty())?;
+        if self.advised_pod(RemedyAction::RemoveFromLost).is_some()
+            && !self.status.stale_lost.is_empty()
+        {
+            return Some(self.undeclare_command(&self.status.stale_lost));
+        }
         if obstacle.has_reason(ObstacleReason::SurvivorDeclaredLost) {
             return Some(self.undeclare_command(&obstacle.members));
         }

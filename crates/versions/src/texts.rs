@@ -30,6 +30,12 @@ pub fn tells_of_no_space(message: &str) -> bool {
     message.starts_with("the alarm NOSPACE")
 }
 
+/// Returns whether a promoted member says that its former source takes writes again.
+#[must_use]
+pub fn tells_of_two_stores(explanation: &str) -> bool {
+    explanation.contains("the source takes writes again, so there are two stores")
+}
+
 /// Returns the pod that an operator before 0.4.0 asks the user to delete.
 #[must_use]
 pub fn pod_to_delete(message: &str) -> Option<&str> {

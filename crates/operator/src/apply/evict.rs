@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::PostParams;
 use planner::observed::{Ordinal, Uid};
 use serde_json::{Value, json};
 
 use super::Executor;
-use crate::members::TooEarly;
 
 /// Time after which an eviction is decided again. The client repeats a refused one for minutes.
 const EVICTION_LIMIT: Duration = Duration::from_secs(12);
@@ -25,19 +24,20 @@ impl Executor<'_> {
         let parameters = PostParams::default();
         let request =
             pods.create_subresource::<_, Value>("eviction", &name, &parameters, &eviction);
-        let refusal = || TooEarly("waiting until the PodDisruptionBudget allows it".to_owned());
+        let refusal = || anyhow!("the PodDisruptionBudget does not allow it now");
         let status =
             match tokio::time::timeout(EVICTION_LIMIT, request).await.map_err(|_| refusal())? {
                 Ok(_) => return Ok(()),
                 Err(kube::Error::Api(status)) => status,
                 Err(error) => return Err(error.into()),
             };
+        // Admission policies refuse with 400 or 422.
         // The API server has no code of its own for a pod that two budgets select.
-        let is_impossible =
-            status.code == 403 || status.message.contains("more than one PodDisruptionBudget");
+        let is_impossible = matches!(status.code, 400 | 403 | 422)
+            || status.message.contains("more than one PodDisruptionBudget");
         match status.code {
             404 => Ok(()),
-            429 => Err(refusal().into()),
+            429 => Err(refusal()),
             _ if is_impossible => {
                 tracing::warn!(error = status.message, "eviction not possible: deleting the pod");
                 self.delete::<Pod>(&name, uid).await

@@ -109,8 +109,8 @@ impl Executor<'_> {
         if let Some(working) = working {
             annotations[ours("working")] = json!(working);
         }
-        if is_on_trial {
-            annotations[ours("on-trial")] = json!("true");
+        if is_on_trial && let Some(record) = self.view.templates.record() {
+            annotations[ours("on-trial")] = json!(record);
         }
         // Operators without this annotation could not grow volumes.
         annotations[ours("volumes-follow-size")] = json!("true");

@@ -57,6 +57,7 @@ impl Row<Pod> for PodRow {
             node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
             is_node_silent: silent_node(pod).is_some(),
             is_restoring: false,
+            has_started: own_status(pod).is_some_and(|container| container.started == Some(true)),
             is_being_filled: foreign_containers(pod)
                 .any(|it| VELERO_CONTAINERS.contains(&&*it.name)),
             membership: Membership::Silent,

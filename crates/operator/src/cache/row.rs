@@ -37,8 +37,8 @@ pub(crate) struct SetRow {
     pub(crate) observed: ObservedStatefulSet,
     /// The record of the last template that worked.
     pub(crate) working: Option<Arc<str>>,
-    /// Whether its template is another one than that.
-    pub(crate) is_on_trial: bool,
+    /// The record of its own template, if that is another one.
+    pub(crate) on_trial: Option<Arc<str>>,
     /// Whether its pods mount the servers' own Secret.
     pub(crate) mounts_server_secret: bool,
 }
@@ -68,6 +68,8 @@ pub(crate) struct ClaimRow {
     pub(crate) volume: Option<String>,
     /// Whether the volume is a copy of another one.
     pub(crate) has_source: bool,
+    /// Whether the claim selects among existing volumes.
+    pub(crate) has_selector: bool,
     /// Cluster in the claim's label.
     pub(crate) label: Option<String>,
     /// Node that the scheduler chose for the volume, if any.
@@ -163,7 +165,7 @@ impl Row<StatefulSet> for SetRow {
         Some(SetRow {
             observed,
             working: set.annotations().get(&ours("working")).map(|record| record.as_str().into()),
-            is_on_trial: set.annotations().contains_key(&ours("on-trial")),
+            on_trial: set.annotations().get(&ours("on-trial")).map(|record| record.as_str().into()),
             mounts_server_secret: secrets.any(|secret| secret.name == server_secret),
         })
     }
@@ -266,6 +268,7 @@ impl Row<PersistentVolumeClaim> for ClaimRow {
                 .spec
                 .as_ref()
                 .is_some_and(|spec| spec.data_source.is_some() || spec.data_source_ref.is_some()),
+            has_selector: claim.spec.as_ref().is_some_and(|spec| spec.selector.is_some()),
             label: claim.labels().get(&ours("cluster")).cloned(),
             selected_node: claim.annotations().get(SELECTED_NODE).cloned(),
             size: capacity.and_then(|sizes| sizes.get("storage").cloned()).map(|size| size.0),

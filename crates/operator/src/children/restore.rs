@@ -25,8 +25,12 @@ const SHARED_FLAGS: [&str; 5] = [
 
 /// Returns `spec.restore` if the first pod has yet to restore it.
 pub(crate) fn pending(cluster: &RaftCluster) -> Option<&RestoreSpec> {
-    let is_formed = cluster.status.as_ref().is_some_and(|status| status.cluster_id.is_some());
-    cluster.spec.restore.as_ref().filter(|it| it.outside_source().is_some() && !is_formed)
+    // It would begin a cluster, so all volumes that may hold one must have answered.
+    let is_due = cluster
+        .status
+        .as_ref()
+        .is_none_or(|status| status.cluster_id.is_none() && status.volumes.unchecked.is_empty());
+    cluster.spec.restore.as_ref().filter(|it| it.outside_source().is_some() && is_due)
 }
 
 /// Adds the container to the specification of a member's pod, after its sidecars.

@@ -55,10 +55,9 @@ impl World {
             "dead-node" => {
                 let Some(node) = node else { return };
                 self.kill_node(&node);
-                let taint =
-                    json!({"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"});
+
                 match rng.u8(..3) {
-                    0 => self.patch("nodes", &node, &json!({"spec": {"taints": [taint]}})),
+                    0 => self.take_out_of_service(&node),
                     1 => self.remove("nodes", &node),
                     _ => {}
                 }

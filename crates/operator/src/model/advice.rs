@@ -42,7 +42,19 @@ impl World {
             serde_json::from_value(spec["lost"].clone()).unwrap_or_default();
         match remedy.action {
             RemedyAction::CorrectSpec => self.take_back_changes(),
-            RemedyAction::RetryChange => self.happen("restart", &mut fastrand::Rng::with_seed(0)),
+            RemedyAction::RetryChange => {
+                // The user must remove the cause first, and cannot bring back a volume.
+                let failed = self.cluster()["status"]["heldChange"]["ordinal"].as_u64().unwrap();
+                if self
+                    .disks
+                    .get(&failed.try_into().unwrap())
+                    .is_some_and(|it| it.is_gone || it.is_damaged)
+                {
+                    return false;
+                }
+                self.take_back_changes();
+                self.happen("restart", &mut fastrand::Rng::with_seed(0));
+            }
             RemedyAction::Resume => self.edit(&json!({"paused": false})),
             RemedyAction::ScaleOut => self.edit(&json!({"replicas": 3})),
             RemedyAction::AddAuth => self.edit(&json!({"auth": {}})),
@@ -113,7 +125,9 @@ impl World {
     fn take_back_changes(&mut self) {
         let before = self.cluster()["spec"].clone();
         self.correct();
-        if self.cluster()["spec"] == before {
+        if self.cluster()["status"]["summary"] == "InvalidSpec" {
+            self.edit(&json!({"storage": {"format": "Segments"}}));
+        } else if self.cluster()["spec"] == before {
             self.edit(&json!({"podTemplate": {"nodeSelector": null}}));
         }
     }

@@ -40,6 +40,10 @@ pub(super) fn client(world: Arc<Mutex<World>>) -> Client {
     Client::new(tower::service_fn(serve), "shop")
 }
 
+fn memory(pod: &Value) -> Option<u64> {
+    in_bytes(pod["spec"]["containers"][0]["resources"]["requests"]["memory"].as_str()?)
+}
+
 impl World {
     fn serve(&mut self, head: &Parts, body: Value) -> Result<String, Refusal> {
         let path = head.uri.path();
@@ -55,6 +59,17 @@ impl World {
                 let event =
                     is_refused.then(|| json!({"metadata": {}, "note": "pods are forbidden"}));
                 return Ok(json!({"metadata": {}, "items": Vec::from_iter(event)}).to_string());
+            }
+            "GET"
+                if kind == "resourcequotas"
+                    && let Some(hard) = self.platform.memory_quota =>
+            {
+                let used: u64 = ORDINALS.filter_map(|at| memory(self.pod(at)?)).sum();
+                let [hard, used] =
+                    [hard, used].map(|it| json!({"requests.memory": it.to_string()}));
+                let quota =
+                    json!({"metadata": {"name": "q"}, "status": {"hard": hard, "used": used}});
+                return Ok(json!({"metadata": {}, "items": [quota]}).to_string());
             }
             "GET" if name.is_empty() => return Ok(json!({"metadata": {}, "items": []}).to_string()),
             "GET" => {}
@@ -126,9 +141,6 @@ impl World {
 
     /// Returns whether the quota has room for a pod in place of the one with this name.
     pub(super) fn has_room(&self, name: &str, pod: &Value) -> bool {
-        let memory = |pod: &Value| {
-            in_bytes(pod["spec"]["containers"][0]["resources"]["requests"]["memory"].as_str()?)
-        };
         let others = ORDINALS.filter(|at| pod_name(*at) != name).filter_map(|at| self.pod(at));
         self.platform
             .memory_quota

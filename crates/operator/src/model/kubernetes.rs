@@ -219,7 +219,8 @@ impl World {
                 {"type": "ContainersReady", "status": "True"}]})
         } else if self.has_node(ordinal) {
             let is_ready = self.is_ready(ordinal);
-            let mut container = self.failure(ordinal).unwrap_or(json!({"state": {"running": {}}}));
+            let mut container =
+                self.failure(ordinal).unwrap_or(json!({"state": {"running": {}}, "started": true}));
             merge(&mut container, &json!({"name": "holdfast", "ready": is_ready}));
             let helper = match self.faults.filling.contains(&ordinal) {
                 true => json!({"running": {}}),

@@ -87,6 +87,11 @@ impl World {
         }
     }
 
+    pub(super) fn take_out_of_service(&mut self, node: &str) {
+        let taint = json!({"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"});
+        self.patch("nodes", node, &json!({"spec": {"taints": [taint]}}));
+    }
+
     /// Switches a node off for good, and adds another one in its place.
     pub(super) fn kill_node(&mut self, node: &str) {
         let Some(labels) = self.get("nodes", node).map(|it| it["metadata"]["labels"].clone())

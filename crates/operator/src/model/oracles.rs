@@ -150,7 +150,9 @@ impl World {
             && !self.store.is_log_lost
             && self.get("services", "demo").is_some()
             && ORDINALS.into_iter().any(|at| self.is_endpoint(at) && self.has_leader(at));
-        if available.reason != Reason::OperatorDenied {
+        // The alarm refuses writes, and does not say whether the quota or the disks have raised it.
+        let is_full = status.alarm.is_some() && self.connected(Space::Plenty).len() < self.quorum();
+        if !is_full && !matches!(available.reason, Reason::OperatorDenied | Reason::Hibernated) {
             assert_eq!(available.status == ConditionStatus::True, is_served, "{available:?}");
         }
         // Without a leader, the operator may have missed the last membership change.
@@ -237,7 +239,15 @@ impl World {
                 .failure(ordinal)
                 .is_some_and(|it| it["state"]["waiting"]["reason"] == "ErrImagePull");
             assert!(
-                !(is_sound && is_changed && has_no_image && 60 < self.age(pod)),
+                !(is_sound
+                    && is_changed
+                    && has_no_image
+                    && self.cluster()["status"]["trial"]["since"].as_str().map_or(
+                        self.age(pod),
+                        |since| self.now.duration_since(since.parse().unwrap()).as_secs()
+                    ) > 60
+                    && !self.faults.refuses_pods
+                    && self.get(CLAIMS, "backups").is_some_and(|it| !is_deleting(it))),
                 "a failed change stays"
             );
             let has_no_node = self.node_for(ordinal, template, true).is_none();

@@ -112,10 +112,12 @@ impl World {
             {
                 self.list(id).encode_to_vec()
             }
-            "Following/Status" => {
-                own::FollowStatusResponse { state: self.store.follow.into(), ..Default::default() }
-                    .encode_to_vec()
+            "Following/Status" => own::FollowStatusResponse {
+                state: self.store.follow.into(),
+                explanation: self.store.explanation.to_owned(),
+                ..Default::default()
             }
+            .encode_to_vec(),
             _ if !has_leader => return SILENCE,
             method if method.starts_with("Auth/") => return self.answer_about_users(call),
             _ if self.can_write() && self.change(call.method, call.request).is_some() => Vec::new(),
@@ -203,6 +205,8 @@ impl World {
             problem: self.shortage(ordinal).unwrap_or_default(),
             is_blocked: self.disks[&ordinal].space == Space::Full,
             has_segments: true,
+            counted_bytes: self.store.bytes,
+            pinned_bytes: 100 << 20,
             ..Default::default()
         };
         StateResponse {

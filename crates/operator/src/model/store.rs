@@ -15,6 +15,8 @@ pub(super) struct Store {
     /// Whether the user of the only `RaftUser` exists.
     pub(super) has_user: bool,
     pub(super) follow: FollowState,
+    /// What the members say about following.
+    pub(super) explanation: &'static str,
     /// Whether the log of the only member was deleted.
     pub(super) is_log_lost: bool,
 }

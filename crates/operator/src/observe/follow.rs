@@ -13,11 +13,17 @@ pub(super) async fn report(
     status: &RaftClusterStatus,
     survey: &Survey,
 ) -> Option<FollowReport> {
-    if !may_be_following(spec, status) {
+    let is_following = may_be_following(spec, status);
+    if !is_following && spec.follow.is_none() {
         return None;
     }
     match survey.any_member()?.follow_report().await {
-        Ok(report) => Some(report),
+        // After the promotion, only a source that takes writes is news, and the end of that.
+        Ok(report) => {
+            let said = status.follow.iter().map(|it| &it.explanation).chain([&report.explanation]);
+            let is_news = { said }.any(|text| planner::texts::tells_of_two_stores(text));
+            (is_following || is_news).then_some(report)
+        }
         Err(error) => {
             tracing::debug!(error = describe(&*error), "no report about following");
             None

@@ -142,7 +142,9 @@ pub(super) fn outdated_metadata(
 pub(super) fn compare_with_template(observer: &Observer<'_>, set: &Value, observed: &mut Observed) {
     let Observer { caches, site, .. } = *observer;
     let placement = Placement::of(set, caches);
-    if observed.platform.working.as_ref().is_some_and(|it| it.pods != observed.wanted_pods) {
+    if observed.leader_report.is_none()
+        || observed.platform.working.as_ref().is_some_and(|it| it.pods != observed.wanted_pods)
+    {
         let ordinals = observed.volumes.keys().copied();
         observed.platform.without_node =
             ordinals.filter(|at| !placement.reaches_member(site, *at)).collect();

@@ -69,7 +69,7 @@ fn note_used_volume(
     let Observer { caches, cluster, site, .. } = *observer;
     let created = cluster.metadata.creation_timestamp.as_ref().map(|time| time.0);
     let is_used = match claim {
-        Some(claim) if claim.has_source => true,
+        Some(claim) if claim.has_source || claim.has_selector => true,
         Some(claim) if claim.volume.is_some() => {
             claim.storage.is_static || claim.storage.created < created
         }

@@ -1,5 +1,6 @@
 //! Causes of problems, as fields of the status. Programs decide by these, and never by messages.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -28,7 +29,7 @@ pub enum StorageCause {
 }
 
 /// A change of the pods that the operator holds back.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq, Hash)]
 pub struct HeldChange {
     /// Digest of the pod template that is held back.
     pub digest: String,
@@ -42,14 +43,44 @@ pub struct HeldChange {
 }
 
 /// Why a change of the pods is held back.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum HoldReason {
     /// Kubernetes or the members' version cannot run it. It continues once the cause is gone.
     Refused,
-    /// The data does not fit into its quota or memory. It continues once the data fits.
+    /// The data does not fit into its quota or memory. It continues once the data needs only half.
     TooSmall,
     /// It failed on the first member. Only another change of the pods is tried.
     Failed,
     /// No node came for the first member. It is tried again when such a node exists.
     NoNode,
+}
+
+/// What keeps the first member with a changed template from serving.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+pub struct TrialStatus {
+    /// Digest of the pod template.
+    pub digest: String,
+    /// Ordinal of the member.
+    pub ordinal: u32,
+    /// `Refused`, `Crashing`, `Unscheduled`, `NotStarted` or `NotReady`.
+    pub symptom: Symptom,
+    /// When the operator first saw this symptom.
+    pub since: Time,
+}
+
+/// How far a pod has come that does not serve. The clearest sign of a failure comes first.
+#[derive(
+    JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord,
+)]
+pub enum Symptom {
+    /// Kubernetes refuses to create it.
+    Refused,
+    /// One of its containers fails, or cannot be created.
+    Crashing,
+    /// It has no node.
+    Unscheduled,
+    /// It waits for a volume or an image.
+    NotStarted,
+    /// It runs, and does not become ready although the others have a leader.
+    NotReady,
 }

@@ -206,6 +206,8 @@ pub enum Reason {
     CopyingAgain,
     /// The histories of this cluster and the source differ, so following has stopped.
     Parted,
+    /// The source takes writes again after the promotion, so there are two stores.
+    SourceWrites,
     /// `spec.follow` does not ask for it: `promote` is `false`, or `spec.follow` was removed while
     /// the members still follow.
     NotRequested,

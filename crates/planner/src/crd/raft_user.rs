@@ -228,7 +228,7 @@ pub enum UserReason {
     NoAuth,
     /// The cluster is paused, so its users do not change.
     Paused,
-    /// The cluster is asleep, so its users do not change.
+    /// The cluster is asleep, so its users do not change. An unchanged one stays ready.
     Hibernated,
     /// The cluster follows another one, whose users it has until the promotion.
     Following,

@@ -109,7 +109,7 @@ impl RemedyAction {
             }
             Self::ChangeRepository => "name another repository in spec.backup.url".to_owned(),
             Self::SaveSnapshot => "run `holdfast snapshot save` against it".to_owned(),
-            Self::StartOrDeleteNode => "start the node, or delete it".to_owned(),
+            Self::StartOrDeleteNode => "start the node, or switch it off and delete it".to_owned(),
             Self::StartMembers => "start the missing members again".to_owned(),
             Self::DeclareLost if !pods.is_empty() => {
                 run(format!("raft recover {cluster} --lost {}", target.pods.join(",")))

@@ -118,7 +118,7 @@ impl SourceRepository {
 }
 
 /// Progress of `spec.restore`.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq, Hash)]
 #[serde(rename_all = "camelCase")]
 pub struct RestoreStatus {
     /// `Waiting`, `Restoring`, `Applied`, `VolumesKept` or `NotNeeded`.
@@ -132,7 +132,7 @@ pub struct RestoreStatus {
 }
 
 /// Phase of `spec.restore`.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RestorePhase {
     /// The first member has not begun, or waits for its next attempt.
     Waiting,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 use super::backup::BackupStatus;
-use super::cause::{Alarm, HeldChange, StorageCause};
+use super::cause::{Alarm, HeldChange, StorageCause, TrialStatus};
 use super::condition::{ConditionStatus, ConditionType, Reason};
 use super::follow::FollowStatus;
 use super::image::ImageStatus;
@@ -74,6 +74,9 @@ pub struct RaftClusterStatus {
     /// A change that is held back. All pods get the last template that worked.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub held_change: Option<HeldChange>,
+    /// Why the first changed member does not serve. If that lasts, the change is taken back.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
+    pub trial: Option<TrialStatus>,
     /// What you can do about the present problems of members and volumes, the most urgent first.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "all_understood")]
     pub remedies: Vec<Remedy>,

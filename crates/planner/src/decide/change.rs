@@ -8,10 +8,17 @@
 //! A pod can be lost at any time, and returns with the template of the StatefulSet. So while a
 //! change is held back, the last working template takes the place of the wanted one in all checks.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+
 use super::refuse::{self, Refusal};
 use super::{format, harm};
-use crate::crd::{HeldChange, HoldReason, Remedy, RemedyAction};
-use crate::observed::{Hold, Identity, ObservedPod, Ordinal, Requirement, View, WorkingTemplate};
+use crate::crd::{
+    ConditionStatus, ConditionType, HeldChange, HoldReason, Remedy, RemedyAction, Symptom,
+    TrialStatus,
+};
+use crate::observed::{
+    Hold, Identity, Location, Loss, ObservedPod, Ordinal, Requirement, View, WorkingTemplate,
+};
 use crate::step::{AuthStep, Next, Step};
 
 /// Seconds for which the containers of a changed pod may fail. A kubelet tries three times by then.
@@ -23,18 +30,20 @@ fn working<'a>(view: &View<'a>) -> Option<&'a WorkingTemplate> {
     if working.pods == view.observed.wanted_pods || view.identity == Identity::NotFormed {
         return None;
     }
-    // The StatefulSet may have a third template, with which a member has just begun to serve.
-    let revision = view.observed.stateful_set.as_ref()?.revision.as_ref();
-    let serves = |pod: &ObservedPod| pod.is_ready() && Some(&pod.revision) == revision;
-    let is_outdated =
-        !working.is_applied && !view.is_applied() && view.observed.pods.values().any(serves);
-    let can_run = refuse::refusal(&View::new(&working.spec, view.observed)).is_none();
-    (can_run && !is_outdated).then_some(working)
+    refuse::refusal(&View::new(&working.spec, view.observed)).is_none().then_some(working)
+}
+
+/// Returns whether the working template can take the place of the wanted one. The change may have
+/// removed a Secret that it needs.
+fn can_fall_back(view: &View<'_>) -> bool {
+    working(view).is_some_and(|working| !view.is_applied() || working.unmet.is_empty())
 }
 
 /// Returns why the pods must get the last working template.
 pub(crate) fn hold(view: &View<'_>) -> Option<Hold> {
-    working(view)?;
+    if !can_fall_back(view) {
+        return None;
+    }
     if let Some(Refusal::Version(_, why)) = refuse::refusal(view) {
         return Some(Hold { change: held(view, HoldReason::Refused, why), remedy: None });
     }
@@ -99,15 +108,28 @@ fn serves(view: &View<'_>, ordinal: Ordinal, pod: &ObservedPod) -> bool {
         && view.member(ordinal).is_some_and(|(_, member)| view.stores(member))
 }
 
-/// Returns the verdict that the wanted template has failed, if no pod is ready with it.
+/// Returns the verdict that the wanted template has failed.
 fn failure(view: &View<'_>) -> Option<HeldChange> {
-    if view.spec.paused || changed(view).any(|(_, pod)| pod.is_ready()) {
+    let trial = trial(view)?;
+    let ordinal = Ordinal(trial.ordinal);
+    let deadline = view.spec.progress_deadline_seconds;
+    // An autoscaler takes minutes. Only a cluster that has lost its quorum cannot wait for it.
+    let has_lost_quorum = view.leader_report().is_none()
+        && view.outdated().any(|(_, pod)| pod.membership.cluster_id().is_some());
+    let patience = match trial.symptom {
+        Symptom::Refused | Symptom::Crashing => FAILURE_SECONDS.min(deadline),
+        Symptom::Unscheduled if has_lost_quorum => FAILURE_SECONDS.min(deadline),
+        Symptom::Unscheduled | Symptom::NotStarted | Symptom::NotReady => deadline,
+    };
+    // After a crash, the process may be reading a long log.
+    let is_starting = view.pod(ordinal).is_some_and(|it| it.state.is_running() && !it.has_started);
+    if is_starting || !view.has_passed(trial.since.0, patience) {
         return None;
     }
-    let (ordinal, pod) = changed(view).find(|(at, pod)| has_failed(view, *at, pod))?;
-    let lacks_node = pod.node.is_none() && view.observed.platform.without_node.contains(&ordinal);
+    let lacks_node = trial.symptom == Symptom::Unscheduled
+        && view.observed.platform.without_node.contains(&ordinal);
     let reason = if lacks_node { HoldReason::NoNode } else { HoldReason::Failed };
-    let problem = view.problem(ordinal).unwrap_or("it does not reach the other members");
+    let problem = view.problem(ordinal).unwrap_or("it does not become ready");
     let cause = format!(
         "the change failed on {}: {}",
         view.pod_name(ordinal),
@@ -116,34 +138,64 @@ fn failure(view: &View<'_>) -> Option<HeldChange> {
     Some(HeldChange { ordinal: Some(ordinal.0), ..held(view, reason, cause) })
 }
 
-/// Returns whether the pod of a member has had its time, and the template may be the cause.
-fn has_failed(view: &View<'_>, ordinal: Ordinal, pod: &ObservedPod) -> bool {
-    let is_member = view.before(ordinal).is_some_and(|before| before.member_id.is_some());
+/// Returns why the wanted template does not work yet, if no pod is ready with it.
+pub(crate) fn trial(view: &View<'_>) -> Option<TrialStatus> {
+    let replicas = view.observed.stateful_set.as_ref()?.replicas;
+    let symptoms = (0..replicas).filter_map(|at| Some((symptom(view, Ordinal(at))?, at)));
+    let (symptom, ordinal) = symptoms.min()?;
+    let digest = view.observed.wanted_pods.clone();
+    let before = view.observed.cluster.status.trial.as_ref();
+    let same =
+        before.filter(|it| it.digest == digest && it.ordinal == ordinal && it.symptom == symptom);
+    let since = same.map_or(Time(view.observed.now), |same| same.since.clone());
+    Some(TrialStatus { digest, ordinal, symptom, since })
+}
+
+/// Returns what is wrong with the pod of a member, if a template on trial may be the cause.
+pub(super) fn symptom(view: &View<'_>, ordinal: Ordinal) -> Option<Symptom> {
+    let revision = view.specified_revision()?;
+    view.before(ordinal)?.member_id.as_ref()?;
+    working(view)?;
+    if view.spec.paused || changed(view).any(|(_, pod)| pod.is_ready()) {
+        return None;
+    }
+    let Some(pod) = view.pod(ordinal) else {
+        let is_refused = view.problem(ordinal).is_some() && !was_down_before(view, ordinal);
+        return is_refused.then_some(Symptom::Refused);
+    };
     let has_other_cause = pod.is_deleting
         || pod.is_node_silent
         || pod.is_being_filled
         || pod.membership.is_awaiting()
         || view.fault(ordinal).is_some()
-        || view.loss(ordinal).is_some();
-    if !is_member || has_other_cause {
-        return false;
-    }
-    let has_leader = view.leader_report().is_some();
-    let deadline = view.spec.progress_deadline_seconds;
-    let soon = FAILURE_SECONDS.min(deadline);
-    let patience = if pod.node.is_none() {
-        // An autoscaler takes minutes. Only a cluster that has lost its quorum cannot wait for it.
-        let others_run = view.outdated().any(|(_, pod)| pod.membership.cluster_id().is_some());
-        if !has_leader && others_run { soon } else { deadline }
-    } else if pod.problem.is_some() && (has_leader || pod.membership.cluster_id().is_none()) {
-        soon
-    } else if !pod.state.is_running() || (has_leader && pod.membership.cluster_id().is_some()) {
-        deadline
+        || view.loss(ordinal).is_some_and(|loss| loss != Loss::Requested);
+    // Without a quorum, no pod becomes ready.
+    let awaits_quorum = pod.has_started && view.leader_report().is_none();
+    if pod.revision != revision || has_other_cause || awaits_quorum {
+        None
+    } else if pod.node.is_some() && pod.problem.is_some() {
+        Some(Symptom::Crashing)
+    } else if was_down_before(view, ordinal) {
+        None
+    } else if pod.node.is_none() {
+        Some(Symptom::Unscheduled)
+    } else if !pod.state.is_running() {
+        Some(Symptom::NotStarted)
     } else {
-        // It reads a long log, or waits for a quorum.
-        return false;
-    };
-    pod.created.is_some_and(|created| view.has_passed(created, patience))
+        pod.has_started.then_some(Symptom::NotReady)
+    }
+}
+
+/// Returns whether a member was missing before the pods became outdated. Its node or its volume may
+/// be gone.
+fn was_down_before(view: &View<'_>, ordinal: Ordinal) -> bool {
+    let mut conditions = view.observed.cluster.status.conditions.iter();
+    let updated = conditions.find(|it| {
+        it.r#type == ConditionType::MembersUpdated && it.status == ConditionStatus::False
+    });
+    let last_seen = view.before(ordinal).and_then(|before| before.last_seen.as_ref());
+    view.volume(ordinal).is_none_or(|volume| volume.location == Location::Gone)
+        || updated.zip(last_seen).is_some_and(|(it, seen)| *seen < it.last_transition_time)
 }
 
 /// Returns what the wanted template must meet until a pod has it.
@@ -169,7 +221,7 @@ pub(crate) fn to_check(view: &View<'_>, step: Option<&Step>) -> Vec<Requirement>
             Step::ApplyChild(_) | Step::Certificate(_) | Step::Auth(AuthStep::ApplyToken)
         ) && view.error_of(step).is_none()
     });
-    if view.hold.is_some() || view.spec.paused || prepares || working(view).is_none() {
+    if view.hold.is_some() || view.spec.paused || prepares || !can_fall_back(view) {
         return Vec::new();
     }
     requirements(view)
@@ -177,14 +229,22 @@ pub(crate) fn to_check(view: &View<'_>, step: Option<&Step>) -> Vec<Requirement>
 
 /// Records the wanted template as working, once its first member has passed its trial.
 pub(super) fn record(view: &View<'_>) -> Next {
+    // The next change has ended the trial of the template that the StatefulSet has.
+    if view.fallback().is_some_and(|working| !working.is_applied)
+        && view.is_applied()
+        && let Some(set) = &view.observed.stateful_set
+    {
+        return Next::Step(Step::ApplyStatefulSet { replicas: set.replicas });
+    }
     let platform = &view.observed.platform;
     let is_recorded = platform.working.as_ref().map_or(!platform.lacks_working, |working| {
         working.pods == view.observed.wanted_pods && working.is_applied
     });
     let trial = view.spec.update.canary_seconds.max(view.spec.update.stabilization_seconds);
+    let is_rolled_out =
+        view.are_pods_current() && (platform.working.is_none() || changed(view).count() > 1);
     let has_passed = |pod: &ObservedPod| {
-        view.are_pods_current()
-            || pod.ready_since.is_some_and(|since| view.has_passed(since, trial))
+        is_rolled_out || pod.ready_since.is_some_and(|since| view.has_passed(since, trial))
     };
     let works = changed(view).any(|(ordinal, pod)| serves(view, ordinal, pod) && has_passed(pod));
     if works && !is_recorded { Next::Step(Step::RecordTemplate) } else { Next::Nothing }

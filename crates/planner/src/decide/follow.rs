@@ -85,6 +85,8 @@ pub(crate) fn obstacle(
     } else if is_source_lost(view) {
         let is_empty = matches!(state, FollowState::NotFollowing | FollowState::Copying);
         is_empty.then_some("the cluster has no complete copy of the source")
+    } else if state == FollowState::CutOff {
+        Some("waiting for the source: if it is gone for good, set spec.follow.sourceLost too")
     } else if !is_in_step(state, lag_seconds) {
         Some("waiting until the cluster is in step with the source: see the condition Following")
     } else if !view.wanted().all(votes) {

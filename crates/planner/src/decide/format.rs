@@ -7,11 +7,14 @@
 
 use super::{autogrow, versions};
 use crate::Capability::{MemoryPlan, Segments};
-use crate::crd::{RaftClusterSpec, Reason, StorageFormat, in_bytes, quantity_of};
+use crate::crd::{HoldReason, RaftClusterSpec, Reason, StorageFormat, in_bytes, quantity_of};
 use crate::observed::{Identity, View};
 
 /// Space for the Raft log and the segments that are being written, in bytes.
 const SPARE_BYTES: u64 = 256 << 20;
+
+/// The memory that a pod needs to start with an empty store, in bytes.
+const START_BYTES: u64 = 16 << 20;
 
 /// Returns whether some member is known to have segments.
 pub(crate) fn has_segments(view: &View<'_>) -> bool {
@@ -89,19 +92,36 @@ pub(super) fn misfit(view: &View<'_>) -> Option<String> {
     let lower_limit = memory_limit(view.spec).filter(|limit| {
         before.is_some_and(|before| memory_limit(before).is_none_or(|before| *limit < before))
     });
+    // A change that did not fit must not roll out by itself after the next compaction.
+    let held = view.observed.cluster.status.held_change.as_ref();
+    let was_held = held.is_some_and(|it| {
+        it.reason == HoldReason::TooSmall && it.digest == view.observed.wanted_pods
+    });
+    let room = |bytes: u64| if was_held { bytes / 2 } else { bytes };
     let mut needs = view.observed.pods.values().filter_map(|pod| pod.storage.needs);
-    if needs.clone().any(|it| (had_more || quota < it.quota_bytes) && quota <= it.counted_bytes) {
+    if needs
+        .clone()
+        .any(|it| (had_more || quota < it.quota_bytes) && room(quota) <= it.counted_bytes)
+    {
         return Some(format!(
-            "the store is larger than the {} of spec.server.quotaBytes, so writes would stop",
+            "the store was too large for the {} of spec.server.quotaBytes, and the change waits \
+             until it needs less than half",
             quantity_of(quota)
         ));
     }
     let limit = lower_limit?;
+    if limit < START_BYTES {
+        let limit = quantity_of(limit);
+        return Some(format!(
+            "no member can start with the {limit} of spec.resources.limits.memory"
+        ));
+    }
     let shares = memory::Plan::new(memory::Inputs::container(usize::try_from(limit).ok()?)).store;
     let share = if has_segments(view) { shares.index } else { shares.whole };
-    needs.any(|it| share as u64 <= it.pinned_bytes).then(|| {
+    needs.any(|it| room(share as u64) <= it.pinned_bytes).then(|| {
         format!(
-            "the keys need more than the {} of spec.resources.limits.memory, so writes would stop",
+            "the keys were too many for the {} of spec.resources.limits.memory, and the change \
+             waits until they need less than half",
             quantity_of(limit)
         )
     })

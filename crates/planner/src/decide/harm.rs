@@ -39,6 +39,10 @@ pub(super) fn interruption(view: &View<'_>, step: &Step) -> Option<Remedy> {
 
 /// Returns what the user can do about a requirement that is not met.
 pub(super) fn remedy(view: &View<'_>, requirement: Requirement, cause: &str) -> Remedy {
+    // Only a leader can copy the data to another node.
+    if view.leader_report().is_none() {
+        return correction(view, cause);
+    }
     match requirement {
         Requirement::Reach(ordinal) | Requirement::ReachNow(ordinal) if view.spec.replicas == 1 => {
             view.advise(RemedyAction::ScaleOut, &[ordinal], |scale| {
@@ -56,6 +60,7 @@ pub(super) fn remedy(view: &View<'_>, requirement: Requirement, cause: &str) -> 
         Requirement::StatefulSet
         | Requirement::Pod(_)
         | Requirement::Node
+        | Requirement::RoomForThree
         | Requirement::ReachNow(_)
         | Requirement::Volume(_) => correction(view, cause),
     }
@@ -98,10 +103,16 @@ pub(crate) fn requirements(view: &View<'_>, step: &Step) -> Vec<Requirement> {
     if let Step::TransferLeadership { from, .. } = step {
         return view.loss(*from).map(|_| for_removal(view, *from)).unwrap_or_default();
     }
-    let is_changed = view.observed.stateful_set.is_some() && !view.is_applied();
-    match replicas(step) {
-        Some(replicas) if is_changed && view.hold.is_none() => for_template(view, replicas),
-        Some(_) | None => Vec::new(),
+    let Some(replicas) = replicas(step) else { return Vec::new() };
+    let set = view.observed.stateful_set.as_ref();
+    if view.is_applied() || (set.is_none() && !view.wanted().any(|at| view.is_working(at))) {
+        Vec::new()
+    } else if let Some(hold) = &view.hold {
+        let is_taken_back = set.is_some_and(|set| set.digest == hold.change.digest);
+        let failed = hold.change.ordinal.map(|ordinal| Requirement::Pod(Ordinal(ordinal)));
+        if is_taken_back { Vec::from_iter(failed) } else { Vec::new() }
+    } else {
+        for_template(view, replicas)
     }
 }
 
@@ -115,6 +126,13 @@ fn for_restart(view: &View<'_>, ordinal: Ordinal) -> Vec<Requirement> {
         return Vec::new();
     }
     let mut needed = vec![Requirement::Pod(ordinal), Requirement::Reach(ordinal)];
+    // Otherwise the third pod could take the place of a voter in a quota, and keep it.
+    if view.voters().count() == 2
+        && view.is_working(ordinal)
+        && view.wanted().take(3).any(|at| view.pod(at).is_none())
+    {
+        needed.push(Requirement::RoomForThree);
+    }
     // An autoscaler adds a node only for a pod that waits. That needs a quorum without the pod.
     if matches!(view.voters().count(), 1 | 2) {
         needed.push(Requirement::ReachNow(ordinal));
@@ -158,10 +176,8 @@ pub(super) fn for_template(view: &View<'_>, replicas: u32) -> Vec<Requirement> {
         needed.push(Requirement::Node);
         return needed;
     }
-    let is_vacant = |at: Ordinal| {
-        !has_data(at) || (view.leader_report().is_some() && view.member(at).is_none())
-    };
-    if view.wanted().any(is_vacant) {
+    let is_vacant = |at: Ordinal| view.member(at).is_none_or(|(_, member)| member.is_learner);
+    if view.leader_report().is_some() && view.wanted().any(is_vacant) {
         return needed;
     }
     members.retain(|ordinal| ordinal.0 < view.spec.replicas);

@@ -100,7 +100,10 @@ impl<'a> LostCluster<'a> {
             .collect();
         let is_wrong =
             |it: &Survivor| view.data(it.ordinal).is_some_and(|it| it.verdict.is_wrong());
-        survivors.sort_by_key(|(it, report)| (is_wrong(it), Reverse(report.last), it.ordinal));
+        survivors.sort_by_key(|(it, report)| {
+            let is_learner = !report.voters.contains(&it.member_id);
+            (is_wrong(it), Reverse(report.last), is_learner, it.ordinal)
+        });
         // A member with wrong data never campaigns, and votes for no shorter log than its own.
         let candidate = survivors.first().filter(|(it, _)| !is_wrong(it)).map(|(_, it)| it.last);
         let voting = survivors.iter().filter(|(_, it)| it.can_vote() && Some(it.last) <= candidate);
@@ -309,7 +312,7 @@ pub(crate) fn step(view: &View<'_>) -> Next {
         return Next::WaitFor(format!("waiting for {} to continue alone", recovery.member));
     };
     if is_void(view, recovery, Some(&lost)) {
-        return Next::WaitFor("the approved recovery does not fit any more".to_owned());
+        return Next::WaitFor("checking what has become of the approved recovery".to_owned());
     }
     if let Some(obstacle) = lost.contradiction(view) {
         return Next::WaitFor(obstacle.status.text);

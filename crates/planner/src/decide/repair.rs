@@ -2,11 +2,11 @@
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
-use super::{divergence, harm, recover, relocate, versions};
+use super::{change, divergence, harm, recover, relocate, versions};
 use crate::crd::{Remedy, RemedyAction, in_bytes};
 use crate::observed::{
     DataVerdict, Location, Loss, Mark, MemberId, Membership, ObservedMember, ObservedPod,
-    ObservedVolume, Ordinal, StorageFault, View,
+    ObservedVolume, Ordinal, StorageFault, View, has_former_data,
 };
 use crate::step::{Next, Step};
 
@@ -111,8 +111,7 @@ pub(crate) fn advice(view: &View<'_>) -> Vec<Remedy> {
     let is_stuck = |ordinal: &Ordinal| {
         let Some(pod) = view.pod(*ordinal) else { return false };
         let since = match view.member(*ordinal) {
-            Some((id, _)) if view.can_spare_member(id) => view.silent_since(*ordinal, id),
-            Some(_) => None,
+            Some((id, _)) => view.silent_since(*ordinal, id),
             None => pod.created,
         };
         let has_volume = view.volume(*ordinal).is_some_and(|volume| {
@@ -122,7 +121,8 @@ pub(crate) fn advice(view: &View<'_>) -> Vec<Remedy> {
             || pod.is_being_filled
             || pod.state.is_misconfigured()
             || pod.tls_error.is_some()
-            || view.loss(*ordinal).is_some();
+            || view.loss(*ordinal).is_some()
+            || change::symptom(view, *ordinal).is_some();
         pod.membership == Membership::Silent
             && has_volume
             && !has_other_cause
@@ -137,7 +137,21 @@ pub(crate) fn advice(view: &View<'_>) -> Vec<Remedy> {
             format!("if the node, the volume or the files of {name} are lost for good, {replace}")
         })
     };
-    view.wanted().filter(is_stuck).map(advise).collect()
+    let ordinals = view.observed.pods.keys().copied();
+    let needed = ordinals.filter(|at| at.0 < view.spec.replicas || view.member(*at).is_some());
+    needed.filter(is_stuck).map(advise).collect()
+}
+
+/// Says how to end the pods that Kubernetes cannot delete, because their nodes do not answer.
+pub(crate) fn stuck_pods(view: &View<'_>) -> Vec<Remedy> {
+    let stuck = view.observed.pods.iter().filter(|(_, pod)| pod.is_deleting && pod.is_node_silent);
+    let advise = |(ordinal, _): (&Ordinal, _)| {
+        let name = view.pod_name(*ordinal);
+        view.advise(RemedyAction::StartOrDeleteNode, &[*ordinal], |start| {
+            format!("pod {name} cannot end while its node does not answer: {start}")
+        })
+    };
+    stuck.map(advise).collect()
 }
 
 fn finding(view: &View<'_>, ordinal: Ordinal, loss: Loss) -> String {
@@ -181,10 +195,13 @@ pub(super) fn unbound_volume(view: &View<'_>) -> Next {
     if view.observed.stateful_set.is_some() {
         return Next::Nothing;
     }
-    let is_unbound =
-        |(_, volume): &(&Ordinal, &ObservedVolume)| volume.location == Location::Unbound;
+    let is_unbound = |(ordinal, volume): &(&Ordinal, &ObservedVolume)| {
+        volume.location == Location::Unbound
+            && !view.observed.platform.used_volumes.contains(ordinal)
+    };
     // The next StatefulSet is created while claims are being deleted, so all others come first.
     let unbound = view.observed.volumes.iter().filter(is_unbound);
+    let unbound = unbound.filter(|(ordinal, _)| !view.is_foreign(**ordinal));
     match unbound.min_by_key(|(_, volume)| volume.is_deleting) {
         Some((ordinal, volume)) if volume.is_deleting => {
             let name = view.pod_name(*ordinal);
@@ -233,7 +250,10 @@ pub(super) fn leftover_volume(view: &View<'_>) -> Next {
         let marked = volume.mark.member_id;
         let is_needed = marked.is_some_and(|id| leader_report.members.contains_key(&id))
             || held.is_some_and(|id| leader_report.members.contains_key(&id));
-        let is_used = marked.is_some() || held.is_some() || is_unusable(view, ordinal, volume);
+        let is_used = marked.is_some()
+            || held.is_some()
+            || has_former_data(view, ordinal)
+            || is_unusable(view, ordinal, volume);
         if is_needed || !(is_used || volume.location == Location::Gone || volume.is_deleting) {
             continue;
         }

@@ -26,7 +26,7 @@ pub(crate) fn is_pending(view: &View<'_>) -> bool {
 
 fn staying<'a>(view: &View<'a>) -> impl Iterator<Item = (Ordinal, &'a ObservedVolume)> {
     let volumes = view.observed.volumes.iter().map(|(ordinal, volume)| (*ordinal, volume));
-    volumes.filter(|(_, volume)| !volume.is_deleting)
+    volumes.filter(|(at, it)| !it.is_deleting && (it.mark.is_owned || !view.is_foreign(*at)))
 }
 
 /// Returns the volumes that stay, and hold data of this cluster.

@@ -1,6 +1,6 @@
 //! Rolls out changes: restarts outdated pods one at a time, the leader's last.
 
-use super::{auth, canary, divergence, harm, scale};
+use super::{auth, canary, divergence, harm, recover, scale};
 use crate::crd::{ConditionStatus, ConditionType, OperationType, RemedyAction, UpdateStrategy};
 use crate::observed::{
     Child, Identity, MemberId, ObservedMember, ObservedPod, ObservedVolume, Ordinal, View, quorum,
@@ -82,20 +82,24 @@ pub(super) fn refused_pod(view: &View<'_>) -> Next {
     }
     let leader = view.observed.cluster.status.leader.as_ref().map(|leader| &leader.name);
     let leads = |ordinal: Ordinal| Some(&view.pod_name(ordinal)) == leader;
-    let next = view.outdated().max_by_key(|(ordinal, _)| (!leads(*ordinal), *ordinal));
+    let next = view.outdated().max_by_key(|(ordinal, _)| {
+        let is_ready = view.pod(*ordinal).is_some_and(ObservedPod::is_ready);
+        (is_ready, view.fault(*ordinal).is_some(), !leads(*ordinal), *ordinal)
+    });
     let Some((ordinal, pod)) = next else { return Next::Nothing };
     if is_supervised(view) {
         return supervised(view, ordinal);
     }
     // Pods that are learners or no members are never ready.
-    let is_fit = |pod: &ObservedPod| !pod.is_deleting && is_stable(view, pod);
+    let is_fit =
+        |pod: &ObservedPod| !pod.is_deleting && pod.storage.fault.is_none() && is_stable(view, pod);
     let stable = view.observed.pods.values().filter(|pod| is_fit(pod)).count();
     let known = view.observed.cluster.status.quorum.as_ref().map(|quorum| quorum.voters);
     let voters = usize::try_from(known.unwrap_or(view.spec.replicas)).unwrap_or(usize::MAX);
     // A member that is lost can only be replaced after this restart.
     let is_stuck = has_waited(view) && is_template_sound(view);
     if stable < voters && !(is_stuck && quorum(voters) + usize::from(is_fit(pod)) <= stable) {
-        if is_stuck && quorum(voters) <= stable {
+        if is_stuck && is_fit(pod) {
             let cause = "the members refuse the operator until they restart, and one is missing";
             return with_downtime(view, ordinal, cause);
         }
@@ -106,6 +110,21 @@ pub(super) fn refused_pod(view: &View<'_>) -> Next {
     Next::Step(Step::DeletePod(ordinal, pod.uid.clone()))
 }
 
+/// Restarts a survivor that refuses the steps of a recovery, to give it the operator's token.
+pub(super) fn refusing_survivor(view: &View<'_>) -> Next {
+    let has_failed =
+        matches!(recover::step(view), Next::Step(step) if view.error_of(&step).is_some());
+    let refusing = view.outdated().filter(|(ordinal, pod)| {
+        view.observed.auth.distrusting.contains(ordinal)
+            && !pod.is_deleting
+            && keeps_volume(view, *ordinal)
+    });
+    match first_restart(view, refusing) {
+        Some((_, step)) if has_failed => Next::Step(step),
+        Some(_) | None => Next::Nothing,
+    }
+}
+
 /// Restarts the next outdated pod.
 pub(super) fn next_pod(view: &View<'_>) -> Next {
     if view.observed.stateful_set.is_some() && view.revision().is_none() {
@@ -113,7 +132,9 @@ pub(super) fn next_pod(view: &View<'_>) -> Next {
             "waiting for Kubernetes to process the changed StatefulSet".to_owned(),
         );
     }
-    let Some(last) = view.outdated().next_back() else { return last_restart(view) };
+    // A pod that is being deleted may stay for as long as its node is away.
+    let outdated = || view.outdated().filter(|(_, pod)| !pod.is_deleting);
+    let Some(last) = outdated().next_back() else { return last_restart(view) };
     if let Some(wait) = divergence::stopped_upgrade(view) {
         return Next::WaitFor(wait);
     }
@@ -139,9 +160,9 @@ pub(super) fn next_pod(view: &View<'_>) -> Next {
     }
     let leader = view.leader_report().map(|leader_report| leader_report.leader);
     let leads = |ordinal: Ordinal| view.member(ordinal).is_some_and(|(id, _)| Some(id) == leader);
-    let follower = view.outdated().rev().find(|(ordinal, _)| !leads(*ordinal));
+    let follower = outdated().rev().find(|(ordinal, _)| !leads(*ordinal));
     // A member in trouble comes first: the update may be its cure.
-    let troubled = view.outdated().filter(|(at, pod)| view.fault(*at).is_some() || !pod.is_ready());
+    let troubled = outdated().filter(|(at, pod)| view.fault(*at).is_some() || !pod.is_ready());
     let troubled =
         troubled.max_by_key(|(at, _)| view.member(*at).is_none_or(|it| view.can_restart(it.0)));
     let (ordinal, pod) = troubled.or(follower).unwrap_or(last);
@@ -182,22 +203,42 @@ fn without_quorum(view: &View<'_>, ordinal: Ordinal, pod: &ObservedPod) -> Next 
     let is_pair =
         view.voters().count() == 2 && view.voters().all(|(_, it)| view.has_current_copy(it));
     let lacks_room = |at: Ordinal| {
-        view.member(at).is_none()
-            && view.problem(at).is_some()
-            && view.pod(at).is_none_or(|pod| pod.node.is_none())
+        view.member(at).is_none() && view.problem(at).is_some() && view.pod(at).is_none()
     };
-    // Like a single member, two voters can only be updated with downtime. The third pod must come
-    // after them, because a StatefulSet gives free room to the lowest ordinal.
+    // Like a single member, two voters can only be updated with downtime.
     let makes_room = is_pair
         && view.observed.platform.shrinking.contains(&ordinal)
-        && view.members().all(|(at, ..)| at < Ordinal(2))
-        && lacks_room(Ordinal(2));
+        && view.wanted().any(lacks_room);
     if makes_room && !is_supervised(view) {
         Next::Step(Step::DeletePod(ordinal, pod.uid.clone()))
     } else if makes_room || ((is_pair || auth::is_denied(view)) && is_template_sound(view)) {
         with_downtime(view, ordinal, &wait)
     } else {
         Next::WaitFor(wait)
+    }
+}
+
+/// Restarts the second of two voters if the third pod has taken the room of the first. Nobody is
+/// served until it has made more room.
+pub(super) fn crowding_pod(view: &View<'_>) -> Next {
+    let status = &view.observed.cluster.status;
+    let members = status.members.iter().filter(|member| member.member_id.is_some());
+    let is_refused = members
+        .map(|member| Ordinal(member.ordinal))
+        .any(|at| view.pod(at).is_none() && view.problem(at).is_some());
+    if !is_refused
+        || view.leader_report().is_some()
+        || status.quorum.as_ref().is_none_or(|it| it.voters != 2)
+    {
+        return Next::Nothing;
+    }
+    let larger = view
+        .outdated()
+        .filter(|(at, pod)| view.observed.platform.shrinking.contains(at) && !pod.is_deleting);
+    match first_restart(view, larger) {
+        Some((ordinal, _)) if is_supervised(view) => supervised(view, ordinal),
+        Some((_, step)) => Next::Step(step),
+        None => Next::Nothing,
     }
 }
 

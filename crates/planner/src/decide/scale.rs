@@ -115,7 +115,8 @@ pub(super) fn surplus_volume(view: &View<'_>) -> Next {
         let is_beyond = pods <= ordinal.0 && view.pod(*ordinal).is_none();
         let is_needed =
             volume.mark.member_id.is_some_and(|id| leader_report.members.contains_key(&id));
-        if is_wished && is_beyond && !is_needed && !volume.is_deleting {
+        if is_wished && is_beyond && !is_needed && !volume.is_deleting && !view.is_foreign(*ordinal)
+        {
             return Next::Step(Step::DeleteVolume(*ordinal, volume.uid.clone()));
         }
     }

@@ -55,14 +55,20 @@ impl LeaderReport {
         self.members.get(&self.leader).is_some_and(|leader| leader.health.is_serving())
     }
 
-    /// Returns the ordinals of the voters: first those that know the operator's token, and among
-    /// them the leader first.
+    /// Returns the ordinals of the voters: first those that serve, among them those that know the
+    /// operator's token, and among those the leader.
     #[must_use]
     pub fn voters_from_leader(&self, distrusting: &BTreeSet<Ordinal>) -> Vec<Ordinal> {
         let voters = self.members.iter().filter(|(_, member)| !member.is_learner);
         let mut ordinals: Vec<(MemberId, Ordinal)> =
             voters.filter_map(|(id, member)| Some((*id, member.ordinal?))).collect();
-        ordinals.sort_by_key(|(id, ordinal)| (distrusting.contains(ordinal), *id != self.leader));
+        ordinals.sort_by_key(|(id, ordinal)| {
+            (
+                !self.members[id].health.is_serving(),
+                distrusting.contains(ordinal),
+                *id != self.leader,
+            )
+        });
         ordinals.into_iter().map(|(_, ordinal)| ordinal).collect()
     }
 }

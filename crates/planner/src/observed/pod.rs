@@ -17,6 +17,8 @@ pub struct ObservedPod {
     pub revision: String,
     /// Whether the server's process runs.
     pub state: PodState,
+    /// Whether it has passed its startup probe, and so has read its log.
+    pub has_started: bool,
     /// Kubernetes' explanation why the pod is not ready. `None` if the pod is ready or only needs
     /// time.
     pub problem: Option<String>,

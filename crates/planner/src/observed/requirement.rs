@@ -16,6 +16,8 @@ pub enum Requirement {
     Reach(Ordinal),
     /// Such a node exists now.
     ReachNow(Ordinal),
+    /// The quotas have room for three wanted pods in place of the present ones.
+    RoomForThree,
     /// The API server accepts the wanted claim in place of this one, and it can get a volume.
     Volume(Ordinal),
 }

@@ -358,6 +358,16 @@ impl<'a> View<'a> {
         operation.is_some_and(|operation| operation.deadline.0 < self.observed.now)
     }
 
+    /// Returns whether a claim may belong to another application. It has only had a pod to find out
+    /// whether it holds a member, and is neither changed nor deleted.
+    pub(crate) fn is_foreign(&self, ordinal: Ordinal) -> bool {
+        (1..=ordinal.0).contains(&self.spec.replicas)
+            && self
+                .volume(ordinal)
+                .is_some_and(|it| !it.is_labelled && it.mark.cluster_id.is_none())
+            && self.pod(ordinal).is_none_or(|pod| pod.membership.cluster_id().is_none())
+    }
+
     /// Returns the wanted number of pods.
     pub(crate) fn pods_wanted(&self) -> u32 {
         let asked = self.spec.replicas;

@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::id::{ClusterId, MemberId, Uid};
 use crate::Version;
-use crate::crd::{Alarm, RaftClusterStatus, RecoveryStatus, StorageFormat, in_bytes};
+use crate::crd::{
+    Alarm, HeldChange, RaftClusterStatus, RecoveryStatus, RestoreStatus, StorageFormat, in_bytes,
+};
 
 /// An observed volume claim, with the volume that it is bound to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -80,6 +82,10 @@ pub struct SavedStatus {
     pub moving_since: Option<i64>,
     /// Whether `status.alarm` is `LogLost`.
     pub is_log_lost: bool,
+    /// `status.heldChange`, if that change has failed.
+    pub failed_change: Option<HeldChange>,
+    /// `status.restore`.
+    pub restore: Option<RestoreStatus>,
 }
 
 impl SavedStatus {
@@ -108,6 +114,8 @@ impl Record {
                 template: status.template,
                 recovery: status.cluster_id.clone().zip(status.recovery.clone()),
                 moving_since: status.volumes.moving_since.as_ref().map(|since| since.0.as_second()),
+                failed_change: status.held_change.clone().filter(|change| change.ordinal.is_some()),
+                restore: status.restore.clone(),
                 is_log_lost: status.alarm == Some(Alarm::LogLost),
             },
         }

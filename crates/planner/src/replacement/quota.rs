@@ -31,11 +31,29 @@ pub fn fits_instead(refusal: &str, present: &Value) -> bool {
 /// not count the object, and is passed over.
 #[must_use]
 pub fn exceeded(quota: &ResourceQuota, present: &Value, wanted: &Value) -> Option<String> {
+    exceeded_by_all(quota, &[present], &[wanted])
+}
+
+/// The same for several objects.
+#[must_use]
+pub fn exceeded_by_all(
+    quota: &ResourceQuota,
+    present: &[&Value],
+    wanted: &[&Value],
+) -> Option<String> {
     let is_scoped = quota.spec.iter().any(|it| it.scopes.is_some() || it.scope_selector.is_some());
     let status = quota.status.as_ref().filter(|_| !is_scoped)?;
     let name = quota.metadata.name.as_ref()?;
     status.hard.as_ref()?.iter().find_map(|(resource, limit)| {
-        let more = usage(wanted, resource).saturating_sub(usage(present, resource));
+        let sum = |objects: &[&Value]| objects.iter().map(|it| usage(it, resource)).sum::<u128>();
+        // Only pods differ in number.
+        let counts_others = resource.contains("persistentvolumeclaims")
+            || (resource.starts_with("count/") && resource != "count/pods");
+        let more = if counts_others && present.len() != wanted.len() {
+            0
+        } else {
+            sum(wanted).saturating_sub(sum(present))
+        };
         let used = thousandths(&status.used.as_ref()?.get(resource)?.0)?;
         (more > 0 && thousandths(&limit.0)? < used + more)
             .then(|| format!("the quota {name} limits {resource} to {}", limit.0))

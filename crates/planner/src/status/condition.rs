@@ -150,7 +150,7 @@ fn ready(
     });
     // A restarted pod leads for a moment before its probe has run.
     let is_restarting = *why == Reason::NoEndpoints && operation.is_some();
-    if *is_available != ConditionStatus::True && !is_restarting {
+    if *is_available != ConditionStatus::True && !is_restarting && *why != Reason::Copying {
         if resumes && *why != Reason::DataLost {
             let text = "waiting for the members to start on their volumes";
             return no(Reason::Bootstrapping, &format!("{text}{}", pod_problems(view)));
@@ -277,7 +277,7 @@ fn degraded(view: &View<'_>, status: &RaftClusterStatus) -> State {
     if absent.any(|ordinal| overdue || view.problem(ordinal).is_some()) {
         return yes(Reason::MemberDown, &missing(view, status));
     }
-    if let Some((reason @ (Reason::CutOff | Reason::Parted), text)) =
+    if let Some((reason @ (Reason::CutOff | Reason::Parted | Reason::SourceWrites), text)) =
         follow::shortfall(view, status)
     {
         return yes(reason, &text);

@@ -118,7 +118,10 @@ fn quorum_change(before: &RaftClusterStatus, (old, new): (State<'_>, State<'_>))
     let ((was, why_before, _), (is, why, text)) = (old?, new?);
     // These reasons keep clients from a cluster that has its quorum.
     let quorum = |state, why| {
-        if matches!(why, Reason::NoEndpoints | Reason::AlarmRaised | Reason::Mismatch) {
+        if matches!(
+            why,
+            Reason::Copying | Reason::NoEndpoints | Reason::AlarmRaised | Reason::Mismatch
+        ) {
             ConditionStatus::True
         } else {
             state

@@ -11,6 +11,7 @@ use crate::decide::follow::{
 };
 use crate::observed::View;
 use crate::step::Step;
+use crate::texts::tells_of_two_stores;
 
 /// Interval at which the status shows new numbers. Otherwise each write to the source would also
 /// change the status.
@@ -42,7 +43,9 @@ pub(super) fn status(view: &View<'_>) -> Option<FollowStatus> {
     };
     let Some(before) = before else { return Some(status) };
     let is_in_step = |status: &FollowStatus| is_in_step(status.state, status.lag_seconds);
-    let is_news = before.state != status.state || is_in_step(before) != is_in_step(&status);
+    let is_news = before.state != status.state
+        || is_in_step(before) != is_in_step(&status)
+        || tells_of_two_stores(&before.explanation) != tells_of_two_stores(&status.explanation);
     if !is_news && !view.has_passed(before.updated_at.0, RENEWAL_SECONDS) {
         return Some(FollowStatus { promoting: status.promoting, ..before.clone() });
     }
@@ -125,9 +128,14 @@ pub(super) fn following(
     }
 }
 
-/// Returns reason and message if a standby has no copy yet, or its copy is getting old.
+/// Returns reason and message if a standby has no copy yet, if its copy is getting old, or if its
+/// source takes writes after the promotion.
 pub(super) fn shortfall(view: &View<'_>, status: &RaftClusterStatus) -> Option<(Reason, String)> {
     view.spec.follow.as_ref()?;
+    let explanation = &status.follow.as_ref()?.explanation;
+    if tells_of_two_stores(explanation) {
+        return Some((Reason::SourceWrites, explanation.clone()));
+    }
     if matches!(status.follow.as_ref()?.state, FollowState::Following | FollowState::Promoted) {
         return None;
     }
@@ -144,7 +152,7 @@ pub(super) fn promoted(
     let follow = status.follow.as_ref();
     let state = follow.map_or(FollowState::NotFollowing, |follow| follow.state);
     if state == FollowState::Promoted {
-        let text = "the cluster takes writes: remove spec.follow when it is convenient, which \
+        let text = "the cluster takes writes: remove spec.follow when the source is gone, which \
                     restarts the pods one at a time";
         return (ConditionStatus::True, Reason::Promoted, text.to_owned());
     }

@@ -17,6 +17,7 @@ pub(super) fn operation(view: &View<'_>, decision: &Decision) -> Option<Operatio
     let kind = kind(view, decision, before.map(|before| before.r#type))?;
     let doing = decision.step.as_ref().map(|step| super::progress::line(view, step));
     let message = doing.or_else(|| decision.objection.as_ref().or(decision.waits.first()).cloned());
+    let message = message.or_else(|| Some(decide::repair::stuck_pods(view).pop()?.text));
     let same = before.filter(|before| before.r#type == kind);
     let started_at = same.map_or(Time(view.observed.now), |before| before.started_at.clone());
     let span = SignedDuration::from_secs(i64::from(view.spec.progress_deadline_seconds));

@@ -117,7 +117,10 @@ fn outcome(view: &View<'_>, status: &RaftClusterStatus) -> Option<State> {
             Reason::Restored,
             format!("the cluster began with {source}"),
         )),
-        (_, None) if !others.is_empty() => no(Reason::OtherBackups, &beside(status, others)),
+        // A standby has the data of its source, which is newer than its earlier backups.
+        (_, None) if !others.is_empty() && view.spec.follow.is_none() => {
+            no(Reason::OtherBackups, &beside(status, others))
+        }
         (Some((RestorePhase::Applied, None)), None) => Some(without_origin(view, status)),
         (Some((RestorePhase::NotNeeded, None)), None) => no(
             Reason::NotNeeded,
@@ -180,11 +183,11 @@ fn beside(status: &RaftClusterStatus, others: &[OtherHistory]) -> String {
     let history = status.backup.as_ref().and_then(|backup| backup.history.as_deref());
     let is_unrecorded =
         history.map(|history| history.trim_start_matches('0')) == status.cluster_id.as_deref();
-    let start = if is_unrecorded { "has no recorded origin" } else { "began empty" };
+    let start = if is_unrecorded { "has no recorded origin" } else { "began empty or as a copy" };
     format!(
         "the cluster {start}, and its path holds other backups that were not restored: {}. To \
-         restore one, delete the RaftCluster and its volume claims, and create it with \
-         spec.restore.history",
+         restore one instead of its present data, delete the RaftCluster and its volume claims, and \
+         create it with spec.restore.history",
         described.collect::<Vec<String>>().join(", ")
     )
 }

@@ -32,8 +32,14 @@ pub(super) fn restore(view: &View<'_>, status: &mut RaftClusterStatus) {
         return;
     };
     let saved = &volume.record.saved;
+    status.held_change.clone_from(&saved.failed_change);
     let moving_since = saved.moving_since.and_then(|second| Timestamp::from_second(second).ok());
     status.volumes.moving_since = moving_since.map(Time);
+    // A cluster that is created again over kept volumes has no pods, and has restored nothing.
+    let has_run = !view.is_preceded && view.observed.pods.values().any(|pod| !pod.is_deleting);
+    if has_run && view.spec.restore.is_some() && saved.restore.is_some() {
+        status.restore.clone_from(&saved.restore);
+    }
     if !view.observed.pods.is_empty() {
         // Other values would restart the pods.
         status.token.clone_from(&saved.token);

@@ -27,7 +27,10 @@ pub fn status(user: &RaftUser, verdict: &Verdict, now: Timestamp) -> RaftUserSta
     if verdict.is_settled() {
         parts.extend(remarks(user, &status));
     }
-    let is_ready = verdict.reason == UserReason::Applied;
+    // Helm and Flux wait for `Ready`, also in the upgrade that puts the cluster to sleep.
+    let sleeps = verdict.reason == UserReason::Hibernated
+        && user.ready().is_some_and(|ready| ready.status == ConditionStatus::True);
+    let is_ready = verdict.reason == UserReason::Applied || sleeps;
     let state = if is_ready { ConditionStatus::True } else { ConditionStatus::False };
     let same = status.conditions.first().filter(|before| before.status == state);
     status.observed_generation = user.metadata.generation.unwrap_or_default();

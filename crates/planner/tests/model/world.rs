@@ -272,6 +272,7 @@ impl World {
             mount(self.objects.volumes.get_mut(&ordinal).unwrap());
             let pod = ObservedPod {
                 is_being_filled: false,
+                has_started: true,
                 data: None,
                 storage: Default::default(),
                 created: None,

@@ -56,13 +56,14 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
             &[Bootstrapping, Scaling, Updating, Resizing, Repairing, NoLeader, QuorumLost, DataLost,
               Recovering, Hibernated, Paused, Unreachable, OperatorDenied, InvalidSpec, Mismatch,
               UnsupportedVersion, DowngradeForbidden, AlarmRaised, CannotStore, Blocked,
-              NoEndpoints, NotFollowing, Copying, CutOff, CopyingAgain, Parted],
+              NoEndpoints, NotFollowing, Copying, CutOff, CopyingAgain, Parted,
+              SourceWrites],
             &[Unreachable],
         ],
         ConditionType::Available => [
             &[QuorumHealthy],
             &[Bootstrapping, NoLeader, QuorumLost, DataLost, Recovering, Hibernated, CannotStore,
-              NoEndpoints, AlarmRaised, Mismatch],
+              NoEndpoints, AlarmRaised, Mismatch, Copying],
             &[Unreachable, OperatorDenied],
         ],
         ConditionType::Progressing => [
@@ -72,7 +73,8 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
             &[],
         ],
         ConditionType::Degraded => [
-            &[AlarmRaised, MemberDown, CannotStore, LearnerStuck, SpreadViolated, CutOff, Parted],
+            &[AlarmRaised, MemberDown, CannotStore, LearnerStuck, SpreadViolated, CutOff, Parted,
+              SourceWrites],
             &[AllMembersServe, NoLeader],
             &[OperatorDenied],
         ],

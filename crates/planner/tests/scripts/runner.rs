@@ -146,6 +146,7 @@ impl ScriptRunner {
             node: Some(format!("node-{ordinal}")),
             is_restoring: false,
             is_being_filled: false,
+            has_started: true,
             data: None,
             storage: Default::default(),
             created: None,

@@ -125,7 +125,6 @@ impl Member {
     }
 
     /// Returns whether the member is excused if a restart ends its quarantine.
-    #[track_caller]
     pub(crate) fn may_lose_quarantine(&self, limits: &Limits) -> bool {
         limits.excuses(Limit::QuarantineUnsaved, self.may_lose())
     }

@@ -77,7 +77,7 @@ pub(super) fn renewed(run: &TestRun<'_>) -> Result<Seen> {
         authorities.push(authority);
     }
     target.create()?;
-    let secrets = AUDIENCES.map(|audience| format!("{NAME}-{audience}-tls"));
+    let secrets = [format!("{NAME}.server-tls"), format!("{NAME}-peer-tls")];
     let [client, peer] = &secrets;
     let mut certified = Certified::begin(run, &target, client, peer)?;
 
@@ -114,7 +114,7 @@ pub(super) fn turned(run: &TestRun<'_>) -> Result<Seen> {
         plant(&old, &target, audience)?;
     }
     target.create()?;
-    let secrets = AUDIENCES.map(|audience| format!("{NAME}-{audience}-tls"));
+    let secrets = [format!("{NAME}.server-tls"), format!("{NAME}-peer-tls")];
     let [client, peer] = &secrets;
     let mut certified = Certified::begin(run, &target, client, peer)?;
     wait_for_authorities(&target, [2, 2], MAKE_LIMIT)?;

@@ -65,7 +65,9 @@ impl<'a> Certified<'a> {
         peer_secret: &str,
     ) -> Result<Certified<'a>> {
         target.wait_until_whole(3, &BTreeMap::new(), LIMIT)?;
-        let mut credentials = Credentials::new(run.directory.clone(), client_secret)?;
+        // Beside the servers' own Secret, there is one for their clients.
+        let shared = client_secret.replace(".server-tls", "-client-tls");
+        let mut credentials = Credentials::new(run.directory.clone(), &shared)?;
         credentials.refresh(target)?;
         let urls = target.urls(3);
         let mut probe_client =

@@ -120,6 +120,10 @@ rules:
   - apiGroups: [""]
     resources: [pods, persistentvolumeclaims]
     verbs: [get, list, watch, patch, delete]
+  # So that the PodDisruptionBudget keeps an update and a drain from stopping two members.
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]
   # To check that a new pod or claim would be accepted, before one that works is given up.
   - apiGroups: [""]
     resources: [pods, persistentvolumeclaims]
@@ -485,8 +489,8 @@ spec:
           annotations:
             summary: 'RaftCluster {{ $labels.namespace }}/{{ $labels.name }} does not serve clients'
             description: >-
-              The operator gets no answer from a leader with a majority. Writes and
-              linearizable reads wait. Acknowledged writes are on the volumes of the
+              No leader with a majority answers, or the Service has no ready pod. Writes and
+              linearizable reads fail. Acknowledged writes are on the volumes of the
               missing members: nothing is lost while these exist.
             runbook_url: https://runbooks.example/HoldfastQuorumLost.md
         - alert: HoldfastNotReady
@@ -501,6 +505,18 @@ spec:
               A member is missing, or a change of size, version or pods does not finish.
               Until then the cluster tolerates fewer failures than it should.
             runbook_url: https://runbooks.example/HoldfastNotReady.md
+        - alert: HoldfastStandbyBehind
+          expr: |-
+            min by (namespace, name) (holdfast_cluster_condition{type="Following", reason=~"NotFollowing|Behind|CutOff|CopyingAgain|Parted"}) == 0
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: 'RaftCluster {{ $labels.namespace }}/{{ $labels.name }} does not keep up with its source'
+            description: >-
+              Its copy is getting old. If the source is lost now, so are all writes since
+              the standby was last in step.
+            runbook_url: https://runbooks.example/HoldfastStandbyBehind.md
         - alert: HoldfastMemberMissing
           expr: |-
             holdfast_cluster_voters_healthy < holdfast_cluster_voters and on (namespace, name) holdfast_cluster_available == 1

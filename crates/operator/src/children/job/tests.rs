@@ -73,7 +73,8 @@ fn jobs_have_the_pod_template_and_a_deadline() {
         assert_eq!(job["spec"]["activeDeadlineSeconds"], JOB_DEADLINE_SECONDS);
         assert_eq!(template["metadata"]["labels"]["team"], "shop");
         assert_eq!(template["metadata"]["annotations"]["cost"], "a");
-        assert_eq!(template["spec"]["priorityClassName"], "high");
+        let priority = (child == Child::Revert).then_some("high");
+        assert_eq!(template["spec"]["priorityClassName"].as_str(), priority);
         let preferred = json!({"preferredDuringSchedulingIgnoredDuringExecution":
             [{"weight": 100, "podAffinityTerm": {"topologyKey": "zone"}}]});
         let affinity = json!({"nodeAffinity": {}, "podAntiAffinity": preferred});

@@ -77,6 +77,12 @@ impl Guard {
         self.surplus() > 0
     }
 
+    /// Returns whether every member has lost its volume, or what was on it.
+    pub(super) fn are_all_empty(&self) -> bool {
+        let is_empty = |why: &Gone| matches!(why, Gone::Empty | Gone::ClaimDeleted);
+        self.missing.is_empty() && !self.gone.is_empty() && self.gone.values().all(is_empty)
+    }
+
     /// Returns the ordinals that count as gone because of cached objects, which may be stale.
     pub(super) fn to_recheck(&self) -> Vec<Ordinal> {
         let relies_on_cache = |why: &Gone| matches!(why, Gone::NodeDeleted | Gone::ClaimDeleted);
@@ -130,12 +136,15 @@ impl Guard {
             format!("{}{node}", view.pod_name(*ordinal))
         });
         let surplus = self.surplus();
-        let members = Vec::from_iter(members).join(", ");
+        let mut members = Vec::from_iter(members).join(", ");
+        if self.missing.len() > 1 {
+            members = format!("{surplus} of {members}");
+        }
         // The instruction names no pod, because only the user knows which one is lost.
         let mut remedy = view.advise(RemedyAction::DeclareLost, &[], |declare| {
             format!(
                 "{possibility}, but the members that do not answer may still form a quorum: start \
-                 them again; or make sure that {surplus} of {members} cannot return, and delete \
+                 them again; or make sure that {members} cannot return, and delete \
                  the node, taint it with node.kubernetes.io/out-of-service, or {declare}"
             )
         });

@@ -48,6 +48,10 @@ pub(super) fn assess(view: &View<'_>) -> Assessment {
     }
     if view.spec.backup.is_none() || is_copy {
         let cause = "no member with data answers, and there are no backups to restore";
+        if guard.are_all_empty() {
+            let text = format!("{cause}. A copy from elsewhere needs a new RaftCluster");
+            return Assessment::Futile(Obstacle::without_remedy(ObstacleReason::NoData, &text));
+        }
         return futile(ObstacleReason::NoData, cause);
     }
     if guard.gone.is_empty() {
@@ -153,7 +157,7 @@ pub(super) fn step(view: &View<'_>, recovery: &RecoveryStatus) -> Next {
     else {
         let node = recovery.empty_volume.as_ref().map_or("", |volume| &volume.node);
         return Next::Suggest(view.advise(RemedyAction::StartOrDeleteNode, &[], |start| {
-            format!("{name} may have begun the new cluster on node {node}: {start} once it is off")
+            format!("{name} may have begun the new cluster on node {node}: {start}")
         }));
     };
     let Some(pod) = view.pod(ordinal).filter(|_| view.can_join(ordinal)) else {

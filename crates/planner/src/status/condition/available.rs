@@ -1,7 +1,9 @@
 //! Computes the condition `Available`: whether a client of the Service is served.
 
 use super::{State, no, pod_problems, yes};
-use crate::crd::{Alarm, ConditionStatus, ConditionType, MemberRole, MemberStatus, Reason};
+use crate::crd::{
+    Alarm, ConditionStatus, ConditionType, FollowState, MemberRole, MemberStatus, Reason,
+};
 use crate::decide::refuse::Refusal;
 use crate::decide::{self, Decision};
 use crate::observed::{Child, Identity, LogReport, Membership, ObservedPod, Ordinal, View, quorum};
@@ -65,6 +67,13 @@ fn with_quorum(view: &View<'_>, decision: &Decision) -> State {
         && !observed.children.contains_key(&Child::ClientService)
     {
         return no(Reason::NoEndpoints, "the Service for clients does not exist");
+    }
+    let lacks_copy = observed.follow.as_ref().is_some_and(|report| {
+        report.state == FollowState::Copying
+            || (report.state == FollowState::NotFollowing && report.revision == 1)
+    });
+    if lacks_copy && view.spec.follow.is_some() {
+        return no(Reason::Copying, "clients are served once the first copy is complete");
     }
     if ready.any(|(at, _)| view.member(*at).is_some_and(|(_, it)| it.health.is_serving())) {
         return yes(Reason::QuorumHealthy, "a quorum follows the leader");
