@@ -107,7 +107,7 @@ groups:
       - alert: HoldfastQuotaNearlyUsed
         expr: |-
           max by (namespace, cluster) (
-            etcd_mvcc_db_total_size_in_use_in_bytes{cluster!="", container=~"holdfast|", job!="kube-etcd"}
+            etcd_mvcc_db_total_size_in_bytes{cluster!="", container=~"holdfast|", job!="kube-etcd"}
             / etcd_server_quota_backend_bytes) > 0.8
         for: 10m
         labels:
@@ -119,6 +119,18 @@ groups:
             deletions still work. The alarm clears itself when a tenth of the quota is
             free again.
           runbook_url: RUNBOOKS/HoldfastQuotaNearlyUsed.md
+      - alert: HoldfastIndexNearlyFull
+        expr: |-
+          max by (namespace, cluster) (holdfast_index_bytes / holdfast_index_limit_bytes) > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the index of {{ $labels.namespace }}/{{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its memory'
+          description: >-
+            Keys, history and leases may take a third of the memory limit. At 100 % writes
+            are refused with `mvcc: database space exceeded`.
+          runbook_url: RUNBOOKS/HoldfastIndexNearlyFull.md
       - alert: HoldfastBackupLate
         expr: |-
           time() - max by (namespace, cluster) (holdfast_backup_until_timestamp_seconds) > 300

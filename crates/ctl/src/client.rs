@@ -106,6 +106,13 @@ impl Client {
             || self.of_member(urls).is_ok_and(|other| other.endpoint() == self.endpoint())
     }
 
+    /// Reads the metrics of the member that is called next, unless its port is forwarded.
+    pub(crate) async fn metrics(&self) -> Option<String> {
+        let target = Some(&self.targets[0]).filter(|target| target.forwarded.is_none())?;
+        let page = target.endpoint.page(self.access.tls.as_ref(), "/metrics");
+        tokio::time::timeout(self.command_timeout(), page).await.ok()?.ok()
+    }
+
     pub(crate) fn flags(&self) -> &Calling {
         &self.access.flags
     }

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use mvcc::{EventFilter, EventLimits, KeyRange, Previous, Revision, Version, View};
+use bytes::Bytes;
+use mvcc::{EventFilter, EventLimits, KeyRange, Previous, Version, View};
 use store::{FollowChange, Record, Rejection};
 
 use crate::error::Error;
@@ -83,16 +84,27 @@ impl<W: World> Follower<W> {
         Ok(batches)
     }
 
-    /// Proposes a change that is too large for one command if need be.
-    async fn propose_in_pieces(
+    /// Proposes records, in pieces if they are too many for one command. Returns them if they are
+    /// rejected. Meanwhile only their encoding is kept: one revision may delete all keys.
+    async fn propose_records(
         &self,
-        change: FollowChange,
-    ) -> Result<Result<(), Rejection>, Error> {
-        if change.bytes_hint() <= PIECE_BYTES {
-            return self.propose(change).await;
-        }
-        let encoded = change.encode();
-        drop(change);
+        leases: Vec<(i64, i64)>,
+        records: Vec<Record>,
+    ) -> Result<Vec<Record>, Error> {
+        let change = FollowChange::Replay { leases, records };
+        let rejected = if change.bytes_hint() <= PIECE_BYTES {
+            self.propose(change.clone()).await?.err().map(|_| change)
+        } else {
+            let encoded = change.encode();
+            drop(change);
+            let decode = |_| FollowChange::decode(&encoded).expect("it was encoded here");
+            self.propose_pieces(&encoded).await?.err().map(decode)
+        };
+        let Some(FollowChange::Replay { records, .. }) = rejected else { return Ok(Vec::new()) };
+        Ok(records)
+    }
+
+    async fn propose_pieces(&self, encoded: &Bytes) -> Result<Result<(), Rejection>, Error> {
         for at in (0..encoded.len()).step_by(PIECE_BYTES) {
             let bytes = encoded.slice(at..encoded.len().min(at + PIECE_BYTES));
             let piece = FollowChange::Piece { at: at as u64, bytes };
@@ -105,18 +117,16 @@ impl<W: World> Follower<W> {
 
     /// Makes changes of whole revisions. Those that are here already are skipped.
     async fn make(&self, link: &Link<W>, batch: Vec<Changes>) -> Result<(), Error> {
-        let mut before = None;
+        let (mut records, mut leases, mut before) = (Vec::new(), Vec::new(), None);
+        for changes in batch {
+            leases.extend(changes.leases.iter().map(|id| (changes.revision, *id)));
+            records.extend(changes.records);
+        }
         loop {
             let view = self.world.state().view;
             let ours = view.revision().0;
-            if let Some(last) = batch.iter().find(|changes| changes.revision == ours) {
-                check_known(&view, last)?;
-            }
-            let (mut records, mut leases) = (Vec::new(), BTreeSet::new());
-            for changes in batch.iter().filter(|changes| ours < changes.revision) {
-                records.extend(changes.records.iter().cloned());
-                leases.extend(&changes.leases);
-            }
+            check_known(&view, &records)?;
+            records.retain(|record| ours < record.change.revision.0);
             if records.is_empty() {
                 return Ok(());
             }
@@ -124,10 +134,10 @@ impl<W: World> Follower<W> {
             if before == Some(ours) {
                 return Err(Error::Diverged(misfit(&view, &records)));
             }
-            let leases = self.with_ttls(link, &leases).await?;
-            if self.propose_in_pieces(FollowChange::Replay { leases, records }).await?.is_ok() {
-                return Ok(());
-            }
+            drop(view);
+            let needed =
+                leases.iter().filter(|(revision, _)| ours < *revision).map(|it| it.1).collect();
+            records = self.propose_records(self.with_ttls(link, &needed).await?, records).await?;
             before = Some(ours);
         }
     }
@@ -157,10 +167,14 @@ impl<W: World> Follower<W> {
 
 /// Checks that the source made the same changes at the last revision that is here. If it was
 /// restored from a backup, it has others.
-fn check_known(view: &View, changes: &Changes) -> Result<(), Error> {
+fn check_known(view: &View, records: &[Record]) -> Result<(), Error> {
+    let mut last = records.iter().filter(|it| it.change.revision == view.revision()).peekable();
+    if last.peek().is_none() {
+        return Ok(());
+    }
     let filter = EventFilter { keys: KeyRange::all(), kind: None, previous: Previous::Unwanted };
     let limits = EventLimits { events_max: 1, bytes_max: 1, changes_max: 1 };
-    let Ok(known) = view.events(Revision(changes.revision), &filter, &limits) else {
+    let Ok(known) = view.events(view.revision(), &filter, &limits) else {
         return Ok(());
     };
     let is_same = |record: &Record, version: &Version| {
@@ -169,12 +183,12 @@ fn check_known(view: &View, changes: &Changes) -> Result<(), Error> {
     // The source may have dropped some of them by a compaction. The others keep their order.
     let mut events = known.events.iter();
     let mut is_known = |record: &&Record| events.any(|event| is_same(record, &event.version));
-    match changes.records.iter().find(|record| !is_known(record)) {
+    match last.find(|record| !is_known(record)) {
         None => Ok(()),
         Some(record) => Err(Error::Diverged(format!(
             "revision {} has other changes at the source than here, such as {}: it was restored \
              from a backup",
-            changes.revision,
+            view.revision().0,
             key_of(record)
         ))),
     }

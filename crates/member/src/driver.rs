@@ -164,6 +164,7 @@ impl Driver {
     async fn run_turns(&mut self) -> Exit {
         let mut clock = interval_at(tokio::time::Instant::now() + self.tick, self.tick);
         clock.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        self.watch_memory();
         // The log may have later members and addresses than the snapshot.
         if let Err(fault) = self.turn() {
             return Exit::Fault(fault);
@@ -263,16 +264,15 @@ impl Driver {
         self.absence.update(self.shared.absence(), self.is_member);
     }
 
-    /// Gives the replica a new plan, and the size of the process.
+    /// Divides the memory between the clients and the values, by the size of the process.
     fn watch_memory(&mut self) {
         let plan = self.shared.bulk.plan();
         if std::mem::replace(&mut self.plan, plan) != plan {
             self.replica.follow_plan(&plan);
         }
-        if let Some(bytes) = metrics::Process::anonymous_bytes() {
-            self.replica.note_process_bytes(usize::try_from(bytes).unwrap_or(usize::MAX));
-        }
-        self.shared.bulk.set_short(self.replica.is_short_of_memory());
+        let usage = self.shared.bulk.lend(self.replica.memory_usage());
+        let needed = usage.committed() + self.shared.bulk.clients().wanted();
+        self.replica.note_process_bytes(usage.process, needed);
     }
 
     /// Finds out whether this process is the member, until that is known.

@@ -53,7 +53,7 @@ mod token_uses;
 pub mod usage;
 
 pub use address::Address;
-pub use bulk::{Bulk, Pool};
+pub use bulk::Bulk;
 pub use clocks::Clocks;
 pub use consistency::Consistency;
 pub use counters::{ColdMetrics, Metrics, RequestMetrics};

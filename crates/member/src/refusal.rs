@@ -7,6 +7,7 @@ use mvcc::{ReadError, Unreadable};
 use replica::{MembershipRefusal, Resource, TransferRefusal, Unavailable};
 use store::Rejection;
 use tonic::Status;
+use transport::Limit;
 
 /// An error that has a counterpart in etcd's API.
 pub trait IntoRefusal: Sized {
@@ -19,9 +20,20 @@ pub trait IntoRefusal: Sized {
     }
 }
 
-/// Converts an error to a gRPC status.
+/// The refusals that stand for a limit.
+const LIMITS: [(Refusal, Limit); 4] = [
+    (Refusal::NoSpace, Limit::NoSpace),
+    (Refusal::TooManyRequests, Limit::Queue),
+    (Refusal::RequestTooLarge, Limit::RequestSize),
+    (Refusal::TooManyOperations, Limit::TransactionSize),
+];
+
+/// Converts an error to a gRPC status, and counts it if it stands for a limit.
 pub fn refused(why: impl IntoRefusal) -> Status {
-    why.into_status()
+    let status = why.into_status();
+    let limit = LIMITS.iter().find(|(refusal, _)| refusal.text() == status.message());
+    limit.inspect(|(_, limit)| limit.count());
+    status
 }
 
 impl IntoRefusal for Refusal {

@@ -1,18 +1,25 @@
 //! Divides a member's memory limit among its parts.
 //!
 //! ```text
-//!              ┌──────────── always ─────────────┬─────────────── the store's room ──────────────┐
-//!   serving    │ program, connections, calls,    │ index and values │ log in flight, backups     │
-//!   being fed  │ answers, watches, the kept log  │ its own index    │ the index that arrives     │
-//!              └─────────────────────────────────┴───────────────────────────────────────────────┘
+//!              ┌──────── always ────────┬─────────────── the store's room ──────────────┐
+//!   serving    │ program, the kept log, │ index and values │ log in flight, backups     │
+//!   being fed  │ the clients' floor     │ its own index    │ the index that arrives     │
+//!              └────────────────────────┴───────────────────────────────────────────────┘
 //! ```
 //!
-//! [`Plan::new`] is a pure function. The parts receive its numbers, and choose no share themselves.
-//! Both rows fit into every limit from [`LIMIT_MIN`] on, with the default settings.
-//! `docs/internals/memory.md` says what each part does when its share is used up.
+//! Both rows fit into every limit from [`LIMIT_MIN`] on, with the default settings. Beyond their
+//! floor, clients borrow what is free, and the memory of values ([`Plan::room`]). When that is used
+//! up too, connections are closed ([`choose_victims`]). All these decisions are pure functions.
 
+mod room;
 #[cfg(test)]
 mod tests;
+mod upgrade;
+mod victims;
+
+pub use room::{Room, Usage};
+pub use upgrade::UnplannedStore;
+pub use victims::{Activity, Claim, Holder, choose_victims};
 
 const MIB: usize = 1 << 20;
 const GIB: usize = 1 << 30;
@@ -29,8 +36,9 @@ const PROGRAM_BYTES: usize = 24 * MIB;
 /// If files in memory leave less than this, the store takes no more writes.
 const BESIDE_FILES_MIN: usize = 96 * MIB;
 
-/// What an idle connection takes, with HTTP/2 and without TLS.
-pub const CONNECTION_BYTES: usize = 8 << 10;
+/// The part of the limit for each thread that serves clients. The allocator keeps several megabytes
+/// for a thread that others cannot use.
+const THREAD_BYTES: usize = 32 * MIB;
 
 /// What a plan follows from. Sizes are in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,14 +68,10 @@ pub struct Plan {
     pub log: LogShares,
     /// Connections and their calls.
     pub clients: ClientShares,
-    /// Answers that are loaded while their clients read them.
-    pub long_answers: usize,
-    /// Answers whose values are loaded at once.
-    pub short_answers: usize,
+
     /// The ranges of one transaction besides its longest. They are a part of the store's room.
     pub lists: usize,
-    /// Watchers, and the events that wait for them.
-    pub watches: usize,
+
     /// The changes that wait while another cluster is copied.
     pub following: usize,
     /// The size of the process above which values are evicted although the budget has room.
@@ -109,16 +113,22 @@ pub struct LogShares {
 /// The shares of clients' connections. Sizes are in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientShares {
-    /// The number of connections of [`CONNECTION_BYTES`]. Others count as several.
-    pub connections: usize,
-    /// All calls with their requests.
-    pub calls: usize,
-    /// The part of that which one connection may take.
-    pub calls_of_one: usize,
-    /// The part of it for long requests that are being read or executed.
+    /// What clients can have, however large the store is.
+    pub floor: usize,
+    /// What they can have at most.
+    pub ceiling: usize,
+    /// The most for the calls of one connection.
+    pub of_one: usize,
+    /// The answers of one connection from which on its next ones wait.
+    pub pace: usize,
+    /// The requests for which flow control is sized.
+    pub requests: usize,
+    /// The same for one connection.
+    pub requests_of_one: usize,
+    /// Long requests that are read or executed at a time.
     pub long_requests: usize,
-    /// Answers that are encoded, and that no socket has taken.
-    pub unsent: usize,
+    /// The most threads that may serve them.
+    pub threads: usize,
 }
 
 impl Inputs {
@@ -151,16 +161,15 @@ impl Plan {
         let budget = inputs.budget.unwrap_or(usual);
         // Smaller shares than those of the smallest limit would refuse ordinary requests.
         let share = |divisor: usize, max: usize| (limit.max(LIMIT_MIN) / divisor).min(max);
-        let answers = share(16, (budget / 3).clamp(40 * MIB, 320 * MIB));
-        let (connections, calls) = (share(16, 2 * GIB), share(16, GIB));
-        let (unsent, watches, kept) = (share(32, GIB / 2), share(32, GIB), share(32, 32 * MIB));
-        let always = PROGRAM_BYTES + connections + calls + unsent + answers + watches + kept;
+        let (floor, kept) = (share(8, 4 * GIB), share(32, 32 * MIB));
+        let always = PROGRAM_BYTES + floor + kept;
         let room = limit.saturating_sub(always).max(limit / 2);
         // Two fit into the room, each with another eighth.
         let whole = if limit < inputs.files.min(BESIDE_FILES_MIN) { 0 } else { room / 9 * 4 };
         let segment = (budget / 8).clamp(1 << 10, share(32, 64 * MIB));
         // A request to the JSON gateway is in memory as text and as a message.
-        let calls = calls.max(8 * message);
+        let requests = share(16, GIB).max(8 * message);
+        let (floor, of_one) = (floor.max(2 * requests), (128 * MIB).max(8 * message));
         let evict_above = budget.midpoint(limit).clamp(limit - limit / 4, limit - limit / 8);
         Plan {
             limit,
@@ -180,16 +189,17 @@ impl Plan {
                 replayed: share(8, usize::MAX),
             },
             clients: ClientShares {
-                connections: connections / CONNECTION_BYTES,
-                calls,
-                calls_of_one: (calls / 4 * 3).min((128 * MIB).max(8 * message)),
-                long_requests: (calls / 4).min(64 * MIB),
-                unsent,
+                floor,
+                // Without a limit, the memory that looks free may be that of other programs.
+                ceiling: floor.max(if inputs.is_machine { limit / 4 } else { limit }),
+                of_one: if inputs.is_machine { of_one } else { usize::MAX },
+                pace: share(64, 32 * MIB),
+                requests,
+                requests_of_one: (requests / 4 * 3).min(of_one),
+                long_requests: (requests / 4).min(64 * MIB),
+                threads: inputs.limit.max(LIMIT_MIN) / THREAD_BYTES,
             },
-            long_answers: answers / 4 * 3,
-            short_answers: answers / 4,
             lists: share(8, (budget / 4).max(64 * MIB)),
-            watches,
             following: share(8, GIB),
             evict_above,
             short_above: evict_above + (limit - evict_above) / 3,
@@ -200,9 +210,7 @@ impl Plan {
     #[must_use]
     pub fn total(&self) -> usize {
         let Plan { store, log, clients, .. } = self;
-        let always = PROGRAM_BYTES
-            + (clients.connections * CONNECTION_BYTES + clients.calls + clients.unsent)
-            + (self.long_answers + self.short_answers + self.watches + log.kept);
+        let always = PROGRAM_BYTES + clients.floor + log.kept;
         // Entries in flight are also in the log's buffer and in those of two peers. Backups upload
         // two parts at a time.
         let serving = store.budget.saturating_add(2 * log.pending + 2 * log.in_flight + 16 * MIB);

@@ -20,6 +20,13 @@ fn shares_fit_into_every_limit_from_the_smallest_on() {
 }
 
 #[test]
+fn index_may_take_a_third_of_the_limit_as_in_0_2_0() {
+    for limit in limits() {
+        assert!(limit / 3 - Plan::new(Inputs::container(limit)).store.index < 8, "{limit}");
+    }
+}
+
+#[test]
 fn a_higher_limit_never_takes_less_data() {
     let stores = limits().map(|limit| Plan::new(Inputs::container(limit)).store);
     assert!(stores.is_sorted_by(|a, b| a.index <= b.index && a.whole <= b.whole));
@@ -61,13 +68,11 @@ fn advised_limit_is_the_first_that_ends_the_alarm() {
 fn manual_has_the_table_of_three_sizes() {
     let manual = include_str!("../../../docs/operating.md");
     for (name, limit) in [("256 MiB", LIMIT_MIN), ("1 GiB", GIB), ("4 GiB", 4 * GIB)] {
-        let Plan { store, clients, .. } = Plan::new(Inputs::container(limit));
+        let Plan { store, .. } = Plan::new(Inputs::container(limit));
         // A key of 60 bytes, with one change since the last compaction.
-        let keys = store.index / 400 / 10_000 * 10;
-        // A connection with TLS counts as two.
-        let (index, budget, clients) =
-            (store.index / MIB, store.budget / MIB, clients.connections / 2);
-        let row = format!("| {name} | {index} MiB | {keys} thousand | {budget} MiB | {clients} |");
+        let keys = store.index / 320 / 10_000 * 10;
+        let (index, budget) = (store.index / MIB, store.budget / MIB);
+        let row = format!("| {name} | {index} MiB | {keys} thousand | {budget} MiB |");
         assert!(manual.contains(&row), "docs/operating.md lacks the row {row}");
     }
 }

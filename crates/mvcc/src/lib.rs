@@ -96,6 +96,7 @@
 mod blob;
 mod changes;
 mod columns;
+mod counts;
 mod crc;
 mod encoding;
 mod hash;

@@ -3,6 +3,7 @@
 mod by_value;
 
 use std::cmp::Ordering;
+use std::collections::BinaryHeap;
 use std::num::NonZeroUsize;
 
 use crate::key_range::KeyRange;
@@ -113,7 +114,7 @@ impl<'a> RangeRequest<'a> {
 
     /// Returns how many versions to read in the order of keys: one more than the limit, to find out
     /// whether there are more, or all if they must be filtered or sorted.
-    fn needed(&self) -> usize {
+    pub(crate) fn needed(&self) -> usize {
         let in_key_order = match (self.target, self.order) {
             (_, None) | (SortTarget::Key, Some(_)) => true,
             (_, Some(_)) => false,
@@ -126,13 +127,13 @@ impl<'a> RangeRequest<'a> {
         }
     }
 
-    fn sorts_backwards(&self) -> bool {
+    pub(crate) fn sorts_backwards(&self) -> bool {
         self.target == SortTarget::Key && self.order == Some(SortOrder::Descending)
     }
 
     /// Filters, sorts and truncates the versions. Returns whether the limit omitted any. The
     /// versions must be in the order of their keys, or in reverse order if that was requested.
-    fn finish(&self, versions: &mut Vec<Version>) -> Result<bool, Unreadable> {
+    pub(crate) fn finish(&self, versions: &mut Vec<Version>) -> Result<bool, Unreadable> {
         if self.filter != Filter::default() {
             versions.retain(|version| self.filter.admits(&version.meta()));
         }
@@ -223,12 +224,57 @@ impl View {
     ) -> Result<RangeResult, ReadError> {
         let revision = request.revision.unwrap_or(self.revision);
         self.admit(revision)?;
-        let (count, mut versions) = match live {
-            Some(live) => self.range_of(live, request, self.end_of(revision)),
-            None => self.range_then(request, revision),
+        let end = self.end_of(revision);
+        let reads_all =
+            request.needed() == usize::MAX || (live.is_none() && request.sorts_backwards());
+        let selects =
+            reads_all && request.answer == Answer::Versions && request.target != SortTarget::Value;
+        let (count, mut versions) = match (live, request.limit.filter(|_| selects)) {
+            (Some(live), Some(limit)) => {
+                self.select(live.range(request.keys.ranks(live)), request, limit, end)
+            }
+            (None, Some(limit)) => self.select(self.slots(request.keys), request, limit, end),
+            (Some(live), None) => self.range_of(live, request, end),
+            (None, None) => self.range_then(request, revision),
         };
         let more = request.finish(&mut versions)?;
         Ok(RangeResult { revision: self.revision, count, more, versions })
+    }
+
+    /// Counts the keys, and returns one version more than the limit, in the requested order. Locks
+    /// and elections ask for the first of a long queue, so only the numbers of the others are read.
+    fn select<'s>(
+        &self,
+        slots: impl Iterator<Item = &'s Slot>,
+        request: &RangeRequest<'_>,
+        limit: NonZeroUsize,
+        end: u64,
+    ) -> (usize, Vec<Version>) {
+        let (mut count, mut best, mut kept) = (0, BinaryHeap::new(), Vec::new());
+        for slot in slots {
+            let meta = self.log.meta(slot, end);
+            count += usize::from(!meta.is_tombstone());
+            if meta.is_tombstone() || !request.filter.admits(&meta) {
+                continue;
+            }
+            let field = match request.target {
+                SortTarget::Key | SortTarget::Value => count as u64,
+                SortTarget::Version => meta.version(),
+                SortTarget::CreateRevision => meta.create_revision().0,
+                SortTarget::ModRevision => meta.mod_revision().0,
+            };
+            let is_descending = request.order == Some(SortOrder::Descending);
+            let rank = (if is_descending { !field } else { field }, count);
+            if kept.len() <= limit.get() {
+                best.push((rank, kept.len()));
+                kept.push(slot);
+            } else if let Some(mut worst) = best.peek_mut().filter(|worst| rank < worst.0) {
+                worst.0 = rank;
+                kept[worst.1] = slot;
+            }
+        }
+        let slots = best.into_sorted_vec().into_iter().map(|(_, at)| kept[at]);
+        (count, slots.map(|slot| self.version(slot, self.log.find(slot, end).0)).collect())
     }
 
     fn range_of(

@@ -4,6 +4,8 @@
 use std::collections::VecDeque;
 use std::fmt;
 
+use crate::counts::Counts;
+use crate::key_range::KeyRange;
 use crate::offers::Offers;
 use crate::range::{RangeRequest, RangeResult};
 use crate::revision::Revision;
@@ -20,6 +22,8 @@ use crate::view::{ReadError, View};
 #[derive(Clone, Default)]
 pub struct RecentViews {
     roots: VecDeque<(Revision, Keys)>,
+    /// For the revisions without a tree.
+    counts: Counts,
 }
 
 /// The slots of the keys at one revision. They fit only the log of their own store.
@@ -43,13 +47,16 @@ impl RecentViews {
     pub fn trim(&mut self, first: Revision, len_max: usize) -> Option<RecentViews> {
         let old = self.roots.partition_point(|(revision, _)| *revision < first);
         let old = old.max(self.roots.len().saturating_sub(len_max));
-        (old > 0).then(|| RecentViews { roots: self.roots.drain(..old).collect() })
+        (old > 0).then(|| RecentViews {
+            roots: self.roots.drain(..old).collect(),
+            counts: Counts::default(),
+        })
     }
 
     /// Returns a copy with only this revision, so that its reader need not block others.
     pub fn excerpt(&self, revision: Revision) -> RecentViews {
         let root = self.find(revision).map(|keys| (revision, keys.clone()));
-        RecentViews { roots: root.into_iter().collect() }
+        RecentViews { roots: root.into_iter().collect(), counts: self.counts.clone() }
     }
 
     /// Returns whether the tree of a revision is available, so that keys at that revision are
@@ -58,16 +65,32 @@ impl RecentViews {
         self.find(revision).is_some()
     }
 
+    /// Returns how many keys are visited for the first `limit` of a range at a past revision.
+    pub fn versions_read(
+        &self,
+        view: &View,
+        keys: KeyRange<'_>,
+        past: Revision,
+        limit: usize,
+    ) -> usize {
+        match self.find(past) {
+            Some(found) => keys.ranks(&found.live).len().min(limit),
+            None => self.counts.versions_read(view, keys, past, limit),
+        }
+    }
+
     /// Returns the same result as [`View::range`], but faster if the tree of the requested revision
-    /// is available.
+    /// is available, or an earlier page was counted.
     ///
     /// # Errors
     ///
     /// As [`View::range`].
     pub fn range(&self, view: &View, request: &RangeRequest<'_>) -> Result<RangeResult, ReadError> {
-        let found = self.find(request.revision.unwrap_or(view.revision));
+        let revision = request.revision.unwrap_or(view.revision);
+        let found = self.find(revision);
         match found.filter(|keys| keys.store.is_same(&view.offers)) {
             Some(keys) => view.range_with(Some(&keys.live), request),
+            None if revision < view.revision => self.counts.range(view, request, revision),
             None => view.range(request),
         }
     }

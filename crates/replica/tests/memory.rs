@@ -9,7 +9,7 @@ use crate::test_cluster::{Settings, TestCluster};
 #[test]
 fn alarm_is_raised_when_the_index_fills_the_budget_and_lowered_when_it_shrinks() {
     let mut settings = settings(None);
-    settings.storage.index_bytes_max = 15_000;
+    settings.storage.index_bytes_max = 11_000;
     let mut cluster = filled(settings);
     assert_eq!(cluster.status(1).full, Some(replica::Full::Index));
     assert!((30..50).contains(&cluster.status(1).sizes.keys), "{:?}", cluster.status(1));

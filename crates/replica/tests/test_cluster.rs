@@ -254,7 +254,7 @@ impl TestCluster {
 
     /// Tells a member how much memory its process has.
     pub(crate) fn note_process_bytes(&mut self, member: u64, bytes: usize) {
-        self.node(member).replica.as_mut().expect("the member is up").note_process_bytes(bytes);
+        self.node(member).replica.as_mut().expect("it is up").note_process_bytes(bytes, bytes);
     }
 
     pub(crate) fn tick(&mut self, member: u64) {

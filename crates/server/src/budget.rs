@@ -2,6 +2,7 @@
 
 pub(crate) mod guard;
 mod limits;
+pub(crate) mod release;
 pub(crate) mod tuning;
 
 use std::sync::Arc;
@@ -67,11 +68,8 @@ pub(crate) fn log(config: &Config) {
     info!(
         limit_bytes,
         store_bytes = plan.store.room,
-        calls_bytes = plan.clients.calls,
-        answers_bytes = plan.long_answers + plan.short_answers + plan.clients.unsent,
-        watches_bytes = plan.watches,
+        clients_bytes_min = plan.clients.floor,
         log_bytes = plan.log.kept,
-        connections_max = plan.clients.connections,
         "divided the memory"
     );
     if bytes < BYTES_SMALL {
@@ -91,8 +89,13 @@ pub(crate) async fn follow_limits(config: Config, handle: Handle) {
     let (config, mut limit) = (Arc::new(config), process_inputs().limit);
     loop {
         let shared = Arc::clone(&config);
-        let Ok(now) = spawn_blocking(move || inputs(&shared)).await else { return };
+        let read = move || {
+            let now = inputs(&shared);
+            (now, if now.is_machine { 0 } else { limits::kernel_bytes() })
+        };
+        let Ok((now, kernel_bytes)) = spawn_blocking(read).await else { return };
         handle.bulk().follow_plan(Plan::new(now));
+        handle.bulk().note_kernel_bytes(kernel_bytes);
         if std::mem::replace(&mut limit, now.limit) != now.limit {
             tuning::limit_pages();
             log(&config);
@@ -101,10 +104,11 @@ pub(crate) async fn follow_limits(config: Config, handle: Handle) {
             sleep(LIMITS_INTERVAL).await;
             continue;
         }
-        // Writes can use up a lowered limit, or fill a tmpfs, within a second.
-        let (applied, begun) = (handle.published().applied, Instant::now());
+        // Within a second, writes can use up a lowered limit or a tmpfs, and clients their sockets.
+        let activity = || (handle.published().applied, handle.bulk().clients().used() >> 20);
+        let (before, begun) = (activity(), Instant::now());
         sleep(WRITING_INTERVAL).await;
-        while handle.published().applied == applied && begun.elapsed() < LIMITS_INTERVAL {
+        while activity() == before && begun.elapsed() < LIMITS_INTERVAL {
             sleep(2 * WRITING_INTERVAL).await;
         }
     }

@@ -92,6 +92,9 @@ impl Metrics {
         page.value("holdfast_memory_budget_bytes", help, plan.store.budget as u64);
         let help = "Size of the index that raises the alarm NOSPACE, in bytes.";
         page.value("holdfast_index_limit_bytes", help, index_max as u64);
+        let clients = parts.map(|parts| parts.handle.bulk().clients());
+        let help = "Memory of connections, calls, watches and answers, in bytes.";
+        page.value("holdfast_client_memory_bytes", help, clients.map_or(0, |it| it.used()) as u64);
         self.services.describe(&mut page);
         self.clients.describe(&mut page);
         if let Some(mirror) = parts.and_then(|parts| parts.mirror.as_ref()) {

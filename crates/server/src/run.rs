@@ -83,6 +83,7 @@ fn prepare(config: &Config) -> Result<TlsFactory> {
     layout::refuse_foreign_data(config)?;
     guard::check(config)?;
     budget::log(config);
+    budget::release::prepare_start(config);
     let tls = TlsFactory::new(config).context("cannot set up TLS")?;
     tokio::spawn(warn_of_expiries(tls.clone()));
     Ok(tls)
@@ -132,6 +133,7 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     // A member that cannot serve clients must fail before it stores backups or follows.
     let listeners = transport::bind(&client_listeners(&config.urls)).await?;
     let shards = Arc::new(shards(&config)?);
+    tokio::spawn(budget::release::run(handle.clone(), Arc::downgrade(&shards)));
     let authenticator = Authenticator::new(&config.auth, handle.identity().cluster_id)?;
     let authenticator = Arc::new(authenticator.in_cluster(&handle));
     tokio::spawn(services::replace_exposed_secret(handle.clone()));
@@ -238,7 +240,11 @@ fn start(
 
 /// Starts the threads that serve clients.
 fn shards(config: &Config) -> Result<Shards> {
-    let threads = config.client_threads.count(available_parallelism().map_or(1, usize::from));
+    let processors = available_parallelism().map_or(1, usize::from);
+    let threads = config.client_threads.count(processors, budget::plan(config).clients.threads);
+    if matches!(config.client_threads, settings::ClientThreads::Exactly(asked) if threads < asked) {
+        warn!(threads, "--client-threads is lowered to fit the memory: raise the memory limit");
+    }
     if threads == 0 {
         return Ok(Shards::here());
     }

@@ -163,7 +163,7 @@ async fn create_member(
         pages: pages.clone(),
         tls: tls.client_server(),
         metrics: Arc::clone(&metrics.clients),
-        options: addresses::options(config, transport::Memory::new(&budget::plan(config).clients)),
+        options: addresses::options(config, transport::Memory::new(&budget::plan(config))),
         spans: None,
         opened: watch::channel(true).1,
     });

@@ -151,7 +151,7 @@ impl Admission {
     /// Refuses a request that is too large, by the same length that etcd compares.
     pub(crate) fn check_size(&self, request_len: usize) -> Result<(), Status> {
         if self.request_bytes_max < ENVELOPE_BYTES + wire::field_len(request_len) {
-            return Err(Refusal::RequestTooLarge.into());
+            return Err(refused(Refusal::RequestTooLarge));
         }
         Ok(())
     }
@@ -263,6 +263,7 @@ impl Admission {
         if 2 * self.request_bytes_max < kept {
             let max = self.handle.bulk().plan().store.unsaved;
             if max < kept {
+                transport::Limit::TransactionSize.count();
                 return Err(Status::resource_exhausted(format!(
                     "holdfast: the transaction keeps more than {max} bytes with ignore_value, \
                      which takes too much memory: split it, or raise the memory limit"

@@ -10,11 +10,12 @@
 //! memory       one buffer              a view of the store, buffers, and two windows
 //! ```
 //!
+//! Versions are listed only with a [`ListMemory`], and values are loaded only with a reservation.
+//!
 //! etcd keeps a copy of the whole response as long as the connection exists. Here, the response is
 //! aborted if the client reads nothing for some minutes, or so slowly that its view grows large.
 
 mod ahead;
-mod idle;
 mod outgrown;
 
 use std::pin::Pin;
@@ -23,11 +24,13 @@ use std::task::{Context, Poll};
 use bytes::{BufMut, Bytes};
 use etcd_api::{Encode, Encoded};
 use member::{Handle, Reuse, refused};
-use mvcc::{RecentViews, Revision, Version, View};
-use store::{LISTED_COLD_BYTES, Lists, Operation, Order, Range, Target, Txn, listed_bytes};
+use mvcc::{KeyRange, RecentViews, Revision, Version, View};
+use store::{
+    DeleteRange, LISTED_COLD_BYTES, Lists, Operation, Order, Range, Target, Txn, listed_bytes,
+};
 use tokio_stream::Stream;
 use tonic::Status;
-use transport::{Piecewise, Reply, Reservation};
+use transport::{Account, Charge, Limit, Piecewise, Reply, UNRESERVED_BYTES_MAX, Use};
 
 use crate::ANSWER_BYTES_MAX;
 use crate::convert::{Loaded, Parts, Pieces};
@@ -42,79 +45,137 @@ pub(crate) const VERSIONS_AT_ONCE: usize = 2_000;
 /// Maximum length of a response that is encoded into one buffer, in bytes.
 pub(crate) const WHOLE_BYTES_MAX: usize = 256 * 1024;
 
-/// Cold values up to this length are a part of their call's memory, in bytes.
-pub(crate) const UNRESERVED_BYTES_MAX: usize = 4 << 10;
+/// The memory for the references to the versions of a response. A few are a part of their call.
+pub(crate) struct ListMemory {
+    list: Option<Charge>,
+    /// The values that they share with the store.
+    pinned: Option<Charge>,
+    /// Whether the client can simply ask again. The response to a write is not refused at once.
+    is_read: bool,
+}
+
+impl ListMemory {
+    /// For a few versions, or for those that a write has returned already.
+    pub(crate) const NONE: ListMemory = ListMemory { list: None, pinned: None, is_read: false };
+
+    /// Marks this as the memory of a read.
+    pub(crate) fn for_read(self) -> ListMemory {
+        ListMemory { is_read: true, ..self }
+    }
+
+    /// Waits for this many bytes. The caller must hold no view of the store meanwhile.
+    pub(crate) async fn reserve(bytes: usize) -> Result<ListMemory, Status> {
+        if ListMemory::is_free(bytes) {
+            return Ok(ListMemory::NONE);
+        }
+        let list = Account::current().reserve(Use::List, bytes).await?;
+        Ok(ListMemory { list: Some(list), ..ListMemory::NONE })
+    }
+
+    /// Returns whether this many bytes need no reservation.
+    pub(crate) fn is_free(bytes: usize) -> bool {
+        bytes <= UNRESERVED_BYTES_MAX
+    }
+
+    /// Counts what was really found.
+    fn settle(self, bytes: usize) -> ListMemory {
+        let list = (!ListMemory::is_free(bytes)).then(|| {
+            let mut charge = self.list.unwrap_or_else(|| Account::current().charge(Use::List));
+            charge.force(bytes);
+            charge
+        });
+        ListMemory { list, pinned: self.pinned, is_read: self.is_read }
+    }
+
+    /// Counts the resident values, which the response keeps alive if the store evicts them.
+    fn pin(self, bytes: usize) -> Result<ListMemory, Status> {
+        let pinned = (!ListMemory::is_free(bytes)).then(|| match self.is_read {
+            true => Account::current().pin(bytes),
+            false => Ok(Account::current().count(Use::Shared, bytes)),
+        });
+        Ok(ListMemory { pinned: pinned.transpose()?, ..self })
+    }
+
+    /// Returns a response that keeps this memory until it is encoded.
+    pub(crate) fn reply(self, message: impl Encode + 'static) -> Reply {
+        Reply::Whole(match self {
+            ListMemory { list: None, pinned: None, .. } => Encoded::new(message),
+            _memory => Encoded::new(Reserved { message, _memory }),
+        })
+    }
+}
+
+/// A message with its memory.
+struct Reserved<M, C> {
+    message: M,
+    _memory: C,
+}
+
+impl<M: Encode, C: Send> Encode for Reserved<M, C> {
+    fn encoded_len(&self) -> usize {
+        self.message.encoded_len()
+    }
+
+    fn encode(&self, buffer: &mut dyn BufMut) {
+        self.message.encode(buffer);
+    }
+}
 
 /// Creates a response, for which about `versions_len` versions are read.
 pub(crate) async fn make(
     handle: &Handle,
+    memory: ListMemory,
     (versions_len, reuse): (usize, Reuse),
     parts: impl FnOnce() -> Result<Parts, Status> + Send + 'static,
 ) -> Result<Reply, Status> {
     if VERSIONS_AT_ONCE < versions_len {
-        return Box::pin(make_elsewhere(handle, (versions_len, reuse), parts)).await;
+        return Box::pin(make_elsewhere(handle, memory, reuse, parts)).await;
     }
     let mut parts = parts()?;
-    if parts.encoded_len() <= WHOLE_BYTES_MAX {
+    if parts.encoded_len() <= UNRESERVED_BYTES_MAX {
         parts = match Loaded::check(parts) {
-            Ok(loaded) => return Ok(Reply::Whole(Encoded::new(loaded))),
+            Ok(loaded) => return Ok(memory.reply(loaded)),
             Err(cold) => cold,
         };
     }
-    Box::pin(of_parts(handle, parts, reuse)).await
+    Box::pin(of_parts(handle, memory, parts, reuse)).await
 }
 
-/// Like [`make`], on another thread, once there is memory for the versions.
+/// Like [`make`], on another thread.
 pub(crate) async fn make_elsewhere(
     handle: &Handle,
-    (versions_len, reuse): (usize, Reuse),
-    parts: impl FnOnce() -> Result<Parts, Status> + Send + 'static,
-) -> Result<Reply, Status> {
-    make_reserved(handle, reserve_list(handle, versions_len).await?, reuse, parts).await
-}
-
-/// Like [`make_elsewhere`], if the memory was reserved before.
-pub(crate) async fn make_reserved(
-    handle: &Handle,
-    reserved: Option<Reservation>,
+    memory: ListMemory,
     reuse: Reuse,
     parts: impl FnOnce() -> Result<Parts, Status> + Send + 'static,
 ) -> Result<Reply, Status> {
-    let (parts, reserved) = handle.bulk().run(|| (parts(), reserved)).await.map_err(refused)?;
-    match parts? {
-        short if short.encoded_len() <= WHOLE_BYTES_MAX => of_parts(handle, short, reuse).await,
-        long => Long::of(long, reuse).answer(handle, reserved).await,
-    }
-}
-
-/// A response with the memory of the values that were read for it.
-struct Reserved {
-    parts: Loaded<Parts>,
-    _memory: Option<Reservation>,
-}
-
-impl Encode for Reserved {
-    fn encoded_len(&self) -> usize {
-        self.parts.encoded_len()
-    }
-
-    fn encode(&self, buffer: &mut dyn BufMut) {
-        self.parts.encode(buffer);
-    }
+    let (parts, memory) = handle.bulk().run(|| (parts(), memory)).await.map_err(refused)?;
+    of_parts(handle, memory, parts?, reuse).await
 }
 
 /// Creates a response that may be long or have cold values.
-pub(crate) async fn of_parts(handle: &Handle, parts: Parts, reuse: Reuse) -> Result<Reply, Status> {
-    if parts.encoded_len() <= WHOLE_BYTES_MAX {
-        let (held, len) = (held_bytes(parts.versions()), parts.encoded_len());
-        let _memory = match len {
-            ..=UNRESERVED_BYTES_MAX => None,
-            _ => Some(handle.bulk().reserve_short(held, len).await?),
-        };
-        let parts = Loaded::load(parts, handle.readers(), reuse).await?;
-        return Ok(Reply::Whole(Encoded::new(Reserved { parts, _memory })));
+pub(crate) async fn of_parts(
+    handle: &Handle,
+    memory: ListMemory,
+    parts: Parts,
+    reuse: Reuse,
+) -> Result<Reply, Status> {
+    let len = parts.encoded_len();
+    if WHOLE_BYTES_MAX < len {
+        return Long::of(parts, reuse).answer(handle, memory).await;
     }
-    Long::of(parts, reuse).answer(handle, None).await
+    let memory = memory
+        .settle(parts.frame_bytes() + held_bytes(parts.versions()))
+        .pin(pinned_bytes(&parts))?;
+    let cold = match Loaded::check(parts) {
+        Ok(loaded) => return Ok(memory.reply(loaded)),
+        Err(cold) => cold,
+    };
+    let loading = Loaded::load(cold, handle.readers(), reuse);
+    if len <= UNRESERVED_BYTES_MAX {
+        return Ok(memory.reply(loading.await?));
+    }
+    let _memory = Account::current().reserve(Use::Values, len).await?;
+    Ok(memory.reply(Reserved { message: loading.await?, _memory }))
 }
 
 /// A response whose length is known but which is not encoded yet.
@@ -122,49 +183,30 @@ pub(crate) struct Long {
     pub(crate) len: usize,
     pub(crate) pieces: Pieces,
     pub(crate) source: Source,
+    /// The length of the resident versions that the source holds.
+    pub(crate) pinned_bytes: usize,
 }
 
 impl Long {
     /// Prepares a response that holds all its versions.
     pub(crate) fn of(parts: Parts, reuse: Reuse) -> Long {
-        let (len, held_bytes) = (parts.encoded_len(), held_bytes(parts.versions()));
-        let may_be_cold = parts.versions().any(Version::is_cold);
+        let (len, held_bytes) =
+            (parts.encoded_len(), parts.frame_bytes() + held_bytes(parts.versions()));
+        let pinned_bytes = pinned_bytes(&parts);
         let (pieces, versions) = parts.into_pieces();
         let versions = Box::new(versions);
-        Long { len, pieces, source: Source { versions, held_bytes, may_be_cold, reuse } }
+        Long { len, pieces, source: Source { versions, held_bytes, reuse }, pinned_bytes }
     }
 
     /// Waits for memory and for the first values.
-    pub(crate) async fn answer(
-        self,
-        handle: &Handle,
-        reserved: Option<Reservation>,
-    ) -> Result<Reply, Status> {
-        let Long { len, pieces, source } = self;
+    pub(crate) async fn answer(self, handle: &Handle, memory: ListMemory) -> Result<Reply, Status> {
+        let Long { len, pieces, source, pinned_bytes } = self;
         check_len(len)?;
-        let pools = (handle.bulk(), handle.readers());
-        let (versions, end) = Ahead::open(pools, source, reserved, outgrown(handle)).await?;
+        let memory = memory.pin(pinned_bytes)?;
+        let mut end = Box::pin(outgrown(handle));
+        let versions = Ahead::open(handle.readers(), source, memory, &mut end).await?;
         Ok(Reply::InPieces(Piecewise::new(len, Encoding { pieces, versions }, end)))
     }
-}
-
-/// Waits for the memory of this many versions that are all found before the first is sent.
-/// Returns `None` at once if they take little.
-pub(crate) async fn reserve_list(
-    handle: &Handle,
-    versions_len: usize,
-) -> Result<Option<Reservation>, Status> {
-    let versions_min = handle.bulk().long().bytes() / 8 / listed_bytes(&handle.published().view);
-    if versions_len < versions_min {
-        return Ok(None);
-    }
-    reserve_versions(handle, versions_len).await.map(Some)
-}
-
-/// Like [`reserve_list`], however little they take.
-pub(crate) async fn reserve_versions(handle: &Handle, len: usize) -> Result<Reservation, Status> {
-    let bytes = len.saturating_mul(listed_bytes(&handle.published().view));
-    handle.bulk().long().reserve(0, bytes.saturating_add(3 * ahead::WINDOW_BYTES)).await
 }
 
 /// Refuses a message that no client can receive.
@@ -197,6 +239,19 @@ pub(crate) fn held_bytes<'v>(versions: impl Iterator<Item = &'v Version>) -> usi
     versions.map(|it| if it.is_cold() { LISTED_COLD_BYTES } else { size_of::<Version>() }).sum()
 }
 
+fn pinned_bytes(parts: &Parts) -> usize {
+    parts.versions().filter(|it| !it.is_cold()).map(Version::encoded_len).sum()
+}
+
+/// Returns the memory of the previous versions that a deletion lists, in bytes.
+pub(crate) fn previous_bytes(view: &View, delete: &DeleteRange) -> usize {
+    if !delete.previous || delete.range_end.is_empty() {
+        return 0;
+    }
+    let keys = KeyRange::of_request(&delete.key, &delete.range_end);
+    view.versions_read(keys, None) * listed_bytes(view)
+}
+
 // === Sorting by value ===
 
 /// Returns whether reading a range may wait for the disk, because it is sorted by value.
@@ -206,10 +261,11 @@ pub(crate) fn sorts_cold(view: &View, range: &Range) -> bool {
 
 // === Transactions ===
 
-/// Returns how many versions a transaction can list, unless they would take too much memory.
+/// Returns the memory of the versions that a transaction can list, unless that is too much.
 pub(crate) fn check_lists(view: &View, txn: &Txn, handle: &Handle) -> Result<usize, Status> {
     let lists = Lists::of(view, txn);
     if 0 < lists.all && handle.bulk().plan().lists < lists.extra_bytes(view) {
+        Limit::TransactionSize.count();
         let versions_max = handle.bulk().plan().lists / listed_bytes(view);
         return Err(Status::resource_exhausted(format!(
             "holdfast: the ranges of the transaction list more than {versions_max} keys besides \
@@ -217,7 +273,17 @@ pub(crate) fn check_lists(view: &View, txn: &Txn, handle: &Handle) -> Result<usi
              same revision, or raise the memory limit and --memory-budget-bytes"
         )));
     }
-    Ok(lists.all)
+    Ok(lists.all * listed_bytes(view) + largest_deletion(view, txn))
+}
+
+/// Returns the most [`previous_bytes`] of a transaction. A sum would count keys twice.
+fn largest_deletion(view: &View, txn: &Txn) -> usize {
+    let each = txn.success.iter().chain(&txn.failure).map(|operation| match operation {
+        Operation::DeleteRange(delete) => previous_bytes(view, delete),
+        Operation::Txn(txn) => largest_deletion(view, txn),
+        Operation::Put(_) | Operation::Range(_) => 0,
+    });
+    each.max().unwrap_or(0)
 }
 
 /// Returns whether a range in either branch of a transaction satisfies a condition.
@@ -249,20 +315,24 @@ pub(crate) fn range_effort(view: &View, recent: Option<&RecentViews>, range: &Ra
     if range.range_end.is_empty() {
         return 1;
     }
-    let past = past_revision(view, range);
-    if past.is_some_and(|past| !recent.is_some_and(|recent| recent.remembers(past))) {
-        let sizes = view.sizes();
-        return sizes.keys + sizes.past_versions;
+    let keys = KeyRange::of_request(&range.key, &range.range_end);
+    let limit = limit_of(range).filter(|_| is_in_key_order(range));
+    let limit = if range.count_only { 0 } else { limit.unwrap_or(usize::MAX) };
+    match (past_revision(view, range), recent) {
+        (None, _) if limit <= VERSIONS_AT_ONCE => 1,
+        (None, _) => view.versions_read(keys, None).min(limit),
+        (Some(past), Some(recent))
+            if range.order != Order::Descending || recent.remembers(past) =>
+        {
+            recent.versions_read(view, keys, past, limit)
+        }
+        (past, _) => view.versions_read(keys, past),
     }
-    let limit = usize::try_from(range.limit).ok().filter(|limit| *limit > 0);
-    let limit = limit.filter(|_| is_in_key_order(range));
-    if range.count_only || limit.is_some_and(|limit| limit <= VERSIONS_AT_ONCE) {
-        return 1;
-    }
-    let count = store::range(view, recent, &Range { count_only: true, ..range.clone() });
-    // A refused range costs nothing.
-    let count = count.map_or(0, |answer| usize::try_from(answer.count).unwrap_or(usize::MAX));
-    limit.map_or(count, |limit| count.min(limit))
+}
+
+/// Returns the limit of a range, if it has one.
+pub(crate) fn limit_of(range: &Range) -> Option<usize> {
+    usize::try_from(range.limit).ok().filter(|limit| *limit > 0)
 }
 
 /// Returns the revision of a range if it is older than that of the view.

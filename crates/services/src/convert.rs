@@ -16,4 +16,4 @@ pub use answer::{
     fields_len, put_answer, txn_answer,
 };
 pub use header::Header;
-pub use request::{TxnRequest, alarm_kind, delete_range, put, range, txn};
+pub use request::{TxnLimits, TxnRequest, alarm_kind, delete_range, put, range, txn};

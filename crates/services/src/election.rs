@@ -19,7 +19,7 @@ use tonic::{Request, Response, Status};
 use transport::{Replies, Reply};
 
 use crate::admission::{Admission, WhileServing};
-use crate::answer::{Long, UNRESERVED_BYTES_MAX, of_parts};
+use crate::answer::{ListMemory, Long, of_parts};
 use crate::call::Method;
 use crate::convert::{Header, put_answer};
 use crate::counters::Metrics;
@@ -162,11 +162,11 @@ fn without_leader() -> Status {
 async fn answer(queues: &Queues, header: Header, leader: Version) -> Result<Reply, Status> {
     let (handle, len) = (queues.admission.handle(), leader.encoded_len());
     let parts = put_answer(header, Some(leader));
-    if len <= UNRESERVED_BYTES_MAX {
-        return of_parts(handle, parts, Reuse::Likely).await;
+    if len <= transport::UNRESERVED_BYTES_MAX {
+        return of_parts(handle, ListMemory::NONE, parts, Reuse::Likely).await;
     }
     // In pieces, all observers share the store's copy of the value.
-    Long::of(parts, Reuse::Likely).answer(handle, None).await
+    Long::of(parts, Reuse::Likely).answer(handle, ListMemory::NONE).await
 }
 
 /// Follows the leaders of an election.

@@ -21,16 +21,16 @@ use read::PageStream;
 use replica::Published;
 use store::{Caller, Command, DeletedRange, Response as Executed, TXN_DEPTH_FIRST_RELEASE, Txn};
 use tonic::{Request, Response, Status};
-use transport::Reply;
+use transport::{Account, Charge, Reply, UNRESERVED_BYTES_MAX, Use};
 
 use self::unary::Origin;
 use crate::Limits;
 use crate::admission::{Admission, Learner, unexpected};
-use crate::answer;
+use crate::answer::{self, ListMemory};
 use crate::audit;
 use crate::authentication::Sender;
 use crate::call::{Counted, Metadata, Method};
-use crate::convert::{self, TxnRequest, delete_range_answer, put_answer, txn_answer};
+use crate::convert::{self, TxnLimits, TxnRequest, delete_range_answer, put_answer, txn_answer};
 use crate::counters::{Metrics, RequestKind};
 
 const NAME: &str = "etcdserverpb.KV";
@@ -76,7 +76,7 @@ impl KvService {
         let header = self.admission.header_of(&done);
         let Executed::Put(previous) = done.applied.result.map_err(refused)? else { unexpected() };
         let parts = move || Ok(put_answer(header, previous));
-        answer::make(self.admission.handle(), (1, Reuse::Unlikely), parts).await
+        answer::make(self.admission.handle(), ListMemory::NONE, (1, Reuse::Unlikely), parts).await
     }
 
     async fn delete_keys(
@@ -95,6 +95,8 @@ impl KvService {
         let delete = convert::delete_range(request);
         store::check_delete_range(&delete).map_err(refused)?;
         self.admission.check_size(len)?;
+        let listed = answer::previous_bytes(&self.admission.handle().published().view, &delete);
+        let memory = ListMemory::reserve(listed).await?;
         let done = self.admission.propose(sender, Command::DeleteRange(delete)).await?;
         let header = self.admission.header_of(&done);
         let Executed::DeleteRange(answer) = done.applied.result.map_err(refused)? else {
@@ -103,7 +105,7 @@ impl KvService {
         let DeletedRange { deleted, previous } = answer;
         let previous_len = previous.len();
         let parts = move || Ok(delete_range_answer(header, deleted.cast_unsigned(), previous));
-        answer::make(self.admission.handle(), (previous_len, Reuse::Unlikely), parts).await
+        answer::make(self.admission.handle(), memory, (previous_len, Reuse::Unlikely), parts).await
     }
 
     async fn transact(
@@ -115,10 +117,15 @@ impl KvService {
         let published = self.admission.admit(metadata, Learner::Refuses).await?;
         let len = request.len();
         let forwarded = self.admission.forwarder().map(|mirror| (mirror, request.clone()));
-        let TxnRequest { txn, is_serializable } = match len {
-            ..=DECODED_HERE_BYTES_MAX => convert::txn(request)?,
-            _ => Box::pin(decode_long(request, self.limits.txn_operations_max)).await?,
+        let limits = TxnLimits {
+            operations: self.limits.txn_operations_max,
+            bytes: self.admission.handle().bulk().plan().lists,
         };
+        let TxnRequest { txn, is_serializable } = match len {
+            ..=DECODED_HERE_BYTES_MAX => convert::txn(request, limits)?,
+            _ => Box::pin(decode_long(request, limits)).await?,
+        };
+        let _memory = count_decoded(&txn)?;
         audit::note_txn(&txn);
         let consistency = Consistency::of(is_serializable);
         store::check_txn(&txn, self.limits.txn_operations_max).map_err(refused)?;
@@ -129,7 +136,7 @@ impl KvService {
             timed = timed.of_written(key);
         }
         let result = if kind == RequestKind::ReadonlyTxn {
-            self.read_txn(sender, published, consistency, txn).await
+            self.read_txn(sender, published, consistency, (txn, listed)).await
         } else {
             // Otherwise it would keep old tree nodes until they have left the processor's cache.
             drop(published);
@@ -152,10 +159,10 @@ impl KvService {
         sender: &Sender,
         published: Arc<Published>,
         consistency: Consistency,
-        txn: Txn,
+        (txn, listed): (Txn, usize),
     ) -> Result<Reply, Status> {
-        let lists = answer::any_range(&txn, &mut read::is_list);
-        let published = self.state(published, consistency, lists).await?;
+        let lists = answer::any_range(&txn, &mut |range| !range.range_end.is_empty());
+        let (published, memory) = self.state(published, consistency, listed).await?;
         let caller = self.admission.caller(&published.auth, sender)?;
         let caller = caller.as_ref().map(Caller::as_ref);
         published.auth.check_read_txn(caller, &txn).map_err(refused)?;
@@ -167,19 +174,20 @@ impl KvService {
         let effort = answer::txn_effort(&published.view, &txn);
         let reuse = answer::txn_reuse(&txn);
         if published.view.may_be_cold() && txn.needs_cold_values(&published.view) {
-            return Box::pin(self.read_cold_txn(published, txn, effort)).await;
+            return Box::pin(self.read_cold_txn(published, memory, txn, effort)).await;
         }
         let parts = move || {
             let response = store::read_txn(&published.view, &txn).map_err(refused)?;
             Ok(txn_answer(header, response))
         };
-        answer::make(self.admission.handle(), (effort, reuse), parts).await
+        answer::make(self.admission.handle(), memory, (effort, reuse), parts).await
     }
 
     /// Executes a read-only transaction that compares or sorts values that may be cold.
     async fn read_cold_txn(
         &self,
         published: Arc<Published>,
+        memory: ListMemory,
         txn: Txn,
         effort: usize,
     ) -> Result<Reply, Status> {
@@ -192,10 +200,10 @@ impl KvService {
             Ok::<_, Status>(txn_answer(header, response))
         };
         if sorts || answer::VERSIONS_AT_ONCE < effort {
-            return answer::make_elsewhere(handle, (effort, reuse), work).await;
+            return answer::make_elsewhere(handle, memory, reuse, work).await;
         }
         let parts = handle.readers().run(work).await;
-        answer::of_parts(handle, parts.map_err(refused)??, reuse).await
+        answer::of_parts(handle, memory, parts.map_err(refused)??, reuse).await
     }
 
     async fn write_txn(
@@ -215,19 +223,13 @@ impl KvService {
         }
         let reuse = answer::txn_reuse(&txn);
         // The lists are made when the transaction is executed.
-        let (handle, mut reserved) = (self.admission.handle(), None);
-        if answer::VERSIONS_AT_ONCE < listed {
-            reserved = Some(Box::pin(answer::reserve_versions(handle, listed)).await?);
-        }
+        let memory = ListMemory::reserve(listed).await?;
         let done = self.admission.propose(sender, Command::Txn(txn)).await?;
         let header = self.admission.header_of(&done);
         let Executed::Txn(response) = done.applied.result.map_err(refused)? else { unexpected() };
         let versions_len = response.versions_len();
         let parts = move || Ok(txn_answer(header, response));
-        match reserved.filter(|_| answer::VERSIONS_AT_ONCE < versions_len) {
-            None => answer::make(handle, (versions_len, reuse), parts).await,
-            reserved => Box::pin(answer::make_reserved(handle, reserved, reuse, parts)).await,
-        }
+        answer::make(self.admission.handle(), memory, (versions_len, reuse), parts).await
     }
 
     async fn compact_history(
@@ -254,11 +256,22 @@ impl KvService {
     }
 }
 
+/// Counts the operations of a transaction, which can take forty times their encoded length.
+fn count_decoded(txn: &Txn) -> Result<Option<Charge>, Status> {
+    let bytes = crate::weight::decoded_bytes(txn);
+    if bytes <= UNRESERVED_BYTES_MAX {
+        return Ok(None);
+    }
+    let mut charge = Account::current().charge(Use::Request);
+    charge.grow(bytes)?;
+    Ok(Some(charge))
+}
+
 /// Decodes and checks a long transaction on another thread, which also frees one that is refused.
-async fn decode_long(request: Bytes, operations_max: usize) -> Result<TxnRequest, Status> {
+async fn decode_long(request: Bytes, limits: TxnLimits) -> Result<TxnRequest, Status> {
     let work = move || {
-        let decoded = convert::txn(request)?;
-        store::check_txn(&decoded.txn, operations_max).map_err(refused)?;
+        let decoded = convert::txn(request, limits)?;
+        store::check_txn(&decoded.txn, limits.operations).map_err(refused)?;
         Ok(decoded)
     };
     transport::elsewhere::run(work).await
@@ -319,7 +332,8 @@ impl Kv for KvService {
         &self,
         request: Request<api::RangeRequest>,
     ) -> Result<Response<Self::RangeStreamStream>, Status> {
-        self.methods.range_stream.stream(self.read_pages(request)).await
+        let parts = self.methods.range_stream.stream(self.read_pages(request)).await?;
+        Ok(transport::paced_stream(parts, pages::PART_BYTES_MAX))
     }
 
     async fn put(&self, request: Request<api::PutRequest>) -> Result<Response<Encoded>, Status> {

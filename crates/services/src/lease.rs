@@ -9,20 +9,23 @@ use bytes::Bytes;
 use etcd_api::etcdserverpb::lease_server::Lease;
 use etcd_api::{Refusal, etcdserverpb as api};
 use follow::{Repeat, Upstream};
-use member::{Handle, random, refused};
+use member::{random, refused};
 use store::{Access, Caller, Command, LeaseKeys, LeaseTable, Response as Executed};
 use tokio_stream::{Stream, StreamExt};
 use tonic::{Request, Response, Status, Streaming};
-use transport::{Reservation, Workers, paced};
+use transport::{Account, Use, Workers, paced};
 
 use crate::admission::{Admission, Learner, WhileServing, unexpected};
-use crate::answer::{UNRESERVED_BYTES_MAX, reserve_list};
+use crate::answer::ListMemory;
 use crate::authentication::Sender;
 use crate::call::{Counted, Method};
 use crate::counters::{Metrics, RequestKind};
 
 /// Lists leases and their keys.
 static WORKER: Workers = Workers::new(1);
+
+/// Memory of a lease while all are listed, in bytes.
+const LISTED_BYTES: usize = 40;
 
 const NAME: &str = "etcdserverpb.Lease";
 
@@ -135,7 +138,7 @@ impl LeaseService {
         let keys = if keys {
             let keys = self.admission.handle().lease_keys(id).await.map_err(refused)?;
             check_keys(&self.admission, &sender, Access::Read, &keys)?;
-            copy_keys(self.admission.handle(), keys).await?
+            copy_keys(keys).await?
         } else {
             Vec::new()
         };
@@ -151,8 +154,7 @@ impl LeaseService {
         self.admission.check_identity(&published, &sender)?;
         let header = Some(self.admission.header(&published).message());
         let handle = self.admission.handle();
-        // A listed lease takes a quarter of the memory of a listed key.
-        let reserved = reserve_list(handle, handle.status().leases_len / 4).await?;
+        let reserved = ListMemory::reserve(handle.status().leases_len * LISTED_BYTES).await?;
         let (leases, order) = handle.leases().await.map_err(refused)?;
         let attached = match may_be_limited(&self.admission, &sender)? {
             true => Some(handle.attached().await.map_err(refused)?),
@@ -171,30 +173,16 @@ impl LeaseService {
     }
 }
 
-/// Keys one after the other, with their memory.
-struct Joined {
-    bytes: Vec<u8>,
-    _memory: Option<Reservation>,
-}
-
-impl AsRef<[u8]> for Joined {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
-}
-
 /// Copies the keys of a lease once there is memory. There may be a million.
-async fn copy_keys(handle: &Handle, keys: LeaseKeys) -> Result<Vec<Bytes>, Status> {
+async fn copy_keys(keys: LeaseKeys) -> Result<Vec<Bytes>, Status> {
     let measured = WORKER.run(move || (keys.iter().map(<[u8]>::len).sum::<usize>(), keys));
     let (len, keys) = measured.await.map_err(|_| Refusal::Stopped)?;
-    let _memory = match len + keys.iter().len() * size_of::<Bytes>() {
-        ..=UNRESERVED_BYTES_MAX => None,
-        bytes => Some(handle.bulk().reserve_short(0, bytes).await?),
-    };
+    let bytes = len + keys.iter().len() * size_of::<Bytes>();
+    let memory = Account::current().reserve(Use::Values, bytes).await?;
     let copied = WORKER.run(move || {
         let mut bytes = Vec::with_capacity(len);
         keys.iter().for_each(|key| bytes.extend_from_slice(key));
-        let mut rest = Bytes::from_owner(Joined { bytes, _memory });
+        let mut rest = memory.attach(bytes.into());
         keys.iter().map(|key| rest.split_to(key.len())).collect()
     });
     Ok(copied.await.map_err(|_| Refusal::Stopped)?)

@@ -105,21 +105,21 @@ impl MaintenanceService {
         self.admission.check_identity(&published, &Sender::of(&request))?;
         let handle = self.admission.handle();
         let status = handle.status();
-        // There is no allocated but unused space, and only live bytes count against the quota.
-        // Clients divide by this value, so it is never zero.
-        let bytes = status.live_bytes.max(1).cast_signed();
+        // Clients divide by these values, so they are never zero.
+        let live_bytes = status.live_bytes.max(1);
+        let counted_bytes = store::counted_bytes(live_bytes, status.sizes.past_bytes as u64);
         // The status may be a tick older than the published state.
         let applied = published.applied.index.0;
         Ok(api::StatusResponse {
             header: Some(self.admission.header(&published).message()),
             version: ETCD_VERSION.to_owned(),
-            db_size: bytes,
+            db_size: counted_bytes.cast_signed(),
             leader: published.leader.map_or(0, |leader| leader.0),
             raft_index: status.core.committed.0.max(applied),
             raft_term: published.term.0,
             raft_applied_index: applied,
             errors: errors(&published, handle, status.shortage.as_ref()),
-            db_size_in_use: bytes,
+            db_size_in_use: live_bytes.cast_signed(),
             is_learner: self.admission.is_learner(&published),
             storage_version: storage_version(&published),
             db_size_quota: handle.identity().quota_bytes.cast_signed(),

@@ -28,6 +28,17 @@ pub(crate) fn weight(command: &Command) -> usize {
         }
 }
 
+/// Returns the memory of a transaction besides its keys and values, in bytes.
+pub(crate) fn decoded_bytes(txn: &Txn) -> usize {
+    let operations = txn.success.iter().chain(&txn.failure).map(|operation| match operation {
+        Operation::Txn(inner) => size_of::<Operation>() + decoded_bytes(inner),
+        Operation::Put(_) | Operation::Range(_) | Operation::DeleteRange(_) => {
+            size_of::<Operation>()
+        }
+    });
+    size_of_val(&txn.compare[..]) + operations.sum::<usize>()
+}
+
 fn txn_weight(txn: &Txn) -> usize {
     const OVERHEAD: usize = 64;
     let operation = |operation: &Operation| {

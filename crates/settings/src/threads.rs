@@ -29,15 +29,15 @@ impl ClientThreads {
         }
     }
 
-    /// Returns the number of threads on a machine with this many processors.
+    /// Returns the number of threads with this many processors, and with memory for `most`.
     #[must_use]
-    pub fn count(self, processors: usize) -> usize {
+    pub fn count(self, processors: usize, most: usize) -> usize {
         match self {
-            ClientThreads::Exactly(count) => count,
+            ClientThreads::Exactly(count) => count.min(most),
             // On two processors, one thread is fastest: a second one would only wait for the first,
             // or for the clients.
             ClientThreads::Auto if processors <= 2 => 0,
-            ClientThreads::Auto => processors - 1,
+            ClientThreads::Auto => (processors - 1).min(most / 2),
         }
     }
 }
@@ -50,7 +50,7 @@ mod tests {
         let environment: Environment =
             given.map(|text| ("HOLDFAST_CLIENT_THREADS".into(), text.into())).into_iter().collect();
         match load(&[], &environment).map_err(|error| error.to_string())? {
-            Loaded::Member(config, _) => Ok(config.client_threads.count(processors)),
+            Loaded::Member(config, _) => Ok(config.client_threads.count(processors, 32)),
             Loaded::Help | Loaded::Version => panic!("these settings start a member"),
         }
     }
@@ -61,6 +61,11 @@ mod tests {
         assert_eq!(count(Some("auto"), 8), Ok(7));
         assert_eq!(count(Some("0"), 8), Ok(0));
         assert_eq!(count(Some("3"), 2), Ok(3));
+    }
+
+    #[test]
+    fn memory_limits_both() {
+        assert_eq!([None, Some("63")].map(|given| count(given, 64)), [Ok(16), Ok(32)]);
     }
 
     #[test]

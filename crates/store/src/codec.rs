@@ -315,7 +315,12 @@ impl FollowChange {
         Bytes::from(out)
     }
 
-    pub(crate) fn decode(bytes: &Bytes) -> Result<FollowChange, DecodeError> {
+    /// Decodes what [`FollowChange::encode`] has returned.
+    ///
+    /// # Errors
+    ///
+    /// The bytes are something else.
+    pub fn decode(bytes: &Bytes) -> Result<FollowChange, DecodeError> {
         let mut reader = Reader::new(bytes);
         let change = reader.follow_change()?;
         reader.finish()?;

@@ -77,10 +77,10 @@ impl StateMachine {
     }
 
     /// Returns the footprint of the store. Its index includes leases and users, and the room to
-    /// delete every key, because deletions are never refused.
+    /// delete long keys, because deletions are never refused.
     pub fn footprint(&self) -> Footprint {
         let leases = self.leases().len() * LEASE_MEMORY_BYTES + self.attached().bytes();
-        let others = leases + AUTH_FACTOR * self.auth().bytes() + self.store.deletion_bytes();
+        let others = leases + AUTH_FACTOR * self.auth().bytes() + self.store.long_key_bytes();
         let footprint = self.store.footprint();
         Footprint { index_bytes: footprint.index_bytes + others, ..footprint }
     }

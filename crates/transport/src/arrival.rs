@@ -40,6 +40,7 @@ impl Arrival {
     /// Call this while the request waits for its client. Ready when it has waited for too long.
     pub(crate) fn poll_stalled(&mut self, cx: &mut Context<'_>) -> Poll<Status> {
         ready!(self.timer.get_or_insert_with(|| Box::pin(sleep(STALL_TIMEOUT))).as_mut().poll(cx));
+        crate::limit::Limit::SlowClient.count();
         let seconds = STALL_TIMEOUT.as_secs();
         Poll::Ready(Status::deadline_exceeded(format!(
             "holdfast: the request is incomplete, and has stalled for {seconds} s: send it again"

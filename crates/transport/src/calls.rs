@@ -22,6 +22,9 @@ use self::outflow::Progress;
 pub(crate) use self::outflow::Room;
 use self::ready::Ready;
 use crate::dispatch::{Dispatch, deadline_exceeded};
+use crate::limit::Limit;
+use crate::memory::UNREAD_TIMEOUT;
+use crate::slices::SLICE;
 
 /// The calls of a connection.
 pub(crate) struct Calls {
@@ -77,11 +80,18 @@ impl Calls {
         self.deadline = self.calls.values().filter_map(|call| call.deadline).min();
     }
 
-    /// Ends the calls whose responses are not read, because others need their memory.
-    pub(crate) fn abort_unread(&mut self, connection: &mut Connection) {
-        let now = Instant::now();
-        for stream in self.streams(|call| call.is_unread(now)) {
-            let text = "holdfast: the response was not read, and memory is short: ask again";
+    /// Lets answers proceed that wait behind streams which the client does not read. If the
+    /// connection may hold no more, those streams end.
+    pub(crate) fn pass_unread(&mut self, connection: &mut Connection) {
+        let is_read = connection.has_window() && connection.output().is_empty();
+        let has_unread = self.calls.values().any(|call| call.unread_since().is_some());
+        if !is_read || !has_unread || self.dispatch.account.double_pace() {
+            return;
+        }
+        let is_old = |since: Instant| UNREAD_TIMEOUT <= since.elapsed();
+        for stream in self.streams(|call| call.unread_since().is_some_and(is_old)) {
+            Limit::SlowClient.count();
+            let text = "holdfast: the connection has too many unread responses: ask again";
             self.abort(connection, stream, Status::unavailable(text));
         }
     }
@@ -110,7 +120,11 @@ impl Calls {
     pub(crate) fn on_event(&mut self, connection: &mut Connection, event: Event<'_>) {
         match event {
             Event::Request { stream, head, timeout, is_end } => {
-                let mut call = Call::new(&self.dispatch, head, self.ready.waker(stream));
+                let Some(mut call) = Call::new(&self.dispatch, head, self.ready.waker(stream))
+                else {
+                    // Clients repeat such a call, even a write, because it has not begun.
+                    return connection.reset(stream, Code::RefusedStream);
+                };
                 call.deadline = timeout.and_then(|timeout| self.now.checked_add(timeout));
                 self.deadline = self.deadline.into_iter().chain(call.deadline).min();
                 self.unfinished += usize::from(call.is_arriving());
@@ -172,7 +186,8 @@ impl Calls {
         self.ready.wait(cx);
     }
 
-    /// Polls calls. If `can_send`, it stops when the output is full, and returns true.
+    /// Polls calls. Returns true if it has stopped early: after a long time, or if `can_send` and
+    /// the output is full.
     pub(crate) fn run(&mut self, connection: &mut Connection, can_send: bool) -> bool {
         // One first, so that a steady flow of new calls does not starve the long responses.
         self.serve_blocked(connection);
@@ -180,6 +195,9 @@ impl Calls {
             && let Some(stream) = self.queue.pop_front()
         {
             self.poll(connection, stream, true);
+            if self.queue.len() % 16 == 15 && 4 * SLICE <= self.now.elapsed() {
+                return true;
+            }
         }
         while self.serve_blocked(connection) {}
         can_send && !self.room.is_left(connection)

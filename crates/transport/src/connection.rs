@@ -11,7 +11,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use tls::{Identity, ReadAhead, ServerTls, handshake_failure};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
@@ -20,14 +20,16 @@ use crate::counters::ClientMetrics;
 use crate::dispatch::Dispatch;
 use crate::driver::{DriverError, drive};
 use crate::http1::Exchange;
+use crate::limit::Limit;
 use crate::listener::{Address, Security, Serves};
-use crate::memory::Use;
+use crate::memory::Charge;
 use crate::opening::{Opening, recognize};
 use crate::options::Options;
 use crate::pages::{Channel, Pages};
 use crate::peer::{Peer, Remote};
 use crate::refusals::Refusals;
 use crate::routes::Routes;
+use crate::slices::give_way;
 use crate::socket::{Counted, DetachedSocket, Prefixed, Socket};
 use crate::spans::Spans;
 
@@ -46,8 +48,11 @@ pub(crate) enum Phase {
 /// metrics are answered while clients use all others.
 pub(crate) const MONITORING_CONNECTIONS: usize = 32;
 
-/// Those connections, while clients have used up the memory.
-static SPARE: Semaphore = Semaphore::const_new(MONITORING_CONNECTIONS);
+/// The memory of a connection until its protocol is known, in bytes. Most is for a TLS handshake.
+pub(crate) const OPENING_BYTES: usize = 16 << 10;
+
+/// The memory of an idle connection with HTTP/2 and without TLS, in bytes.
+const IDLE_BYTES: usize = 8 << 10;
 
 /// Maximum number of headers in a request over HTTP/1.
 const HTTP1_HEADERS_MAX: usize = 1000;
@@ -55,6 +60,9 @@ const HTTP1_HEADERS_MAX: usize = 1000;
 /// The memory that TLS adds to a connection, and that of hyper's buffers for HTTP/1, in bytes.
 const TLS_BYTES: usize = 8 << 10;
 const HTTP1_BYTES: usize = 32 << 10;
+
+/// The memory of a call over WebSocket, in bytes.
+const WEBSOCKET_BYTES: usize = 8 << 10;
 
 /// State shared by the connections of one listener on one shard.
 pub(crate) struct Common {
@@ -97,7 +105,7 @@ impl Opened {
     fn bytes(&self) -> usize {
         let tls = if let Channel::Tls = self.channel { TLS_BYTES } else { 0 };
         let http = if let Protocol::Http1 = self.protocol { HTTP1_BYTES } else { 0 };
-        ::memory::CONNECTION_BYTES + tls + http
+        IDLE_BYTES + tls + http
     }
 }
 
@@ -122,8 +130,8 @@ pub(crate) enum ConnectionError {
     /// The TLS handshake failed.
     #[error("{}", handshake_failure(.0))]
     Handshake(io::Error),
-    /// Other connections have taken the memory.
-    #[error("connections have used up their memory: close some, or raise the memory limit")]
+    /// Other clients need its memory.
+    #[error("memory is short, and this connection was idle or held most: raise the memory limit")]
     NoMemory,
     /// The client does not read its answers.
     #[error("the client has stopped reading large answers")]
@@ -148,7 +156,7 @@ impl ConnectionError {
             | ConnectionError::PlainOnTls
             | ConnectionError::Handshake(_)
             | ConnectionError::NoMemory
-            | ConnectionError::Http2(DriverError::Protocol(_) | DriverError::NoMemory) => true,
+            | ConnectionError::Http2(DriverError::Protocol(_)) => true,
             ConnectionError::Silent(_)
             | ConnectionError::Stalled
             | ConnectionError::Io(_)
@@ -162,10 +170,12 @@ impl ConnectionError {
 pub(crate) async fn serve(
     socket: DetachedSocket,
     remote: Remote,
+    mut charge: Charge,
     common: &Common,
 ) -> Result<(), ConnectionError> {
     let mut phase = common.phase.clone();
-    let account = common.options.memory.account();
+    let account = Arc::clone(charge.account());
+    let _registration = account.register();
     let serving = async {
         let limit = common.options.opening_timeout;
         let client = Counted::new(socket.attach()?, Arc::clone(&common.metrics), account.clone());
@@ -178,13 +188,7 @@ pub(crate) async fn serve(
         let Some(opened) = opened.map_err(|_| ConnectionError::Silent(limit))?? else {
             return Ok(());
         };
-        let (mut charge, mut _spare) = (account.charge(Use::Connection), None);
-        if charge.grow(opened.bytes()).is_err() {
-            let monitors = matches!(common.serves, Serves::Pages | Serves::Metrics);
-            _spare = Some(
-                SPARE.try_acquire().ok().filter(|_| monitors).ok_or(ConnectionError::NoMemory)?,
-            );
-        }
+        charge.force(opened.bytes());
         let peer = Arc::new(Peer { remote, identity: opened.identity });
         let dispatch = Dispatch {
             routes: Arc::clone(&common.routes),
@@ -211,7 +215,11 @@ pub(crate) async fn serve(
         biased;
         result = serving => result,
         _ = phase.wait_for(|phase| *phase == Phase::Closed) => Ok(()),
-        () = Box::pin(account.stalled()) => Err(ConnectionError::Stalled),
+        limit = Box::pin(account.closed()) => {
+            limit.count();
+            let has_stalled = limit == Limit::SlowClient;
+            Err(if has_stalled { ConnectionError::Stalled } else { ConnectionError::NoMemory })
+        }
     }
 }
 
@@ -250,6 +258,8 @@ async fn secure(
         (Security::Tls | Security::Either, Some(tls)) => tls,
         (Security::Plain, _) | (_, None) => return Err(ConnectionError::TlsOnPlain),
     };
+    // The server's signature takes up to milliseconds.
+    give_way().await;
     let acceptor = TlsAcceptor::from(tls.config());
     let accepted = acceptor.accept(ReadAhead::new(socket)).await;
     let stream = accepted.map_err(ConnectionError::Handshake)?;
@@ -299,6 +309,7 @@ async fn http1(stream: Stream, dispatch: Dispatch, common: &Common) -> Result<()
     let session = session.lock().take();
     if let Some(session) = session {
         exchange.on_upgraded();
+        let _call = dispatch.account.count(crate::memory::Use::Call, WEBSOCKET_BYTES);
         session.await;
     }
     Ok(())

@@ -26,5 +26,6 @@ impl ClientMetrics {
         page.counter("etcd_network_client_grpc_sent_bytes_total", sent, &self.sent_bytes);
         let connections = "Open connections of clients.";
         page.gauge("holdfast_client_connections", connections, &self.connections);
+        crate::limit::Limit::describe(page);
     }
 }

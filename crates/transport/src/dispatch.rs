@@ -23,14 +23,15 @@ pub(crate) use self::body::AnswerBody;
 use self::body::Content;
 use self::traced::TracedCall;
 use crate::gateway::{self, Gateway, websocket};
+use crate::limit::Limit;
 use crate::listener::Serves;
 use crate::memory::{Account, Charge, Use};
 use crate::pages::{Channel, PageFuture, Pages, site};
 use crate::peer::Peer;
-use crate::request::{Held, MessageSource, RequestBody, take_held};
+use crate::request::{Held, MessageSource, RequestBody, span_of, take_held};
 use crate::routes::{Call, Routes};
 use crate::spans::{CallSpan, Spans};
-use crate::unary::{Long, UnaryCall, UnaryId, UnaryRequest};
+use crate::unary::{UnaryCall, UnaryId, UnaryRequest};
 use crate::{gzip, oversize, replies};
 
 /// Memory that a call counts as, without its headers and messages, in bytes.
@@ -86,18 +87,23 @@ enum Pending {
 impl Dispatch {
     /// Begins to answer a request.
     pub(crate) fn answer(&self, request: Request<Body>) -> Answer {
+        let charged = self.charge(request.uri(), request.headers());
+        self.answer_charged(request, charged)
+    }
+
+    /// The same, with the result of [`Dispatch::charge`].
+    pub(crate) fn answer_charged(
+        &self,
+        request: Request<Body>,
+        charged: Result<Charge, Limit>,
+    ) -> Answer {
         let is_call = request.version() == Version::HTTP_2 && is_grpc(request.headers());
-        let charged = match request.uri().path() {
-            "/etcdserverpb.Watch/Watch" if !self.account.admits_watch() => {
-                Err(Refusal::TooManyRequests)
-            }
-            _ => self.charge(request.uri(), request.headers()),
-        };
         match charged {
             Ok(call) => {
                 Answer { pending: self.begin(request, is_call), call: Some(call), held: None }
             }
-            Err(refusal) => {
+            Err(_) => {
+                let refusal = Refusal::TooManyRequests;
                 let pending = match is_call {
                     true => refuse(refusal.into()),
                     false => known(gateway::refusal(&refusal.into())),
@@ -108,22 +114,22 @@ impl Dispatch {
     }
 
     /// Counts the memory of a call, unless that exceeds a limit.
-    pub(crate) fn charge(&self, uri: &Uri, headers: &HeaderMap) -> Result<Charge, Refusal> {
+    pub(crate) fn charge(&self, uri: &Uri, headers: &HeaderMap) -> Result<Charge, Limit> {
         let header_bytes: usize = (headers.iter())
             .map(|(name, value)| HEADER_BYTES + name.as_str().len() + value.len())
             .sum();
         let path_bytes = uri.path_and_query().map_or(0, |path| path.as_str().len());
         let mut call = self.account.charge(Use::Call);
-        call.grow(CALL_BYTES + header_bytes + path_bytes).map(|()| call)
+        let grown = call.try_grow(span_of(uri.path()), CALL_BYTES + header_bytes + path_bytes);
+        grown.inspect_err(|limit| limit.count()).map(|()| call)
     }
 
-    /// Returns the method and the memory of a call that may be answered without tonic.
-    pub(crate) fn unary(&self, head: &Head) -> Option<(UnaryId, Charge)> {
+    /// Returns the method of a call that may be answered without tonic.
+    pub(crate) fn unary(&self, head: &Head) -> Option<UnaryId> {
         let is_served = matches!(self.serves, Serves::All | Serves::Calls);
         let is_plain = self.spans.is_none() && !gzip::may_be_compressed(&head.headers);
         let method = self.routes.find_unary(head.uri.path());
-        let method = method.filter(|_| is_served && is_plain && is_grpc(&head.headers))?;
-        Some((method, self.charge(&head.uri, &head.headers).ok()?))
+        method.filter(|_| is_served && is_plain && is_grpc(&head.headers))
     }
 
     /// Begins such a call.
@@ -211,17 +217,14 @@ impl Dispatch {
         move |request| {
             let (mut parts, body) = request.into_parts();
             parts.extensions.insert(peer);
-            let body =
-                RequestBody::new(body, MessageSource::Converted, parts.uri.path(), account.clone());
+            let body = RequestBody::new(body, MessageSource::Converted, parts.uri.path(), account);
             let call = routes.answer(Request::from_parts(parts, body));
             Box::pin(async move {
                 match call {
                     Err(status) => status.into_http(),
                     Ok(call) => {
                         let Ok(response) = call.await;
-                        if response.extensions().get::<Long>().is_some() {
-                            std::future::poll_fn(|cx| account.poll_room(cx)).await;
-                        }
+
                         completed(response)
                     }
                 }

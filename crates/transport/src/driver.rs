@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use http2::{Connection, FRAME_BYTES_MAX, Limits};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
-use tokio::sync::Mutex;
+
 use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, Sleep, sleep, sleep_until, timeout};
 
@@ -21,6 +21,7 @@ use crate::dispatch::Dispatch;
 use crate::memory::{Charge, Use};
 use crate::options::Options;
 use crate::share::Reservation;
+use crate::slices::{SLICE, give_way};
 
 /// This many bytes, read or written, make a turn long.
 const LONG_TURN_BYTES: usize = 64 << 10;
@@ -49,8 +50,7 @@ const REQUEST_PATIENCE: Duration = Duration::from_secs(1);
 thread_local! {
     static INPUT: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
     static OUTPUT: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
-    /// The queue of this thread's connections that have had a long turn.
-    static LONG_TURNS: Arc<Mutex<()>> = Arc::default();
+
 }
 
 /// Why an HTTP/2 connection ended, unless one side closed it regularly.
@@ -62,9 +62,7 @@ pub(crate) enum DriverError {
     /// The client has not begun HTTP/2, or not answered a ping.
     #[error("the client is silent")]
     Silent,
-    /// There is no memory for its buffers.
-    #[error("the client does not read or does not finish its headers, and memory is short")]
-    NoMemory,
+
     /// The connection broke.
     #[error("connection broke")]
     Io(#[from] io::Error),
@@ -115,7 +113,7 @@ pub(crate) async fn drive<S: AsyncRead + AsyncWrite + Unpin>(
 ) -> Result<(), DriverError> {
     let account = Arc::clone(&dispatch.account);
     let mut driver = Driver::new(stream, dispatch, options);
-    let mut swept = Box::pin(account.swept());
+    let mut paced = pin!(account.is_paced.notified());
     let (mut closing, mut is_closing) = (pin!(closing), false);
     let ended = loop {
         let turn = poll_fn(|cx| {
@@ -123,9 +121,9 @@ pub(crate) async fn drive<S: AsyncRead + AsyncWrite + Unpin>(
                 is_closing = true;
                 driver.connection.close();
             }
-            while swept.as_mut().poll(cx).is_ready() {
-                swept.set(account.swept());
-                driver.calls.abort_unread(&mut driver.connection);
+            while paced.as_mut().poll(cx).is_ready() {
+                paced.set(account.is_paced.notified());
+                driver.calls.pass_unread(&mut driver.connection);
             }
             driver.turn(cx)
         });
@@ -134,7 +132,7 @@ pub(crate) async fn drive<S: AsyncRead + AsyncWrite + Unpin>(
             Ok(Turn::Long) => Box::pin(give_way()).await,
             Ok(Turn::Last) => break Ok(()),
             Err(DriverError::Protocol(error)) => break Err(error.into()),
-            Err(error @ (DriverError::Silent | DriverError::NoMemory | DriverError::Io(_))) => {
+            Err(error @ (DriverError::Silent | DriverError::Io(_))) => {
                 return Err(error);
             }
         }
@@ -153,13 +151,6 @@ pub(crate) async fn drive<S: AsyncRead + AsyncWrite + Unpin>(
     };
     let said = Box::pin(timeout(options.opening_timeout, goodbye)).await;
     ended.and_then(|()| Ok(said.map_err(|_| DriverError::Silent)??))
-}
-
-/// Waits after a long turn. Such connections continue one at a time, and all other tasks run in
-/// between, so that a small request waits for one long turn and not for one of each connection.
-async fn give_way() {
-    let _first = LONG_TURNS.with(Arc::clone).lock_owned().await;
-    tokio::task::yield_now().await;
 }
 
 impl<'o, S: AsyncRead + AsyncWrite + Unpin> Driver<'o, S> {
@@ -191,7 +182,8 @@ impl<'o, S: AsyncRead + AsyncWrite + Unpin> Driver<'o, S> {
 
     fn turn(&mut self, cx: &mut Context<'_>) -> Poll<Result<Turn, DriverError>> {
         self.moved = 0;
-        let room = if self.options.memory.has_many_buffers() { Room::SMALL } else { Room::USUAL };
+        let room =
+            if self.options.memory.has_much(Use::Buffer) { Room::SMALL } else { Room::USUAL };
         let now = Instant::now();
         self.calls.begin_turn(now, room);
         if self.connection.output().capacity() == 0 {
@@ -205,10 +197,12 @@ impl<'o, S: AsyncRead + AsyncWrite + Unpin> Driver<'o, S> {
         self.size_windows();
         self.calls.take_woken();
         let read = std::mem::take(&mut self.moved);
+        let mut is_late;
         loop {
             let has_more = self.calls.run(&mut self.connection, can_send);
+            is_late = has_more && 4 * SLICE <= now.elapsed();
             can_send = can_send && self.send(cx)?.is_ready();
-            if !has_more || TURN_BYTES_MAX <= self.moved {
+            if !has_more || is_late || TURN_BYTES_MAX <= self.moved {
                 break;
             }
         }
@@ -221,11 +215,11 @@ impl<'o, S: AsyncRead + AsyncWrite + Unpin> Driver<'o, S> {
         } else if room == Room::SMALL {
             self.connection.output().shrink_to_fit();
         }
-        self.buffers.set(self.connection.buffered_bytes()).map_err(|_| DriverError::NoMemory)?;
+        self.buffers.force(self.connection.buffered_bytes());
         if has_left || (can_send && self.connection.is_closed() && self.calls.are_answered()) {
             return Poll::Ready(Ok(Turn::Last));
         }
-        if LONG_TURN_BYTES <= read.max(self.moved) {
+        if is_late || LONG_TURN_BYTES <= read.max(self.moved) {
             return Poll::Ready(Ok(Turn::Long));
         }
         self.calls.wait(cx);

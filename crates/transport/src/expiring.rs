@@ -20,7 +20,7 @@ pub const UNUSED_MAX: Duration = Duration::from_secs(5 * 60);
 #[derive(Debug)]
 pub struct Expiring<T: Send + 'static> {
     slot: Arc<Mutex<Slot<T>>>,
-    timer: AbortHandle,
+    timer: Option<AbortHandle>,
 }
 
 #[derive(Debug)]
@@ -37,9 +37,16 @@ impl<T: Send + 'static> Expiring<T> {
     /// Starts the timer for a value on the current runtime. The value is also dropped when `end` is
     /// ready.
     pub fn new(value: T, end: impl Future<Output = ()> + Send + 'static) -> Expiring<T> {
+        let mut expiring = Expiring::never(value);
+        let timer = tokio::spawn(expire(Arc::downgrade(&expiring.slot), end));
+        expiring.timer = Some(timer.abort_handle());
+        expiring
+    }
+
+    /// Keeps a value that is cheap to hold and to drop.
+    pub(crate) fn never(value: T) -> Expiring<T> {
         let slot = Arc::new(Mutex::new(Slot { value: Some(value), is_used: true, waker: None }));
-        let timer = tokio::spawn(expire(Arc::downgrade(&slot), end)).abort_handle();
-        Expiring { slot, timer }
+        Expiring { slot, timer: None }
     }
 
     /// Polls the next item of a stream that the value stands for. Fails once the value has expired.
@@ -51,8 +58,7 @@ impl<T: Send + 'static> Expiring<T> {
         let mut slot = self.slot.lock();
         slot.is_used = true;
         let Some(value) = &mut slot.value else {
-            let text = "holdfast: the client reads the response too slowly: ask again";
-            return Poll::Ready(Some(Err(Status::aborted(text))));
+            return Poll::Ready(Some(Err(too_slow())));
         };
         let next = poll(value, cx);
         slot.waker = next.is_pending().then(|| cx.waker().clone());
@@ -62,8 +68,10 @@ impl<T: Send + 'static> Expiring<T> {
 
 impl<T: Send + 'static> Drop for Expiring<T> {
     fn drop(&mut self) {
-        self.timer.abort();
-        drop_in_background(self.slot.lock().value.take());
+        if let Some(timer) = &self.timer {
+            timer.abort();
+            drop_in_background(self.slot.lock().value.take());
+        }
     }
 }
 
@@ -81,9 +89,16 @@ async fn expire<T: Send + 'static>(slot: Weak<Mutex<Slot<T>>>, end: impl Future<
         () = end => {}
     }
     let Some(slot) = slot.upgrade() else { return };
+    crate::limit::Limit::SlowClient.count();
     let mut slot = slot.lock();
     drop_in_background(slot.value.take());
     slot.waker.take().into_iter().for_each(Waker::wake);
+}
+
+/// Returns the status of a response whose view of the store was dropped.
+#[must_use]
+pub fn too_slow() -> Status {
+    Status::unavailable("holdfast: the client reads the response too slowly: ask again")
 }
 
 /// Drops a value on another thread, because freeing millions of versions takes long.
@@ -124,7 +139,7 @@ mod tests {
         let expiring = Expiring::new((), sleep(UNUSED_MAX / 4));
         let begun = tokio::time::Instant::now();
         let next = std::future::poll_fn(|cx| expiring.poll_next::<()>(cx, |(), _| Poll::Pending));
-        assert_eq!(next.await.unwrap().unwrap_err().code(), tonic::Code::Aborted);
+        assert_eq!(next.await.unwrap().unwrap_err().code(), tonic::Code::Unavailable);
         assert_eq!(begun.elapsed(), UNUSED_MAX / 4);
     }
 }

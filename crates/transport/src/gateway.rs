@@ -114,7 +114,7 @@ impl Gateway {
             let response = response.await;
             // A call that failed before its first message has the status in its headers.
             let refusal = Status::from_header_map(response.headers());
-            let messages = Messages::new(response.into_body(), method.answers, account);
+            let messages = Messages::new(response, method.answers, account);
             match (refusal, method.answers) {
                 (Some(status), answers) => errors::response(&status, answers),
                 (None, Shape::One) => one(method, messages).await,
@@ -247,6 +247,7 @@ impl Text {
                 State::Ended => return Poll::Ready(None),
             }
         };
+        self.messages.release();
         self.state = match self.method.answers {
             Shape::One => State::Ended,
             Shape::Stream => State::Between,

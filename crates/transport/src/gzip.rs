@@ -149,7 +149,7 @@ mod tests {
         let mut encoder = GzEncoder::new(&[7; 100_000][..], Compression::best());
         let len = encoder.read_to_end(&mut message).unwrap();
         (&mut message[1..]).put_u32(len.try_into().unwrap());
-        let account = Memory::new(&::memory::Plan::default().clients).account();
+        let account = Memory::new(&::memory::Plan::default()).account();
         let counted = |body, source| RequestBody::new(body, source, "/", account.clone());
         let sent = Body::new(Full::new(Bytes::from(message)));
         let expanded = Expanded::new(counted(sent, MessageSource::Client(None)), 1 << 20);

@@ -20,8 +20,8 @@
 //!   sent with one system call (`driver`).
 //! - A large response is encoded while its client reads it (`piecewise`, `replies`), and no
 //!   connection sends more than a few hundred kilobytes in one turn. After a long turn it gives way
-//!   to all others.
-//! - The memory of calls is limited for each connection and for all (`memory`). Long requests are
+//!   to all others (`slices`).
+//! - All connections share one memory, and each has an account of it (`memory`). Long requests are
 //!   read a few at a time (`request`), and one that stalls is ended (`arrival`).
 //! - What etcd's libraries forgive is forgiven here too (`gzip`).
 //! - The calls of a connection run in its task, and begin in the turn that read them (`calls`).
@@ -67,6 +67,7 @@ pub mod fuzz;
 mod gateway;
 mod gzip;
 mod http1;
+mod limit;
 mod listener;
 mod memory;
 mod opening;
@@ -76,7 +77,6 @@ pub mod pages;
 mod peer;
 mod peer_pages;
 mod piecewise;
-mod queue;
 mod refusals;
 mod replies;
 mod request;
@@ -84,6 +84,7 @@ mod routes;
 mod server;
 mod shards;
 mod share;
+mod slices;
 mod socket;
 pub mod spans;
 mod tcp;
@@ -92,9 +93,10 @@ mod tests;
 mod unary;
 mod workers;
 
-pub use self::memory::Memory;
+pub use self::memory::{Account, Charge, Memory, Reserving, UNRESERVED_BYTES_MAX, Use};
 pub use counters::ClientMetrics;
 pub use gateway::Gateway;
+pub use limit::Limit;
 pub use listener::{Address, BindError, Listen, Listener, Security, Serves, bind};
 pub use options::Options;
 pub use oversize::too_large;
@@ -107,7 +109,7 @@ pub use request::RequestBody;
 pub use routes::Routes;
 pub use server::{Bound, Plan, Server, Shutdown, serve};
 pub use shards::{ShardId, Shards};
-pub use share::{Reservation, Share};
+
 pub use tcp::{Sharing, canonical, listen, resolve};
-pub use unary::{Reply, UnaryRequest, paced};
+pub use unary::{Reply, UnaryRequest, paced, paced_stream};
 pub use workers::Workers;

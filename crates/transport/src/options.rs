@@ -38,7 +38,7 @@ impl Default for Options {
             opening_timeout: Duration::from_secs(20),
             connections_max: None,
             message_bytes_max: 2 << 20,
-            memory: Memory::new(&::memory::Plan::default().clients),
+            memory: Memory::new(&::memory::Plan::default()),
             gateway: None,
         }
     }

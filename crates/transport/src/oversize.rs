@@ -12,6 +12,7 @@ const TONIC_TEXT: &[u8] = b"Error,%20decoded%20message%20length%20too%20large";
 /// Returns the refusal of a request with `found` bytes, where the limit is `limit` bytes.
 #[must_use]
 pub fn too_large(found: usize, limit: usize) -> Status {
+    crate::limit::Limit::RequestSize.count();
     Status::resource_exhausted(format!(
         "grpc: received message larger than max ({found} vs. {limit})"
     ))

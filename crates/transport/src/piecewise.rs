@@ -26,6 +26,9 @@ use tonic::Status;
 
 use crate::expiring::Expiring;
 
+/// A longer piece is passed on in parts, in bytes. It is a value, whose memory its service counts.
+pub(crate) const PIECE_BYTES_MAX: usize = 48 << 10;
+
 /// The pieces of a message.
 type Pieces = Pin<Box<dyn Stream<Item = Result<Bytes, Status>> + Send>>;
 
@@ -48,6 +51,16 @@ impl Piecewise {
     ) -> Piecewise {
         assert!(u32::try_from(len).is_ok(), "a message of {len} bytes is too long for gRPC");
         Piecewise { len, pieces: Arc::new(Expiring::new(Box::pin(pieces), end)) }
+    }
+
+    /// Creates a message from pieces that hold no view of the store, and so need no timer.
+    #[must_use]
+    pub fn of_encoded(
+        len: usize,
+        pieces: impl Iterator<Item = Bytes> + Send + 'static,
+    ) -> Piecewise {
+        let pieces = Box::pin(futures_util::stream::iter(pieces.map(Ok)));
+        Piecewise { len, pieces: Arc::new(Expiring::never(pieces)) }
     }
 
     /// Returns a response with this message.
@@ -88,6 +101,8 @@ pub(crate) struct PiecewiseBody {
     /// Total length of the pieces that are not encoded yet, in bytes.
     left: usize,
     state: State,
+    /// What is left of the last piece.
+    rest: Bytes,
 }
 
 #[derive(Clone, Copy)]
@@ -99,7 +114,7 @@ enum State {
 
 impl From<Piecewise> for PiecewiseBody {
     fn from(message: Piecewise) -> PiecewiseBody {
-        PiecewiseBody { left: message.len, message, state: State::Head }
+        PiecewiseBody { left: message.len, message, state: State::Head, rest: Bytes::new() }
     }
 }
 
@@ -128,11 +143,14 @@ impl PiecewiseBody {
                 Some(Ok(self.head()))
             }
             State::Pieces if self.left > 0 => {
-                let piece = ready!(self.message.poll_piece(cx));
-                Some(piece.expect("the pieces have the announced length").inspect(|piece| {
-                    let left = self.left.checked_sub(piece.len());
-                    self.left = left.expect("the pieces have the announced length");
-                }))
+                if self.rest.is_empty() {
+                    let piece = ready!(self.message.poll_piece(cx)?);
+                    self.rest = piece.expect("the pieces have the announced length");
+                }
+                let piece = self.rest.split_to(self.rest.len().min(PIECE_BYTES_MAX));
+                let left = self.left.checked_sub(piece.len());
+                self.left = left.expect("the pieces have the announced length");
+                Some(Ok(piece))
             }
             State::Pieces | State::Ended => None,
         })

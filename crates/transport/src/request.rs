@@ -26,8 +26,7 @@ use tokio::time::{Sleep, sleep};
 use tonic::Status;
 
 use crate::arrival::Arrival;
-use crate::memory::{Account, Charge, Use};
-use crate::queue::Turn;
+use crate::memory::{Account, Charge, Span, Turn, Use};
 
 /// Maximum length of a message that is counted as part of its call, in bytes.
 pub(crate) const TINY_BYTES_MAX: usize = 2 * 1024;
@@ -100,6 +99,24 @@ enum Kind {
     Stream,
 }
 
+impl Kind {
+    fn of(path: &str) -> Kind {
+        match path {
+            "/etcdserverpb.Watch/Watch" | "/etcdserverpb.Lease/LeaseKeepAlive" => Kind::Stream,
+            _ if path.starts_with("/v3") => Kind::Waiting,
+            _ => Kind::Prompt,
+        }
+    }
+}
+
+/// Returns how long a call of gRPC or JSON can hold its memory. Keepalives count as short, because
+/// refusing them would end leases.
+pub(crate) fn span_of(path: &str) -> Span {
+    let method = path.rsplit('/').next().unwrap_or_default();
+    let mut lasting = ["watch", "lock", "campaign", "observe"].into_iter();
+    if lasting.any(|it| it.eq_ignore_ascii_case(method)) { Span::Lasting } else { Span::Short }
+}
+
 /// Finds the ends of messages in a stream of bytes.
 #[derive(Default)]
 struct Framing {
@@ -138,11 +155,7 @@ impl RequestBody {
         path: &str,
         account: Arc<Account>,
     ) -> RequestBody {
-        let kind = match path {
-            "/etcdserverpb.Watch/Watch" | "/etcdserverpb.Lease/LeaseKeepAlive" => Kind::Stream,
-            _ if path.starts_with("/v3") => Kind::Waiting,
-            _ => Kind::Prompt,
-        };
+        let kind = Kind::of(path);
         RequestBody {
             body,
             source,
@@ -167,8 +180,10 @@ impl RequestBody {
         if len <= if self.account.is_crowded() { TINY_BYTES_MAX } else { SMALL_BYTES_MAX } {
             return None;
         }
-        let [own, all] = self.account.queues();
-        Some(Box::pin(async move { Ok([own.wait(len).await?, all.wait(len).await?]) }))
+        let ([own, all], account) = (self.account.queues(), Arc::clone(&self.account));
+        Some(Box::pin(
+            async move { Ok([own.wait(len).await?, all.wait_or_pass(len, account).await?]) },
+        ))
     }
 
     /// Takes bytes that have arrived. Returns them, unless they must wait for their turn.
@@ -260,6 +275,7 @@ impl RequestBody {
             let ends = reading.turn_ends.get_or_insert_with(|| Box::pin(sleep(TURN_TIMEOUT)));
             if ends.as_mut().poll(cx).is_ready() {
                 reading.turns = None;
+                reading.arrival.charge.account().queues()[1].is_held_up.notify_waiters();
             }
         }
         reading.arrival.poll_stalled(cx)

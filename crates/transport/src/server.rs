@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,14 +14,16 @@ use tracing::{debug, warn};
 
 use crate::connection::{self, Common, Phase};
 use crate::counters::ClientMetrics;
+use crate::limit::Limit;
 use crate::listener::{Address, Listener, Security, Serves};
-use crate::memory::PROGRESS_BYTES;
+use crate::memory::{Memory, PROGRESS_BYTES, Use};
 use crate::options::Options;
 use crate::pages::Pages;
 use crate::peer::Remote;
 use crate::refusals::Refusals;
 use crate::routes::Routes;
 use crate::shards::{ShardId, Shards};
+use crate::slices::sliced;
 use crate::socket::Socket;
 use crate::spans::Spans;
 
@@ -107,7 +110,7 @@ pub fn serve(plan: Plan<'_>) -> Server {
     let (memory, mut phases) = (Arc::clone(&options.memory), phase_seen.clone());
     tokio::spawn(async move {
         tokio::select! {
-            () = memory.sweep() => {}
+            () = memory.reclaim() => {}
             _ = phases.wait_for(|phase| *phase == Phase::Closed) => {}
         }
     });
@@ -163,7 +166,7 @@ impl Acceptor {
         }
         loop {
             let accepted = tokio::select! {
-                accepted = self.listener.accept() => accepted,
+                accepted = accept(&self.listener, &self.options.memory) => accepted,
                 _ = self.phase.wait_for(|phase| *phase != Phase::Serving) => return,
             };
             let result = match accepted {
@@ -182,20 +185,23 @@ impl Acceptor {
             Serves::All | Serves::Calls => 0,
             Serves::Pages | Serves::Metrics => connection::MONITORING_CONNECTIONS,
         };
-        let files = "the limit of open files (ulimit -n, or LimitNOFILE of systemd)";
-        let by_files = (self.options.connections_max.unwrap_or(usize::MAX), files);
-        let (max, limit) =
-            by_files.min((self.options.memory.connections_max(), "the memory limit"));
-        if max + extra <= self.shards.connections_len() {
-            self.refusals.warn_full(&self.listener.at, max + extra, limit);
+        let limit = "the limit of open files (ulimit -n, or LimitNOFILE of systemd)";
+        let max = self.options.connections_max.unwrap_or(usize::MAX).saturating_add(extra);
+        if max <= self.shards.connections_len() {
+            Limit::OpenFiles.count();
+            self.refusals.warn_full(&self.listener.at, max, limit);
             return Ok(());
         }
         let (id, assignment) = self.shards.assign();
         let common = Arc::clone(&self.common[id.0]);
         let alive = self.alive.clone();
         let socket = socket.detach()?;
+        let charge =
+            self.options.memory.account().count(Use::Connection, connection::OPENING_BYTES);
         self.shards.run(id, async move {
-            match connection::serve(socket, remote, &common).await {
+            let account = Arc::clone(charge.account());
+            let serving = pin!(connection::serve(socket, remote, charge, &common));
+            match account.enter(sliced(serving)).await {
                 Err(error) if error.is_refusal() => {
                     common.refusals.warn(&common.at, remote, &error.to_string());
                 }
@@ -206,6 +212,21 @@ impl Acceptor {
         });
         Ok(())
     }
+}
+
+/// Accepts the next connection. Without memory, clients wait in the kernel's queue until idle
+/// connections are closed.
+async fn accept(listener: &Listener, memory: &Memory) -> io::Result<(Socket, Remote)> {
+    let accepted = listener.accept().await?;
+    // Probes are slowed down, but never held back.
+    let is_for_pages = matches!(listener.serves, Serves::Pages | Serves::Metrics);
+    while !memory.admits_connection() {
+        sleep(ACCEPT_PAUSE).await;
+        if is_for_pages {
+            break;
+        }
+    }
+    Ok(accepted)
 }
 
 /// Displays an error with all its causes.

@@ -10,7 +10,7 @@ const PERMITS: u32 = 1 << 20;
 
 /// A number of bytes. Clones share them.
 #[derive(Clone, Debug)]
-pub struct Share {
+pub(crate) struct Share {
     permits: Arc<Semaphore>,
     permits_max: u32,
     bytes: Arc<AtomicUsize>,
@@ -18,12 +18,12 @@ pub struct Share {
 
 /// A part of a share. Dropping it gives it back.
 #[derive(Debug)]
-pub struct Reservation(#[expect(dead_code, reason = "dropped")] OwnedSemaphorePermit);
+pub(crate) struct Reservation(#[expect(dead_code, reason = "dropped")] OwnedSemaphorePermit);
 
 impl Share {
     /// Creates a share of this many bytes.
     #[must_use]
-    pub fn new(bytes: usize) -> Share {
+    pub(crate) fn new(bytes: usize) -> Share {
         Share::of(PERMITS, Arc::new(bytes.into()))
     }
 
@@ -38,17 +38,17 @@ impl Share {
 
     /// Returns its size in bytes.
     #[must_use]
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes.load(Ordering::Relaxed)
     }
 
     /// Changes the size for later reservations.
-    pub fn resize(&self, bytes: usize) {
+    pub(crate) fn resize(&self, bytes: usize) {
         self.bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// Waits until this many bytes are free, or all if the share has fewer.
-    pub async fn reserve(&self, bytes: usize) -> Reservation {
+    pub(crate) async fn reserve(&self, bytes: usize) -> Reservation {
         let permits = Arc::clone(&self.permits).acquire_many_owned(self.permits_for(bytes)).await;
         Reservation(permits.expect("the semaphore is never closed"))
     }

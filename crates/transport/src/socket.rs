@@ -3,13 +3,18 @@
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpStream, UnixStream};
+use tokio::time::{Sleep, sleep};
 
 use crate::counters::ClientMetrics;
-use crate::memory::Account;
+use crate::memory::{Account, Reserving, Use};
+
+/// Longest time for which a connection is not read. Its pings and keepalives wait too.
+const PAUSE_MAX: Duration = Duration::from_secs(3);
 
 /// Length of the HTTP/2 preface, in bytes. No more is read to recognize the protocol.
 pub(crate) const OPENING_BYTES_MAX: usize = 24;
@@ -53,18 +58,34 @@ impl DetachedSocket {
 }
 
 /// A client connection that counts itself and its traffic in the metrics.
-#[derive(Debug)]
+/// It is not read while there is no memory for more calls, so that a burst waits in its client.
 pub(crate) struct Counted<S> {
     stream: S,
     metrics: Arc<ClientMetrics>,
     account: Arc<Account>,
+    /// The wait for memory, and its end. After that, calls are read and may be refused.
+    pause: Option<(Reserving, Pin<Box<Sleep>>)>,
 }
 
 impl<S> Counted<S> {
     /// Counts `stream` as a client connection until it is dropped.
     pub(crate) fn new(stream: S, metrics: Arc<ClientMetrics>, account: Arc<Account>) -> Counted<S> {
         metrics.connections.increment();
-        Counted { stream, metrics, account }
+        Counted { stream, metrics, account, pause: None }
+    }
+
+    fn poll_room(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if self.account.must_pause() {
+            let begin = || (Reserving::default(), Box::pin(sleep(PAUSE_MAX)));
+            let (reserving, end) = self.pause.get_or_insert_with(begin);
+            if end.as_mut().poll(cx).is_ready() {
+                *reserving = Reserving::default();
+                return Poll::Ready(());
+            }
+            drop(ready!(reserving.poll(cx, &self.account, Use::Call, 0)));
+        }
+        self.pause = None;
+        Poll::Ready(())
     }
 }
 
@@ -81,6 +102,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Counted<S> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let me = self.get_mut();
+        ready!(me.poll_room(cx));
         let before = buffer.filled().len();
         let read = Pin::new(&mut me.stream).poll_read(cx, buffer);
         me.metrics.received_bytes.add((buffer.filled().len() - before) as u64);

@@ -18,9 +18,9 @@ use http2::Head;
 use tonic::Status;
 use tonic::body::Body;
 
-use crate::memory::SHORT_BYTES_MAX;
+use crate::memory::UNRESERVED_BYTES_MAX;
 use crate::peer::Peer;
-use crate::piecewise::Piecewise;
+use crate::piecewise::{PIECE_BYTES_MAX, Piecewise};
 use crate::request::HEAD_BYTES;
 
 /// A unary call whose message has arrived.
@@ -41,9 +41,21 @@ pub enum Reply {
     InPieces(Piecewise),
 }
 
-/// Marks a response with this many bytes as one that waits for room before it is encoded.
-#[derive(Clone, Copy)]
-pub(crate) struct Long(pub(crate) usize);
+/// Marks a response that waits for memory before it is encoded. Lengths are in bytes.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Long {
+    pub(crate) len: usize,
+    /// How much of it is encoded at a time.
+    pub(crate) at_once: usize,
+}
+
+/// Lets each message of a stream wait for about this many bytes of memory, like a piece of a long
+/// answer.
+#[must_use]
+pub fn paced_stream<S>(mut response: tonic::Response<S>, at_once: usize) -> tonic::Response<S> {
+    response.extensions_mut().insert(Long { len: usize::MAX, at_once });
+    response
+}
 
 /// A unary call that runs.
 pub(crate) type UnaryCall = Pin<Box<dyn Future<Output = Result<Reply, Status>> + Send>>;
@@ -73,11 +85,11 @@ impl Reply {
     }
 
     fn long(&self) -> Option<Long> {
-        let len = match self {
-            Reply::Whole(message) => message.encoded_len(),
-            Reply::InPieces(message) => message.encoded_len(),
+        let (len, at_once) = match self {
+            Reply::Whole(message) => (message.encoded_len(), usize::MAX),
+            Reply::InPieces(message) => (message.encoded_len(), PIECE_BYTES_MAX),
         };
-        (SHORT_BYTES_MAX < len).then_some(Long(len))
+        (UNRESERVED_BYTES_MAX < len).then_some(Long { len, at_once: at_once.min(len) })
     }
 }
 
@@ -85,8 +97,8 @@ impl Reply {
 #[must_use]
 pub fn paced<M: prost::Message>(mut response: tonic::Response<M>) -> tonic::Response<M> {
     let len = response.get_ref().encoded_len();
-    if SHORT_BYTES_MAX < len {
-        response.extensions_mut().insert(Long(len));
+    if UNRESERVED_BYTES_MAX < len {
+        response.extensions_mut().insert(Long { len, at_once: len });
     }
     response
 }

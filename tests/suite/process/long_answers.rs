@@ -30,8 +30,8 @@ const GROWTH_MAX: f64 = 50.0;
 /// The keys from `k/` on, in JSON.
 const ALL: &str = r#""key":"ay8=","range_end":"azA=""#;
 
-/// What lists that are not read may add, in MB: their pool of 34 MB, and about 1.5 MB that the
-/// allocator keeps for each thread that has read their values. Without the pool, they add 250 MB.
+/// What lists that are not read may add, in MB: their windows, and about 1.5 MB that the
+/// allocator keeps for each thread that has read their values.
 const STALLED_GROWTH_MAX: f64 = 120.0;
 
 fn options() -> Options {
@@ -298,7 +298,7 @@ fn stall(member: &Member, path: &str, document: &str) -> Result<TcpStream> {
 }
 
 #[test]
-fn alone_lists_that_are_not_read_take_little_memory_and_give_way() {
+fn alone_lists_that_are_not_read_take_little_memory_and_delay_no_other() {
     run(async {
         let mut member = Member::start().await?;
         let stalled = (0..40).map(|_| stall(&member, "/v3/kv/range", &format!("{{{ALL}}}")));

@@ -1,11 +1,13 @@
-//! Members in control groups are never killed for memory.
+//! Members in control groups are never killed for memory, and serve what fits.
 //!
 //! `cargo xtask soak` runs the stress test. `MEMORY_SEEDS=0..100 MEMORY_MIB=512` selects its seeds
 //! and its limit, best with an optimized server. Without them it runs one seed, with keys and
 //! values that fill a member soon.
 
 mod bursts;
+mod crowd;
 mod load;
+mod oracles;
 mod stress;
 
 use std::collections::BTreeMap;
@@ -68,7 +70,7 @@ mod gate {
         let group = require(Group::new(512).map(Arc::new));
         run(async {
             let cluster = one_member(&group, &[])?;
-            for (limit, index) in [(256, 71), (1024, 316)] {
+            for (limit, index) in [(256, 85), (1024, 341)] {
                 group.set_limit(limit)?;
                 let is_new =
                     |bytes: f64| (bytes / f64::from(1 << 20) - f64::from(index)).abs() < 1.0;

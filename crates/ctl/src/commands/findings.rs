@@ -16,7 +16,9 @@ use settings::escaped;
 use tls::Expiry;
 use tonic::{Code, Status};
 
-use super::survey::{Cause, NoAnswer, Reach, Row, best, cluster_of, find_split, id_of};
+use super::survey::{
+    Cause, NoAnswer, Reach, Row, UNTOLD_VERSION, best, cluster_of, find_split, id_of,
+};
 use crate::client::{Client, rpc};
 use crate::failure::describe_all;
 use crate::output::Printer;
@@ -47,11 +49,26 @@ pub(super) async fn of(client: &Client, rows: &[Row], reach: Reach) -> Vec<Findi
         let place = Some(row.name()).filter(|name| !name.is_empty()).unwrap_or(&row.endpoint);
         findings.push(finding(severity, "endpoints", format!("{place}: {error}"), remedy));
     }
+    for row in rows {
+        findings.extend(upgrade(row).await);
+    }
     let own = client.flags().cert.as_ref().and_then(|path| Expiry::of_chain("--cert", path));
     findings.extend(
         own.and_then(|it| checks::certificate("--cert of this command", it.seconds_left())),
     );
     findings
+}
+
+/// Warns if the store of a member of version 0.2.0 may take no writes after an upgrade.
+async fn upgrade(row: &Row) -> Option<Finding> {
+    let is_old = row.release().is_some_and(|it| it == UNTOLD_VERSION || it.starts_with("0.2."));
+    let page = row.client.as_ref().filter(|_| is_old)?.metrics().await?;
+    let store = memory::UnplannedStore::of_metrics(&page)?;
+    let needed = store.limit_for_next_version();
+    let later = if store.pinned < store.pinned_max { "" } else { " and later" };
+    let message = format!("{} may refuse writes with version 0.3.0{later}", row.name());
+    let remedy = format!("before the upgrade, give it a memory limit of {} MiB", needed >> 20);
+    (store.pinned_max < needed / 3).then(|| finding(Warning, "memory", message, &remedy))
 }
 
 /// Asks the best member that knows the call. If none does, judges what etcd's calls tell.

@@ -15,7 +15,7 @@ use crate::client::{Client, rpc};
 use crate::failure::{LeaderlessLogin, describe_all, note};
 
 /// The version of the releases that do not tell theirs.
-const UNTOLD_VERSION: &str = "0.1.0";
+pub(super) const UNTOLD_VERSION: &str = "0.1.0";
 
 /// Why a member does not tell its status.
 pub(super) struct NoAnswer {

@@ -145,9 +145,14 @@ impl Store {
         }
     }
 
-    /// Returns the memory that a deletion of all keys needs, in bytes.
+    /// Returns what a deletion of all keys adds to the index, in bytes.
     pub fn deletion_bytes(&self) -> usize {
-        self.now.live.len() * ROW_BYTES + self.now.long_key_bytes
+        self.now.live.len() * ROW_BYTES
+    }
+
+    /// Returns the room that the deletion of long keys needs besides, in bytes.
+    pub fn long_key_bytes(&self) -> usize {
+        self.now.long_key_bytes
     }
 
     /// Evicts the values of old history, and others until index and values fit into `budget` bytes

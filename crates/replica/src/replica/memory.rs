@@ -9,7 +9,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use memory::Plan;
+use memory::{Plan, Usage};
 use raft::{AppendOutcome, Body, Index, Message};
 use store::{Command, LargeCommand, RequestId, SpaceVerdict};
 
@@ -78,10 +78,27 @@ impl Replica {
         self.core.set_memory_limits(&self.options.core);
     }
 
-    /// Tells the replica how much memory the process has now. Call it before each tick.
-    pub fn note_process_bytes(&mut self, bytes: usize) {
+    /// Tells the replica how much memory the process has now, and how much it needs with all that
+    /// is promised or asked for. Call it before each tick.
+    pub fn note_process_bytes(&mut self, bytes: usize, needed: usize) {
         let (store, options) = (self.state_machine.store(), &self.options.storage);
-        self.storage.cache_mut().note_process(store, bytes, options);
+        self.storage.cache_mut().note_process(store, [bytes, needed], options);
+    }
+
+    /// Returns the store's part of the memory of the process.
+    #[must_use]
+    pub fn memory_usage(&self) -> Usage {
+        let (footprint, pinned) = (self.state_machine.footprint(), self.pinned());
+        let own = footprint.index_bytes + footprint.value_bytes;
+        // The size of a snapshot's index is known only when it has arrived.
+        let arriving = if self.storage.files().is_receiving() { pinned.max } else { 0 };
+        let unsaved = usize::try_from(footprint.unsaved_bytes).unwrap_or(usize::MAX);
+        Usage {
+            store: own + arriving,
+            evictable: (own - pinned.used).saturating_sub(unsaved),
+            deletion: self.state_machine.store().deletion_bytes(),
+            ..Usage::default()
+        }
     }
 
     /// Returns whether the process is too close to its limit. Old states should be given up.

@@ -54,14 +54,19 @@ impl Cache {
         memory_bytes.saturating_sub(second).min(room).min(self.affordable_bytes)
     }
 
-    /// Takes the memory that the process has at a tick, in bytes.
+    /// Takes the memory that the process has and needs at a tick, in bytes.
     ///
     /// The budget counts what values need, not what the allocator holds: one value keeps a whole
     /// block, whose free space only values of a similar size can use. So while the process has too
     /// much, that many bytes of values go at each tick, until whole blocks are free.
-    pub(crate) fn note_process(&mut self, store: &Store, bytes: usize, options: &StorageOptions) {
+    pub(crate) fn note_process(
+        &mut self,
+        store: &Store,
+        [bytes, needed]: [usize; 2],
+        options: &StorageOptions,
+    ) {
         let footprint = store.footprint();
-        let others = bytes.saturating_sub(footprint.index_bytes + footprint.value_bytes);
+        let others = needed.saturating_sub(footprint.index_bytes + footprint.value_bytes);
         self.affordable_bytes = options.process_bytes_max.saturating_sub(others);
         self.short_ticks = if options.short_above_bytes < bytes { self.short_ticks + 1 } else { 0 };
     }

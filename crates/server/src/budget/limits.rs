@@ -6,6 +6,9 @@ use std::path::Path;
 /// What `statfs` returns for a tmpfs, whose files count as memory.
 const TMPFS_MAGIC: rustix::fs::FsWord = 0x0102_1994;
 
+/// The file with the statistics of a cgroup.
+const STAT: &str = "memory.stat";
+
 /// Reads a file of the kernel; `None` if that fails.
 type Read<'r> = &'r dyn Fn(&Path) -> Option<String>;
 
@@ -33,12 +36,19 @@ impl Limits {
         let machine = total("MemTotal:");
         // Version 1 writes "no limit" as a number just below 2^63.
         let binds = |limit: &usize| *limit < machine.unwrap_or(1 << 62);
-        let limit = |files| cgroup_limit(read, files).filter(binds);
-        let max = limit(("memory.max", Some("memory.limit_in_bytes")));
-        let is_fatal = |_: &usize| {
-            total("SwapTotal:") == Some(0) || limit(("memory.swap.max", None)) == Some(0)
+        // Version 2 writes "no limit" as `max`.
+        let lowest = |files, parse: fn(&str) -> Option<usize>| {
+            cgroup_files(read, files)?.iter().filter_map(|text| parse(text)).min().filter(binds)
         };
-        let cgroup = max.into_iter().chain(limit(("memory.high", None))).min();
+        let limit = |files| lowest(files, |text| text.trim().parse().ok());
+        // Version 1 also tells the limits of ancestors that are not mounted.
+        let inherited = lowest([None, Some(STAT)], |text| stat(text, "hierarchical_memory_limit"));
+        let max = limit([Some("memory.max"), Some("memory.limit_in_bytes")]);
+        let max = max.into_iter().chain(inherited).min();
+        let is_fatal = |_: &usize| {
+            total("SwapTotal:") == Some(0) || limit([Some("memory.swap.max"), None]) == Some(0)
+        };
+        let cgroup = max.into_iter().chain(limit([Some("memory.high"), None])).min();
         Limits { cgroup, fatal: max.filter(is_fatal), machine }
     }
 }
@@ -46,13 +56,33 @@ impl Limits {
 /// Returns the size of the files in a directory if they are in memory, in bytes.
 pub(super) fn bytes_in_memory(dir: &Path) -> usize {
     let is_tmpfs = rustix::fs::statfs(dir).is_ok_and(|it| it.f_type == TMPFS_MAGIC);
-    let entries = is_tmpfs.then(|| fs::read_dir(dir).ok()).flatten().into_iter().flatten();
+    if is_tmpfs { bytes_of_files(dir) } else { 0 }
+}
+
+/// Returns the size of the files in a directory, in bytes.
+pub(super) fn bytes_of_files(dir: &Path) -> usize {
+    let entries = fs::read_dir(dir).into_iter().flatten();
     entries.filter_map(|entry| usize::try_from(entry.ok()?.metadata().ok()?.len()).ok()).sum()
 }
 
-/// Returns the lowest limit of the process's cgroup and of its visible ancestors, in either version
-/// of cgroups. See the kernel's `admin-guide/cgroup-v2.rst` and `admin-guide/cgroup-v1/memory.rst`.
-fn cgroup_limit(read: Read<'_>, (v2, v1): (&str, Option<&str>)) -> Option<usize> {
+/// Returns the memory of sockets and their buffers, in bytes. Version 2 of cgroups counts it
+/// against the limit. Version 1 has a separate limit for buffers.
+pub(super) fn kernel_bytes() -> usize {
+    read_kernel_bytes(&|path| fs::read_to_string(path).ok()).unwrap_or(0)
+}
+
+fn read_kernel_bytes(read: Read<'_>) -> Option<usize> {
+    let own = cgroup_files(read, [Some(STAT), None])?.into_iter().next()?;
+    Some(stat(&own, "sock")? + stat(&own, "slab_unreclaimable").unwrap_or(0))
+}
+
+fn stat(text: &str, name: &str) -> Option<usize> {
+    text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
+}
+
+/// Reads a file of the process's cgroup, and then of its visible ancestors, in either version of
+/// cgroups. See the kernel's `admin-guide/cgroup-v2.rst` and `admin-guide/cgroup-v1/memory.rst`.
+fn cgroup_files(read: Read<'_>, [v2, v1]: [Option<&str>; 2]) -> Option<Vec<String>> {
     let groups = read(Path::new("/proc/self/cgroup"))?;
     let mounts = read(Path::new("/proc/self/mountinfo"))?;
     let has_memory = |list: &str| list.split(',').any(|name| name == "memory");
@@ -62,23 +92,23 @@ fn cgroup_limit(read: Read<'_>, (v2, v1): (&str, Option<&str>)) -> Option<usize>
         lines.find(|(controllers, _)| is_wanted(controllers)).map(|(_, path)| Path::new(path))
     };
     // Each line is `ID PARENT DEVICE ROOT MOUNT_POINT … - TYPE SOURCE OPTIONS`.
-    let limit_of_mount = |line: &str| {
+    let texts_of_mount = |line: &str| {
         let (mount, file_system) = line.split_once(" - ")?;
         let [_, _, _, root, point, ..] = mount.split(' ').collect::<Vec<_>>()[..] else {
             return None;
         };
         let (group, file) = match file_system.split(' ').collect::<Vec<_>>()[..] {
-            ["cgroup2", ..] => (group(&str::is_empty)?, v2),
+            ["cgroup2", ..] => (group(&str::is_empty)?, v2?),
             ["cgroup", _, options] if has_memory(options) => (group(&has_memory)?, v1?),
             _ => return None,
         };
         // A container often has only its own part of the hierarchy mounted.
         let directories = group.strip_prefix(root).ok()?.ancestors();
         let texts = directories.filter_map(|below| read(&Path::new(point).join(below).join(file)));
-        // Version 2 writes "no limit" as `max`.
-        texts.filter_map(|text| text.trim().parse::<usize>().ok()).min()
+        // Statistics are slow to read, and those of ancestors add nothing.
+        Some(Vec::from_iter(texts.take(if file == STAT { 1 } else { usize::MAX })))
     };
-    mounts.lines().filter_map(limit_of_mount).min()
+    Some(mounts.lines().filter_map(texts_of_mount).flatten().collect())
 }
 
 #[cfg(test)]
@@ -120,6 +150,27 @@ mod tests {
         assert_eq!(limit(groups, &mounts, &[("/m/memory.limit_in_bytes", "4096")]), Some(4096));
         let unlimited = [("/m/memory.limit_in_bytes", "9223372036854771712")];
         assert_eq!(limit(groups, &mounts, &unlimited), None);
+    }
+
+    #[test]
+    fn limit_of_a_parent_that_is_not_mounted_is_found_with_version_1() {
+        let mounts = "40 36 0:36 /task/c /m ro - cgroup cgroup rw,memory";
+        let files = [("/m/memory.stat", "rss 7\nhierarchical_memory_limit 4096")];
+        assert_eq!(limit("4:memory:/task/c", mounts, &files), Some(4096));
+    }
+
+    #[test]
+    fn sockets_of_the_own_cgroup_count() {
+        let read = |path: &Path| {
+            let text = match path.to_str()? {
+                "/proc/self/cgroup" => "0::/own",
+                "/proc/self/mountinfo" => V2,
+                "/c/own/memory.stat" => "sock_throttled 9\nsock 300\nslab_unreclaimable 20",
+                _ => "sock 9999",
+            };
+            Some(text.to_owned())
+        };
+        assert_eq!(read_kernel_bytes(&read), Some(320));
     }
 
     #[test]

@@ -3,10 +3,12 @@
 //! Without `unsafe`, only the environment can change their settings, and they read it before
 //! `main`. So a member executes its own program once more, in the same process.
 
+use std::collections::BTreeMap;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 use std::{env, fs};
 
 use super::process_inputs;
@@ -14,6 +16,8 @@ use super::process_inputs;
 /// The time for which freed memory is kept, in milliseconds. With the default of 10, the next batch
 /// of requests faults it in again, which takes a tenth of the CPU time of a write.
 const DELAY: (&str, &str) = ("MIMALLOC_PURGE_DELAY", "500");
+/// That time, with the millisecond that the allocator adds for each freed block.
+const SWEEP_TIME: Duration = Duration::from_millis(750);
 /// The factor of that time for large blocks, which is ten by default.
 const LARGE_FACTOR: (&str, &str) = ("MIMALLOC_ARENA_PURGE_MULT", "1");
 /// The allocator scans its partly used pages after this many allocations on its slow path. With a
@@ -39,6 +43,8 @@ pub(crate) fn configure() {
     let settings = allocator.iter().copied().chain(is_amd().then_some(COPIES));
     let missing = Vec::from_iter(settings.filter(|(name, _)| env::var_os(name).is_none()));
     if let Some(mut again) = this_program().filter(|_| !missing.is_empty()) {
+        // The allocator touches its first pages before `main`.
+        allow_huge_pages(false);
         _ = again.envs(missing).exec();
     }
     if let Some(first) = env::args_os().next()
@@ -61,6 +67,50 @@ pub(crate) fn configure_command() {
 pub(crate) fn limit_pages() {
     if process_inputs().is_tight() && env::var_os(TIGHT[1].0).is_none() {
         _ = rustix::thread::disable_transparent_huge_pages(true);
+    }
+}
+
+/// Turns huge pages on or off, for memory that is touched from now on. With little memory they stay
+/// off, and the allocator's own setting goes first.
+pub(crate) fn allow_huge_pages(is_wanted: bool) {
+    if env::var_os(TIGHT[1].0).is_none() {
+        _ = rustix::thread::disable_transparent_huge_pages(
+            !is_wanted || process_inputs().is_tight(),
+        );
+    }
+}
+
+/// Has the allocator return what this thread no longer uses. It has no safe call for that, but does
+/// so after a number of allocations above 1 KiB.
+pub(super) async fn collect() {
+    let given = env::var(COLLECTING.0).ok().and_then(|text| text.parse().ok());
+    for _ in 0..given.unwrap_or(10_000_u32).min(1_000_000).div_ceil(1000) {
+        (0..1000).for_each(|_| drop(std::hint::black_box(Vec::<u8>::with_capacity(2 << 10))));
+        tokio::task::yield_now().await;
+    }
+}
+
+/// Has the allocator return the free parts of this thread's segments, up to about this many bytes.
+/// It does so only when a block of such a segment is freed after the delay. So this finds the
+/// segments with blocks that it never writes to, and keeps one in each for that long.
+pub(super) async fn sweep(bytes: usize) {
+    const BLOCK_BYTES: usize = 512 << 10;
+    const SEGMENT_BYTES: usize = 32 << 20;
+    // There is no delay then, or each block may get a huge page.
+    if env::var_os(TIGHT[1].0).is_some() {
+        return;
+    }
+    let mut blocks = Vec::new();
+    while blocks.len() < bytes / BLOCK_BYTES {
+        blocks.extend((0..16).map(|_| Vec::<u8>::with_capacity(BLOCK_BYTES)));
+        tokio::task::yield_now().await;
+    }
+    let by_segment = blocks.into_iter().map(|block| (block.as_ptr().addr() / SEGMENT_BYTES, block));
+    let kept = BTreeMap::from_iter(by_segment);
+    tokio::time::sleep(SWEEP_TIME).await;
+    for block in kept.into_values() {
+        drop(std::hint::black_box(block));
+        tokio::task::yield_now().await;
     }
 }
 

@@ -410,7 +410,7 @@ fn command(request: Request) -> Result<Option<Command>> {
         return Ok(Some(Command::DeleteRange(convert::delete_range(delete))));
     }
     if let Some(txn) = request.txn {
-        return match convert::txn(txn) {
+        return match convert::txn(txn, convert::TxnLimits::NONE) {
             Ok(request) => Ok(Some(Command::Txn(request.txn))),
             Err(status) => bail!("a transaction cannot be read: {}", status.message()),
         };

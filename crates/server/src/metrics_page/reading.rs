@@ -26,6 +26,7 @@ pub(super) struct Reading {
     quota_bytes: u64,
     keys: u64,
     counted_bytes: u64,
+    in_use_bytes: u64,
     live_bytes: u64,
     past_versions: u64,
     past_bytes: u64,
@@ -71,7 +72,8 @@ impl Reading {
             waiting: wide(handle.waiting_len()),
             quota_bytes: identity.quota_bytes,
             keys: wide(sizes.keys),
-            counted_bytes: status.live_bytes,
+            counted_bytes: store::counted_bytes(status.live_bytes, wide(sizes.past_bytes)),
+            in_use_bytes: status.live_bytes,
             live_bytes: wide(sizes.live_bytes),
             past_versions: wide(sizes.past_versions),
             past_bytes: wide(sizes.past_bytes),
@@ -191,11 +193,16 @@ impl Reading {
     }
 
     fn describe_store(&self, page: &mut Page) {
-        let size = "Size of live data in bytes, which counts against the quota.";
+        let size = "Bytes that count against the quota: the live data, or half of all data with \
+                    its history if that is more.";
         let gauges = [
             ("etcd_server_quota_backend_bytes", "Quota for live data in bytes.", self.quota_bytes),
             ("etcd_mvcc_db_total_size_in_bytes", size, self.counted_bytes),
-            ("etcd_mvcc_db_total_size_in_use_in_bytes", size, self.counted_bytes),
+            (
+                "etcd_mvcc_db_total_size_in_use_in_bytes",
+                "Size of live data in bytes.",
+                self.in_use_bytes,
+            ),
             ("etcd_debugging_mvcc_keys_total", "Number of keys.", self.keys),
             ("etcd_debugging_mvcc_current_revision", "Current revision.", self.revision),
             (

@@ -4,28 +4,35 @@
 //!   source ─► next window, on the reader threads ─► current window ─► client
 //! ```
 //!
-//! So a response holds two windows of values, however long it is.
+//! So a response holds two windows of values, however long it is. They are small unless the client
+//! reads fast, and the second one is loaded only if there is memory to spare.
 
 use std::fmt;
 use std::future::poll_fn;
 use std::iter::Peekable;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::{Duration, Instant};
 use std::vec;
 
 use etcd_api::Refusal;
-use member::{Bulk, Readers, Reuse};
+use member::{Readers, Reuse};
 use mvcc::Version;
 use tokio::task::JoinHandle;
 use tonic::Status;
-use transport::Reservation;
+use transport::expiring::too_slow;
+use transport::{Account, Charge, Reserving, Use};
 
-use super::WHOLE_BYTES_MAX;
-use super::idle::Idle;
+use super::{ListMemory, held_bytes};
 use crate::convert::{Listed, Loaded};
 
-/// Length of the versions in a window, in bytes. The last one may exceed it.
-pub(super) const WINDOW_BYTES: usize = 1 << 20;
+/// Sizes of a window, in bytes. Only one with a single version can be larger.
+const WINDOW_BYTES_MIN: usize = 64 << 10;
+const WINDOW_BYTES_MAX: usize = 1 << 20;
+
+/// A client that takes a window within this time gets a larger one.
+const FAST: Duration = Duration::from_millis(50);
 
 /// Maximum number of versions in a window.
 const WINDOW_LEN_MAX: usize = 1024;
@@ -38,7 +45,6 @@ pub(crate) struct Source {
     pub(crate) versions: Box<dyn Iterator<Item = Listed> + Send>,
     /// Memory that `versions` holds until it is dropped, in bytes.
     pub(crate) held_bytes: usize,
-    pub(crate) may_be_cold: bool,
     pub(crate) reuse: Reuse,
 }
 
@@ -48,70 +54,52 @@ pub(crate) struct Ahead {
     reuse: Reuse,
     source: Peekable<Box<dyn Iterator<Item = Listed> + Send>>,
     current: vec::IntoIter<Loaded<Listed>>,
-    next: Window,
-    _reservation: Option<Reservation>,
-    idle: Idle,
+    /// The memory of the current window, and when the client began to take it.
+    taken: Option<(Charge, Instant)>,
+    next: Option<Window>,
+    window_bytes: usize,
+    /// What the next window counts as.
+    kind: Use,
+    account: Arc<Account>,
+    reserving: Reserving,
+    _memory: ListMemory,
 }
 
+type Values = Result<(Loaded<Vec<Listed>>, Charge), Status>;
+
 enum Window {
-    Resident(Loaded<Vec<Listed>>),
-    Loading(JoinHandle<Result<Loaded<Vec<Listed>>, Status>>),
-    Failed(Status),
+    Ready(Values),
+    Loading(JoinHandle<Values>),
 }
 
 impl Ahead {
-    /// Reserves memory, unless that was done before the versions were found, and loads the first
-    /// window. So most failures are known before the response begins.
-    ///
-    /// The future is ready when the response must be aborted: when `end` is ready, or when the
-    /// response is idle and others need its memory.
-    pub(crate) async fn open<E: Future<Output = ()> + Send>(
-        (bulk, readers): (&Bulk, &Readers),
+    /// Loads the first window, so that most failures are known before the response begins. Fails
+    /// if `end` is ready before.
+    pub(crate) async fn open(
+        readers: &Readers,
         source: Source,
-        reserved: Option<Reservation>,
-        end: E,
-    ) -> Result<(Ahead, impl Future<Output = ()> + Send + use<E>), Status> {
-        let Source { versions, held_bytes, may_be_cold, reuse } = source;
-        let mut source = versions.peekable();
-        let (first, first_bytes) = take_window(&mut source);
-        let is_all = source.peek().is_none();
-        let loaded_bytes = match (may_be_cold, is_all) {
-            (false, _) => 0,
-            (true, true) => first_bytes,
-            (true, false) => 2 * first_bytes.max(WINDOW_BYTES),
-        };
-        let versions = || first.iter().map(|listed| &listed.version);
-        // A piece has a copy of at least one version.
-        let piece_bytes = versions().map(Version::encoded_len).max().unwrap_or(0);
-        let held = held_bytes.max(super::held_bytes(versions()));
-        let more = loaded_bytes + piece_bytes.max(WHOLE_BYTES_MAX);
-        let pool = if is_all && reserved.is_none() { bulk.short() } else { bulk.long() };
-        let reservation = match reserved {
-            _ if is_all && first_bytes <= WHOLE_BYTES_MAX => None,
-            Some(reserved) => Some(reserved),
-            None if is_all => Some(bulk.reserve_short(held, more).await?),
-            None => Some(pool.reserve(held, more).await?),
-        };
-        let idle = Idle::default();
-        let yields = reservation.as_ref().map(|_| idle.in_the_way(pool.clone()));
+        memory: ListMemory,
+        end: impl Future<Output = ()>,
+    ) -> Result<Ahead, Status> {
         let mut ahead = Ahead {
-            next: Window::begin(first, readers, reuse, &idle),
             readers: readers.clone(),
-            reuse,
-            source,
+            reuse: source.reuse,
+            source: source.versions.peekable(),
             current: vec::IntoIter::default(),
-            _reservation: reservation,
-            idle,
+            taken: None,
+            next: None,
+            window_bytes: WINDOW_BYTES_MIN,
+            kind: Use::Values,
+            account: Account::current(),
+            reserving: Reserving::default(),
+            _memory: memory.settle(source.held_bytes),
         };
-        poll_fn(|context| ahead.poll_window(context)).await?;
-        let end = async move {
-            let Some(yields) = yields else { return end.await };
-            tokio::select! {
-                () = end => {}
-                () = yields => {}
-            }
-        };
-        Ok((ahead, end))
+        tokio::select! {
+            biased;
+            loaded = poll_fn(|context| ahead.poll_window(context)) => loaded?,
+            () = end => return Err(too_slow()),
+        }
+        Ok(Ahead { kind: Use::Window, ..ahead })
     }
 
     /// Returns the next version. There must be one. An error is repeated by all later calls.
@@ -122,7 +110,7 @@ impl Ahead {
         if self.current.len() == 0 {
             ready!(self.poll_window(context))?;
         }
-        self.idle.on_taken();
+
         if let Some(later) = self.current.as_slice().get(PREFETCH_DISTANCE) {
             later.prefetch();
         }
@@ -131,49 +119,79 @@ impl Ahead {
 
     /// Makes the next window the current one, and begins to load the one after it.
     fn poll_window(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Status>> {
-        if let Window::Loading(task) = &mut self.next {
-            let loaded = ready!(Pin::new(task).poll(context));
-            let loaded = loaded.unwrap_or_else(|_| Err(Refusal::Stopped.into()));
-            self.next = loaded.map_or_else(Window::Failed, Window::Resident);
+        if let Some((_, since)) = self.taken.take() {
+            let is_fast = since.elapsed() < FAST && !self.account.memory().has_much(Use::Window);
+            let bytes = if is_fast { 4 * self.window_bytes } else { self.window_bytes / 2 };
+            self.window_bytes = bytes.clamp(WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);
         }
-        if let Window::Failed(status) = &self.next {
-            return Poll::Ready(Err(status.clone()));
-        }
-        let (versions, _) = take_window(&mut self.source);
-        let after = Window::begin(versions, &self.readers, self.reuse, &self.idle);
-        if let Window::Resident(window) = std::mem::replace(&mut self.next, after) {
-            self.current = window.into_each().into_iter();
+        let window = match self.next.take() {
+            Some(window) => window,
+            None => {
+                let bytes = self.next_bytes();
+                match ready!(self.reserving.poll(context, &self.account, self.kind, bytes)) {
+                    Ok(charge) => self.begin(charge),
+                    Err(status) => Window::Ready(Err(status)),
+                }
+            }
+        };
+        let values = match window {
+            Window::Ready(values) => values,
+            Window::Loading(mut task) => {
+                let Poll::Ready(loaded) = Pin::new(&mut task).poll(context) else {
+                    self.next = Some(Window::Loading(task));
+                    return Poll::Pending;
+                };
+                loaded.unwrap_or_else(|_| Err(Refusal::Stopped.into()))
+            }
+        };
+        self.next = values.as_ref().err().map(|status| Window::Ready(Err(status.clone())));
+        let (window, charge) = values?;
+        (self.current, self.taken) =
+            (window.into_each().into_iter(), Some((charge, Instant::now())));
+        let bytes = self.next_bytes();
+        // Large values are not loaded ahead of a client that may never take them.
+        if (1..=self.window_bytes).contains(&bytes) {
+            self.next = self.account.try_reserve(self.kind, bytes).map(|it| self.begin(it));
         }
         Poll::Ready(Ok(()))
     }
-}
 
-impl Window {
-    fn begin(versions: Vec<Listed>, readers: &Readers, reuse: Reuse, idle: &Idle) -> Window {
-        Loaded::check(versions).map_or_else(
-            |cold| {
-                let (readers, loading) = (readers.clone(), idle.loading());
-                Window::Loading(tokio::spawn(async move {
-                    let _loading = loading;
-                    Loaded::load(cold, &readers, reuse).await
-                }))
-            },
-            Window::Resident,
-        )
+    /// Returns the most memory that the next window takes, in bytes.
+    fn next_bytes(&mut self) -> usize {
+        self.source.peek().map_or(0, |first| memory_of(first).max(self.window_bytes))
+    }
+
+    /// Takes the versions of the next window, and begins to load them.
+    fn begin(&mut self, mut charge: Charge) -> Window {
+        let (mut versions, mut len, mut memory) = (Vec::new(), 0, 0);
+        while versions.len() < WINDOW_LEN_MAX
+            && let Some(listed) = self.source.next_if(|listed| {
+                len += listed.form.encoded_len(&listed.version) + reference_bytes(&listed.version);
+                len <= self.window_bytes || versions.is_empty()
+            })
+        {
+            memory += memory_of(&listed);
+            versions.push(listed);
+        }
+        charge.shrink_to(memory);
+        match Loaded::check(versions) {
+            Ok(resident) => Window::Ready(Ok((resident, charge))),
+            Err(cold) => {
+                let (readers, reuse) = (self.readers.clone(), self.reuse);
+                let load = async move { Ok((Loaded::load(cold, &readers, reuse).await?, charge)) };
+                Window::Loading(tokio::spawn(load))
+            }
+        }
     }
 }
 
-/// Returns the versions of the next window, and their length in bytes.
-fn take_window(source: &mut impl Iterator<Item = Listed>) -> (Vec<Listed>, usize) {
-    let (mut window, mut bytes) = (Vec::new(), 0);
-    while bytes < WINDOW_BYTES
-        && window.len() < WINDOW_LEN_MAX
-        && let Some(listed) = source.next()
-    {
-        bytes += listed.form.encoded_len(&listed.version);
-        window.push(listed);
-    }
-    (window, bytes)
+fn reference_bytes(version: &Version) -> usize {
+    size_of::<Listed>() + held_bytes(std::iter::once(version))
+}
+
+/// Returns the memory of a version in a window besides what it shares with the store, in bytes.
+fn memory_of(Listed { form, version }: &Listed) -> usize {
+    reference_bytes(version) + if form.must_load(version) { version.encoded_len() } else { 0 }
 }
 
 impl fmt::Debug for Ahead {

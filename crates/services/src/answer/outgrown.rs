@@ -57,7 +57,7 @@ pub(crate) fn outgrown(handle: &Handle) -> impl Future<Output = ()> + Send + use
         let written = Mark::of(&now).written_bytes.abs_diff(begun.written_bytes);
         let is_old = SHORT_BYTES_MIN < written || now.view.compacted() != compacted;
         bytes_max < begun.compacted_bytes(Mark::of(&now), now.view.compacted())
-            || (is_old && handle.bulk().is_short())
+            || (is_old && handle.bulk().clients().room().is_critical)
     };
     async move {
         while !is_too_much() {

@@ -149,7 +149,10 @@ impl Passwords {
         });
         match self.work.try_send(work) {
             Ok(()) => done.await.map_err(|_| Refusal::Stopped),
-            Err(TrySendError::Full(_)) => Err(Refusal::TooManyRequests),
+            Err(TrySendError::Full(_)) => {
+                transport::Limit::Queue.count();
+                Err(Refusal::TooManyRequests)
+            }
             Err(TrySendError::Disconnected(_)) => Err(Refusal::Stopped),
         }
     }

@@ -13,7 +13,7 @@ use store::{
 };
 use tonic::Status;
 
-pub use txn::{TxnRequest, txn};
+pub use txn::{TxnLimits, TxnRequest, txn};
 
 /// Converts a range request.
 ///

@@ -334,7 +334,7 @@ fn order_that_is_not_known_is_refused() {
 }
 
 fn txn_of(request: api::TxnRequest) -> Result<TxnRequest, Status> {
-    txn(request.encode_to_vec().into())
+    txn(request.encode_to_vec().into(), TxnLimits::NONE)
 }
 
 fn compare_of(compare: api::Compare) -> Result<store::Compare, Status> {
@@ -441,10 +441,12 @@ fn nested(depth: usize) -> Bytes {
 #[test]
 fn transaction_is_read_as_deep_as_it_may_be_and_refused_in_few_words_if_it_is_deeper() {
     for depth in [1, 90, 128, store::TXN_DEPTH_MAX] {
-        assert_eq!(txn(nested(depth)).unwrap().txn.depth(), depth);
+        assert_eq!(txn(nested(depth), TxnLimits::NONE).unwrap().txn.depth(), depth);
+        let small = TxnLimits { operations: 1, bytes: 1000 };
+        assert_eq!(txn(nested(depth), small).is_ok(), depth <= 3, "{depth}");
     }
     for depth in [store::TXN_DEPTH_MAX + 1, 5_000] {
-        let status = txn(nested(depth)).unwrap_err();
+        let status = txn(nested(depth), TxnLimits::NONE).unwrap_err();
         assert_refused(Err::<(), _>(status), Code::InvalidArgument, "too many operations");
     }
 }
@@ -452,7 +454,7 @@ fn transaction_is_read_as_deep_as_it_may_be_and_refused_in_few_words_if_it_is_de
 #[test]
 fn bytes_that_are_no_transaction_are_refused_in_few_words() {
     for bytes in [&b"\x0a"[..], b"\x12\x05ab", b"\x12\x02\x22\x01", b"\x0a\x01\xff", b"\xff\xff"] {
-        let status = txn(Bytes::from_static(bytes)).unwrap_err();
+        let status = txn(Bytes::from_static(bytes), TxnLimits::NONE).unwrap_err();
         assert_eq!(status.code(), Code::Internal, "{bytes:?}");
         assert!(status.message().len() < 100, "{status}");
     }
@@ -467,7 +469,7 @@ fn of_several_requests_in_one_operation_the_last_counts() {
     let read = |parts: &[&[u8]]| {
         let mut message = Vec::new();
         wire::put_bytes(&mut message, wire::length_tag(2), &parts.concat());
-        txn(message.into()).unwrap().txn.success.remove(0)
+        txn(message.into(), TxnLimits::NONE).unwrap().txn.success.remove(0)
     };
     assert_eq!(read(&[&txn_of_one, &put]), Operation::Put(store::Put::default()));
     // Several fields with the same message are merged.

@@ -6,14 +6,14 @@ use member::Reuse;
 use mvcc::{KeyRange, Version, View};
 use store::{Order, Range};
 
-use crate::answer::Source;
+use crate::answer::{Source, past_revision};
 use crate::convert::{KeyForm, Listed, fields_len, wire};
 
 /// Number of versions in a batch.
-const BATCH_LEN: usize = 256;
+pub(super) const BATCH_LEN: usize = 256;
 
-/// Reads a range in the order of keys, at the revision of the view. Each read begins where the
-/// previous one ended, so only the view is held in memory.
+/// Reads a range in the order of keys; at a past revision only in ascending order. Each read begins
+/// where the previous one ended, so only the view is held in memory.
 #[derive(Clone, Debug)]
 pub(super) struct Fetch {
     view: View,
@@ -27,14 +27,14 @@ impl Fetch {
     /// Creates a reader for the first `len` versions of a range, which must have at least that
     /// many.
     pub(super) fn new(view: View, range: Range, len: usize) -> Fetch {
-        let rest = Range { revision: 0, count_only: false, ..range };
+        let rest = Range { count_only: false, ..range };
         Fetch { view, rest, left: len, fetched: Vec::new().into_iter() }
     }
 
     /// Returns the total length of the fields with the versions, in bytes. `count` is the number of
     /// all keys in the range. No version may have been fetched yet.
     pub(super) fn fields_len(&self, form: KeyForm, count: usize) -> usize {
-        if form != KeyForm::Whole {
+        if form != KeyForm::Whole || past_revision(&self.view, &self.rest).is_some() {
             return fields_len(form, self.clone());
         }
         let keys = KeyRange::of_request(&self.rest.key, &self.rest.range_end);
@@ -45,9 +45,9 @@ impl Fetch {
 
     /// Returns the versions as the source of a response.
     pub(super) fn into_source(self, form: KeyForm) -> Source {
-        let may_be_cold = form == KeyForm::Whole && self.view.may_be_cold();
+        let held_bytes = self.left.min(BATCH_LEN) * store::listed_bytes(&self.view);
         let versions = Box::new(self.map(move |version| Listed { form, version }));
-        Source { versions, held_bytes: 0, may_be_cold, reuse: Reuse::Unlikely }
+        Source { versions, held_bytes, reuse: Reuse::Unlikely }
     }
 
     /// Returns the next `len` versions. There must be at least that many.
@@ -56,8 +56,12 @@ impl Fetch {
             return Vec::new();
         }
         self.rest.limit = i64::try_from(len).unwrap_or(i64::MAX);
-        let found = store::range(&self.view, None, &self.rest);
-        let versions = found.expect("a view can be read at its own revision").versions;
+        let keys = KeyRange::of_request(&self.rest.key, &self.rest.range_end);
+        let versions = match past_revision(&self.view, &self.rest) {
+            Some(past) => self.view.iter_at(keys, past).ok().map(|all| all.take(len).collect()),
+            None => store::range(&self.view, None, &self.rest).ok().map(|found| found.versions),
+        };
+        let versions: Vec<Version> = versions.expect("the range was counted in this view");
         let found_len = versions.len();
         assert!(found_len == len, "{found_len} versions are left, and {len} are needed");
         if let Some(last) = versions.last() {

@@ -9,7 +9,7 @@ use std::task::{Context, Poll, ready};
 
 use etcd_api::Encoded;
 use member::Reuse;
-use mvcc::{Revision, Version};
+
 use replica::Published;
 use store::{Order, Range, RangeAnswer as Found, Target};
 use tokio_stream::Stream;
@@ -25,11 +25,11 @@ const FIRST_KEYS: u64 = 10;
 
 /// Upper limit for the target size of a part, in bytes, so that other calls are served between two
 /// parts.
-const PART_BYTES_MAX: usize = 64 * 1024;
+pub(super) const PART_BYTES_MAX: usize = 64 * 1024;
 
 /// Size at which a part ends with fewer keys than planned, in bytes. Large values may follow
 /// thousands of small ones.
-const TAKEN_BYTES_MAX: usize = 2 << 20;
+const TAKEN_BYTES_MAX: usize = 4 * PART_BYTES_MAX;
 
 /// The parts of one range. Each is read when it is needed.
 #[derive(Debug)]
@@ -84,20 +84,15 @@ pub(super) fn check(range: &Range) -> Result<(), Status> {
 
 /// Returns the range to read before the first part: only the number of keys if the parts can be
 /// read one by one, otherwise all keys.
-pub(super) fn first(range: &Range, published: &Published) -> Range {
-    let count_only = range.count_only || is_read_on(range, published);
+pub(super) fn first(range: &Range) -> Range {
+    let count_only = range.count_only || is_read_on(range);
     Range { order: Order::None, count_only, ..range.clone() }
 }
 
 /// Returns whether each part can be read when it is needed, starting where the previous one ended.
-fn is_read_on(range: &Range, published: &Published) -> bool {
-    let Revision(now) = published.view.revision();
-    let is_now = match u64::try_from(range.revision) {
-        Ok(revision) => revision == 0 || now <= revision,
-        Err(_) => true,
-    };
+fn is_read_on(range: &Range) -> bool {
     // A range without an order is still sorted by its target, as in a normal range request.
-    is_now && range.target == Target::Key
+    range.target == Target::Key
 }
 
 impl Pages {
@@ -122,18 +117,17 @@ impl Pages {
         }
     }
 
-    /// Returns the versions to send. They are read from the view part by part if that is fast. At
-    /// an older revision, or with another sort target than the key, each part would take as long as
-    /// the whole range, so `first` has them all.
+    /// Returns the versions to send. They are read from the view part by part if that is fast. With
+    /// another sort target than the key, each part would take as long as the whole range, so
+    /// `first` has them all.
     pub(super) fn source(&self, range: Range, published: &Published, first: Found) -> Source {
         let form = self.form;
-        if is_read_on(&range, published) {
+        if is_read_on(&range) {
             let len = usize::try_from(self.wanted).unwrap_or(usize::MAX);
             return Fetch::new(published.view.clone(), range, len).into_source(form);
         }
         Source {
             held_bytes: held_bytes(first.versions.iter()),
-            may_be_cold: first.versions.iter().any(Version::is_cold),
             versions: Box::new(
                 first.versions.into_iter().map(move |version| Listed { form, version }),
             ),
@@ -152,7 +146,12 @@ impl Pages {
         while (self.taken.len() as u64) < self.next_keys.min(self.wanted - self.sent)
             && self.taken_bytes < TAKEN_BYTES_MAX
         {
-            let version = ready!(versions.poll_version(context))?;
+            let polled = versions.poll_version(context);
+            // Their window is no longer counted, so they must not wait for the next one.
+            if polled.is_pending() && PART_BYTES_MAX / 4 <= self.taken_bytes {
+                break;
+            }
+            let version = ready!(polled)?;
             self.taken_bytes += version.encoded_len();
             self.taken.push(version);
         }

@@ -2,22 +2,22 @@
 
 use std::sync::Arc;
 
-use etcd_api::{Encoded, etcdserverpb as api};
+use etcd_api::etcdserverpb as api;
 use member::{Reuse, refused};
-use mvcc::{RecentViews, View};
+use mvcc::{KeyRange, RecentViews, View};
 use replica::Published;
 use store::Range;
 use tonic::{Request, Status};
 use transport::Reply;
 
-use super::fetch::Fetch;
+use super::fetch::{BATCH_LEN, Fetch};
 use super::pages::{self, Pages, Parts};
 use super::unary::Origin;
 use super::{Consistency, KvService};
 use crate::admission::{Learner, WhileServing};
 use crate::answer::{
-    self, Ahead, Long, VERSIONS_AT_ONCE, WHOLE_BYTES_MAX, is_in_key_order, outgrown, past_revision,
-    range_effort, range_reuse, sorts_cold,
+    self, Ahead, ListMemory, Long, VERSIONS_AT_ONCE, is_in_key_order, limit_of, outgrown,
+    past_revision, range_effort, range_reuse, sorts_cold,
 };
 use crate::authentication::Sender;
 use crate::call::Metadata;
@@ -27,14 +27,14 @@ use crate::convert::{self, Header, KeyForm, Loaded, RangeAnswer};
 pub(super) type PageStream = WhileServing<Parts>;
 
 impl KvService {
-    /// Returns the state for a read with the given consistency. A read that `lists` keys waits
-    /// until there is memory for them.
+    /// Returns the state for a read with the given consistency, once there are `bytes` of memory
+    /// for the versions that it lists.
     pub(super) async fn state(
         &self,
         published: Arc<Published>,
         consistency: Consistency,
-        lists: bool,
-    ) -> Result<Arc<Published>, Status> {
+        bytes: usize,
+    ) -> Result<(Arc<Published>, ListMemory), Status> {
         let handle = self.admission.handle();
         let published = match consistency {
             Consistency::Serializable => published,
@@ -46,13 +46,13 @@ impl KvService {
                 handle.read_index().await.map_err(refused)?
             }
         };
-        if !(lists && handle.bulk().is_crowded()) {
-            return Ok(published);
+        if ListMemory::is_free(bytes) {
+            return Ok((published, ListMemory::NONE.for_read()));
         }
         drop(published);
-        Box::pin(handle.bulk().await_room()).await;
+        let memory = Box::pin(ListMemory::reserve(bytes)).await?.for_read();
         let published = handle.published();
-        self.admission.check_data(&published).map(|()| published)
+        self.admission.check_data(&published).map(|()| (published, memory))
     }
 
     pub(super) async fn read(
@@ -64,23 +64,25 @@ impl KvService {
         let published = self.admission.admit(metadata, learner).await?;
         let consistency = Consistency::of(request.serializable);
         let range = convert::range(request)?;
-        let published = self.state(published, consistency, is_list(&range)).await?;
+        let bytes = listed_len(&published.view, &range) * store::listed_bytes(&published.view);
+        let (published, memory) = self.state(published, consistency, bytes).await?;
         self.admission.check_read(&published, sender, &range.key, &range.range_end)?;
         let view = &published.view;
         let recent = self.recent(view, &range);
         let answer = if is_slow(view, recent.as_ref(), &range) {
-            Box::pin(self.read_much(published, recent, range)).await?
+            Box::pin(self.read_much(published, memory, recent, range)).await?
         } else {
             let found = store::range(view, recent.as_ref(), &range).map_err(refused)?;
             self.remember(view, recent.is_some(), found.more);
             let answer = answer_of(self.admission.header(&published), &range, found);
             drop(published);
-            let is_short = answer.encoded_len() <= WHOLE_BYTES_MAX;
+            let is_short = answer.encoded_len() <= transport::UNRESERVED_BYTES_MAX;
             match if is_short { Loaded::check(answer) } else { Err(answer) } {
-                Ok(loaded) => Reply::Whole(Encoded::new(loaded)),
+                Ok(loaded) => memory.reply(loaded),
                 Err(answer) => {
                     let handle = self.admission.handle();
-                    Box::pin(answer::of_parts(handle, answer.into(), range_reuse(&range))).await?
+                    Box::pin(answer::of_parts(handle, memory, answer.into(), range_reuse(&range)))
+                        .await?
                 }
             }
         };
@@ -105,25 +107,19 @@ impl KvService {
     async fn read_much(
         &self,
         published: Arc<Published>,
+        memory: ListMemory,
         recent: Option<RecentViews>,
         range: Range,
     ) -> Result<Reply, Status> {
         let (is_past, header) = (recent.is_some(), self.admission.header(&published));
         let view = published.view.clone();
-        let effort = || range_effort(&view, recent.as_ref(), &range);
-        let limit = usize::try_from(range.limit).ok().filter(|limit| *limit > 0);
-        let listed = match is_sorted_or_filtered(&range) {
-            true => effort(),
-            false if is_past && !range.count_only => effort().min(limit.unwrap_or(usize::MAX)),
-            false => 0,
-        };
-        let reserved = answer::reserve_list(self.admission.handle(), listed).await?;
-        let work = move || prepare(view, recent.as_ref(), range, header).map(|it| (it, reserved));
-        let ((long, more), reserved) =
+
+        let work = move || prepare(view, recent.as_ref(), range, header).map(|it| (it, memory));
+        let ((long, more), memory) =
             self.admission.handle().bulk().run(work).await.map_err(refused)??;
         self.remember(&published.view, is_past, more);
         drop(published);
-        long.answer(self.admission.handle(), reserved).await
+        long.answer(self.admission.handle(), memory).await
     }
 
     pub(super) async fn read_pages(
@@ -138,9 +134,10 @@ impl KvService {
         let consistency = Consistency::of(request.serializable);
         let range = convert::range(request)?;
         pages::check(&range)?;
-        let published = self.state(published, consistency, is_list(&range)).await?;
+        let bytes = listed_len(&published.view, &range) * store::listed_bytes(&published.view);
+        let (published, memory) = self.state(published, consistency, bytes).await?;
         self.admission.check_read(&published, &sender, &range.key, &range.range_end)?;
-        let first = pages::first(&range, &published);
+        let first = pages::first(&range);
         let view = published.view.clone();
         let recent = self.recent(&view, &first);
         let is_slow = is_slow(&view, recent.as_ref(), &first);
@@ -150,17 +147,23 @@ impl KvService {
         self.metrics.member.mvcc.ranges.increment();
         let header = self.admission.header(&published);
         let pages = Pages::new(&range, &first, header, self.limits.request_bytes_max);
-        let (source, end) = (pages.source(range, &published, first), outgrown(handle));
+        let (source, mut end) =
+            (pages.source(range, &published, first), Box::pin(outgrown(handle)));
         drop(published);
-        let pools = (handle.bulk(), handle.readers());
-        let (versions, end) = Ahead::open(pools, source, None, end).await?;
+        let versions = Ahead::open(handle.readers(), source, memory, &mut end).await?;
         Ok(self.admission.while_serving(&metadata, Parts::new(pages, versions, end)))
     }
 }
 
-/// Returns whether a range can have several versions in its response.
-pub(super) fn is_list(range: &Range) -> bool {
-    !range.range_end.is_empty() && !range.count_only && range.limit != 1
+/// Returns how many versions the response to a range holds at a time.
+fn listed_len(view: &View, range: &Range) -> usize {
+    if range.range_end.is_empty() || range.count_only {
+        return 1;
+    }
+    let keys = KeyRange::of_request(&range.key, &range.range_end);
+    let limit = limit_of(range).filter(|_| range.target != store::Target::Value);
+    let len = view.versions_read(keys, past_revision(view, range)).min(limit.unwrap_or(usize::MAX));
+    if VERSIONS_AT_ONCE < len && is_fetched(view, range) { BATCH_LEN } else { len }
 }
 
 /// Returns whether a range must be read on another thread than that of its client.
@@ -168,9 +171,13 @@ fn is_slow(view: &View, recent: Option<&RecentViews>, range: &Range) -> bool {
     sorts_cold(view, range) || VERSIONS_AT_ONCE < range_effort(view, recent, range)
 }
 
-/// Returns whether all versions of a range must be found before the first can be sent.
-fn is_sorted_or_filtered(range: &Range) -> bool {
-    range.target != store::Target::Key || !is_in_key_order(range)
+/// Returns whether the versions of a range are read while they are sent, and not all before.
+fn is_fetched(view: &View, range: &Range) -> bool {
+    let is_page = limit_of(range).is_some_and(|limit| limit <= VERSIONS_AT_ONCE);
+    let is_now = past_revision(view, range).is_none();
+    range.target == store::Target::Key
+        && is_in_key_order(range)
+        && (is_now || (range.order != store::Order::Descending && !is_page))
 }
 
 fn answer_of(header: Header, range: &Range, found: store::RangeAnswer) -> RangeAnswer {
@@ -191,19 +198,19 @@ fn prepare(
     range: Range,
     header: Header,
 ) -> Result<(Long, bool), Status> {
-    if recent.is_some() || is_sorted_or_filtered(&range) {
+    if !is_fetched(&view, &range) {
         let found = store::range(&view, recent, &range).map_err(refused)?;
         let more = found.more;
         return Ok((Long::of(answer_of(header, &range, found).into(), Reuse::Unlikely), more));
     }
-    let counted = store::range(&view, None, &Range { count_only: true, ..range.clone() });
+    let counted = store::range(&view, recent, &Range { count_only: true, ..range.clone() });
     let counted = counted.map_err(refused)?;
     let count = usize::try_from(counted.count).unwrap_or(usize::MAX);
-    let limit = usize::try_from(range.limit).ok().filter(|limit| *limit > 0);
+    let limit = limit_of(&range);
     let versions_len = if range.count_only { 0 } else { limit.map_or(count, |max| count.min(max)) };
     let more = !range.count_only && versions_len < count;
     let answer = RangeAnswer { more, ..answer_of(header, &range, counted) };
     let (form, fetch) = (answer.form, Fetch::new(view, range, versions_len));
     let (len, pieces) = answer.with_other_versions(versions_len, fetch.fields_len(form, count));
-    Ok((Long { len, pieces, source: fetch.into_source(form) }, more))
+    Ok((Long { len, pieces, source: fetch.into_source(form), pinned_bytes: 0 }, more))
 }

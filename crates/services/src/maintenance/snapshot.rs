@@ -49,7 +49,7 @@ impl MaintenanceService {
         let client = admission.authenticator().prove(&published.auth, client);
         let bytes = published.view.sizes().keys * KEY_BYTES + 4 * PARTS_AT_ONCE * PART_BYTES;
         drop(published);
-        let reserved = admission.handle().bulk().snapshots().reserve(bytes).await;
+        let reserved = transport::Account::current().reserve(transport::Use::List, bytes).await?;
         let published = admission.handle().published();
         let version = storage_version(&published);
         let EntryId { index, term } = published.applied;
@@ -79,6 +79,7 @@ impl MaintenanceService {
 }
 
 fn too_slow() -> Status {
+    transport::Limit::SlowClient.count();
     Status::aborted("holdfast: the snapshot was read too slowly: save it again")
 }
 

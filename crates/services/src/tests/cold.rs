@@ -1,6 +1,6 @@
 //! Values that are read from the disk for a response.
 
-use ::member::{Bulk, Readers, Reuse};
+use ::member::{Readers, Reuse};
 use mvcc::{KeyRange, RangeRequest, Store, Version};
 use prost::Message;
 use tokio_stream::StreamExt;
@@ -41,8 +41,8 @@ fn all(store: &Store) -> Vec<Version> {
 async fn list(store: &Store, readers: &Readers, form: KeyForm) -> Result<Encoding, Status> {
     let answer = RangeAnswer { header: None, versions: all(store), form, more: false, count: 0 };
     let Long { pieces, source, .. } = Long::of(answer.into(), Reuse::Unlikely);
-    let pools = (&Bulk::default(), readers);
-    let (versions, _end) = Ahead::open(pools, source, None, std::future::pending()).await?;
+    let memory = crate::answer::ListMemory::NONE;
+    let versions = Ahead::open(readers, source, memory, std::future::pending()).await?;
     Ok(Encoding { pieces, versions })
 }
 

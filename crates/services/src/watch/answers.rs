@@ -5,8 +5,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use etcd_api::Refusal;
 use etcd_api::etcdserverpb::WatchRequest;
-use etcd_api::{Encoded, Refusal};
 use tokio_stream::Stream as _;
 use tonic::{Status, Streaming};
 use transport::Reply;
@@ -97,7 +97,7 @@ impl Answers {
         }
         let outgoing = self.taken.pop_front().expect("the hub returned at least one message");
         match outgoing.into_form() {
-            Form::Whole(whole) => Poll::Ready(Ok(Reply::Whole(Encoded::new(whole)))),
+            Form::Whole(whole) => Poll::Ready(Ok(whole.into_reply())),
             Form::InPieces(pieces) => {
                 self.opening = Some(Box::pin(pieces.answer(self.shard.handle().clone())));
                 self.poll_reply(context)

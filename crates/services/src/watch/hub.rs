@@ -35,6 +35,7 @@
 
 mod group;
 mod lag;
+mod large;
 mod limits;
 mod load;
 mod memory;
@@ -86,8 +87,8 @@ pub(super) struct Hub {
     limits: Limits,
     usual_limits: Limits,
     memory: Memory,
-    /// The views that events of large revisions have begun to hold.
-    held_views: Vec<Weak<View>>,
+    /// The views that events of large revisions have begun to hold, with their streams.
+    held_views: Vec<(Weak<View>, BTreeSet<Key<Stream>>)>,
     /// Seed for the random numbers in the trees of ranges.
     seed: u64,
     streams: Arena<Stream>,
@@ -248,7 +249,7 @@ impl Hub {
         }
         let stream = self.streams.remove(key);
         self.events_pending -= stream.events_len();
-        self.memory.events -= stream.memory();
+        self.memory.events -= stream.own[0] + stream.own[1];
         self.memory.starved.retain(|other| *other != key);
         if let Some(tick) = stream.tick() {
             self.ticks.remove(&(tick, key));
@@ -280,7 +281,7 @@ impl Hub {
             progress: Progress::of(request),
             last: Last::default(),
         });
-        self.memory.watchers += self.watchers[watcher].bytes();
+        self.streams[stream].watchers_bytes += self.watchers[watcher].bytes();
         self.streams[stream].add(id, watcher);
         self.notify(stream, id, Notice::Created, now);
         if now.is_compacted(cursor) {
@@ -370,7 +371,9 @@ impl Hub {
     }
 
     /// Returns the views that events have begun to hold since the last call.
-    pub(super) fn drain_views(&mut self) -> impl Iterator<Item = Weak<View>> {
+    pub(super) fn drain_views(
+        &mut self,
+    ) -> impl Iterator<Item = (Weak<View>, BTreeSet<Key<Stream>>)> {
         self.held_views.drain(..)
     }
 
@@ -436,8 +439,12 @@ impl Hub {
             WatcherState::InGroup(group, slot) => {
                 let group = self.groups.iter_mut().find(|other| other.id == group);
                 let group = group.expect("the group of a watcher exists");
+                let is_last = group.index.subscription(slot.subscription).members.len() == 1;
                 if let Some(moved) = group.index.remove(slot) {
                     self.watchers[moved].place = WatcherState::InGroup(group.id, slot);
+                }
+                if is_last {
+                    group.on_dissolved(slot.subscription);
                 }
             }
             WatcherState::Waiting(revision) => {

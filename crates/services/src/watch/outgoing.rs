@@ -17,16 +17,19 @@
 //! ```
 
 mod long;
+mod tally;
 
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes};
-use etcd_api::Encode;
+use etcd_api::{Encode, Encoded};
 use mvcc::{Kind, Resident, Revision, Version};
+use transport::{Piecewise, Reply};
 
 use crate::convert::{Header, wire};
 use long::Events;
 pub(super) use long::{EventPieces, LargeRevision, Referred, long_messages};
+pub(super) use tally::Tally;
 
 const WATCH_ID: u8 = wire::number_tag(2);
 const CREATED: u8 = wire::number_tag(3);
@@ -45,6 +48,9 @@ const OWN_FIELDS_BYTES: usize = 11 + 2;
 
 /// Memory that a message occupies in addition to its shared bytes, in bytes.
 const OVERHEAD_BYTES: usize = 64;
+
+/// A stream copies up to this many bytes at a time. It sends longer parts from the shared memory.
+const COPIED_BYTES_MAX: usize = 8 << 10;
 
 /// One response to one watcher.
 #[derive(Debug)]
@@ -172,9 +178,9 @@ impl Outgoing {
 
     pub(super) fn into_form(mut self) -> Form {
         let Some(events) = self.long.take() else { return Form::Whole(Whole(self)) };
-        let mut before = Vec::new();
+        let (mut before, counted) = (Vec::new(), self.latest.clone());
         Whole(self).encode(&mut before);
-        Form::InPieces(EventPieces::new(before, events))
+        Form::InPieces(EventPieces::new(before, events, counted))
     }
 
     /// Returns the length of all that is encoded, in bytes.
@@ -194,6 +200,26 @@ impl Outgoing {
         whole.encode(&mut bytes);
         assert_eq!(bytes.len(), whole.encoded_len(), "{:?}", whole.0);
         bytes
+    }
+}
+
+impl Whole {
+    pub(super) fn into_reply(self) -> Reply {
+        let len = self.encoded_len();
+        if len <= COPIED_BYTES_MAX {
+            return Reply::Whole(Encoded::new(self));
+        }
+        let (Outgoing { earlier, latest, watch_id, .. }, mut own) = (self.0, Vec::new());
+        wire::put_number(&mut own, WATCH_ID, watch_id.cast_unsigned());
+        let mut parts = earlier.into_iter().chain([latest, own.into()]).peekable();
+        let pieces = std::iter::from_fn(move || {
+            let mut joined = Vec::new();
+            while let Some(part) = parts.next_if(|it| joined.len() + it.len() <= COPIED_BYTES_MAX) {
+                joined.extend_from_slice(&part);
+            }
+            if joined.is_empty() { parts.next() } else { Some(joined.into()) }
+        });
+        Reply::InPieces(Piecewise::of_encoded(len, pieces))
     }
 }
 
@@ -228,7 +254,7 @@ fn divide<E>(
     events: &[E],
     divide_at: Option<usize>,
     len_of: impl Fn(&E) -> usize,
-    message: impl Fn(&[E], bool) -> Message,
+    mut message: impl FnMut(&[E], bool) -> Message,
 ) -> Vec<Message> {
     let divide_at = divide_at.unwrap_or(usize::MAX);
     let frame = header.field_len() + OWN_FIELDS_BYTES;
@@ -254,8 +280,7 @@ fn divide<E>(
 }
 
 impl Message {
-    /// Returns the memory that this takes for each stream, in bytes. Streams share the bytes only
-    /// until they send them.
+    /// Returns its memory, in bytes.
     pub(super) fn memory(&self) -> usize {
         size_of::<Outgoing>() + self.bytes.len() + self.long.as_ref().map_or(0, |it| it.memory())
     }

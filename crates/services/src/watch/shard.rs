@@ -19,7 +19,7 @@ use tonic::Status;
 use super::arena::Key;
 use super::hub::{Counts, Hub, Limits, Load, Moment, Stream, Work};
 use super::outgoing::Outgoing;
-use super::sharing::{STARVED_INTERVAL, TOO_MANY, share_memory};
+use super::sharing::{Charges, STARVED_INTERVAL, TOO_MANY};
 use crate::authentication::Sender;
 use crate::convert::Header;
 use crate::counters::{LAGGING_MAX, Metrics, Watchers, key_span};
@@ -76,8 +76,7 @@ struct State {
     is_closed: bool,
     /// The numbers that were last added to the metrics.
     reported: Counts,
-    /// The memory that was last added to that of all shards: in all, and for watchers.
-    noted: [usize; 2],
+    charges: Charges,
 }
 
 /// The result of a turn.
@@ -138,7 +137,7 @@ impl Shard {
             auth: Auth::default(),
             wakers: BTreeMap::new(),
             failed: BTreeMap::new(),
-            noted: [0; 2],
+            charges: Charges::new(admission.handle()),
             is_driven: false,
             is_closed: false,
             reported: Counts::default(),
@@ -163,7 +162,9 @@ impl Shard {
     /// Opens a stream of a client.
     pub(super) fn open_for(self: &Arc<Shard>, sender: Sender) -> Result<Key<Stream>, Refusal> {
         let stream = self.open()?;
-        self.state.lock().senders.insert(stream, sender);
+        let mut state = self.state.lock();
+        state.senders.insert(stream, sender);
+        state.charges.open(stream);
         Ok(stream)
     }
 
@@ -187,6 +188,7 @@ impl Shard {
     pub(super) fn close(&self, stream: Key<Stream>) {
         let mut state = self.state.lock();
         state.hub.close(stream);
+        state.charges.close(stream);
         state.senders.remove(&stream);
         state.wakers.remove(&stream);
         state.failed.remove(&stream);
@@ -197,7 +199,7 @@ impl Shard {
     pub(super) fn on_request(&self, stream: Key<Stream>, request: &RequestUnion) {
         let time = self.begun.elapsed();
         let auth = self.admission.handle().published().auth.clone();
-        self.with_state(|State { hub, senders, noted, .. }, now| match request {
+        self.with_state(|State { hub, senders, charges, .. }, now| match request {
             RequestUnion::CreateRequest(create) => {
                 let refusal = senders.get(&stream).and_then(|sender| {
                     let key = if create.key.is_empty() { b"\0" } else { &create.key[..] };
@@ -210,13 +212,13 @@ impl Shard {
                         let caller = self.admission.caller(&auth, sender).ok().flatten();
                         audit::log_watch(caller.as_ref(), key, refusal);
                     }
-                    refusal
-                        .or_else(|| (!share_memory(self.handle(), hub, noted)).then_some(TOO_MANY))
+                    refusal.or_else(|| (!charges.admits_watcher(stream)).then_some(TOO_MANY))
                 });
                 match refusal {
                     Some(reason) => hub.refuse(stream, reason, now),
                     None => hub.create(stream, create, time, now),
                 }
+                charges.update(hub, stream);
             }
             RequestUnion::CancelRequest(cancel) => hub.cancel(stream, cancel.watch_id, now),
             RequestUnion::ProgressRequest(_) => hub.progress(stream, now),
@@ -277,6 +279,8 @@ impl Shard {
                 return Poll::Ready(Err(status.clone()));
             }
             state.hub.take(stream, into, now);
+            state.charges.on_take(stream);
+            state.charges.update(&state.hub, stream);
             if into.is_empty() {
                 state.wakers.insert(stream, context.waker().clone());
                 return Poll::Pending;
@@ -345,10 +349,10 @@ impl Shard {
         let mut state = self.state.lock();
         self.check_if_changed(&mut state, &published.auth, &now);
         let before = state.hub.answers_queued();
-        let State { hub, noted, .. } = &mut *state;
-        share_memory(self.handle(), hub, noted);
+        let State { hub, charges, .. } = &mut *state;
+        charges.balance(self.handle(), hub);
         let work = hub.turn(&now);
-        share_memory(self.handle(), hub, noted);
+        charges.balance(self.handle(), hub);
         let answers = state.hub.answers_queued() - before;
         for (load, versions) in state.hub.drain_loads() {
             tokio::spawn(Arc::clone(self).load(load, versions));

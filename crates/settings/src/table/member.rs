@@ -157,7 +157,8 @@ pub(super) const MEMBER: &[Flag] = &[
         "auto",
         "Number of threads that serve clients, up to 1024. With 0, the thread that runs Raft \
          serves them. auto is 0 on up to two processors, and otherwise the number of processors \
-         minus 1.",
+         minus 1, but at most one for each 64 MiB of memory. A number is lowered to one for each \
+         32 MiB.",
     ),
     flag(
         "grpc-keepalive-min-time",

@@ -25,7 +25,7 @@ impl Pieces {
 
     /// Returns the whole file. **Waits for the disk.**
     pub(crate) fn joined(&self) -> Result<Bytes, Unreadable> {
-        let mut joined = Vec::new();
+        let mut joined = Vec::with_capacity(usize::try_from(self.len()).unwrap_or(0));
         while let Some(piece) = self.blob.piece_at(joined.len() as u64)? {
             joined.extend_from_slice(&piece);
         }

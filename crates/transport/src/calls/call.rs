@@ -24,7 +24,8 @@ use super::outflow::{Outflow, Progress, Room};
 use super::packing;
 use super::ready::CallWaker;
 use crate::dispatch::{Answer, AnswerBody, Dispatch, is_grpc};
-use crate::memory::{Charge, UNREAD_TIMEOUT, Use};
+use crate::limit::Limit;
+use crate::memory::{Charge, Span, Use};
 use crate::request::{HEAD_BYTES, TINY_BYTES_MAX, message_len};
 use crate::unary::{self, Reply, UnaryCall, UnaryId};
 
@@ -61,15 +62,18 @@ enum State {
 }
 
 impl Call {
-    pub(super) fn new(dispatch: &Dispatch, head: Arc<Head>, waker: Arc<CallWaker>) -> Call {
-        let (state, inflow) = match dispatch.unary(&head) {
-            Some((method, charge)) => (State::Arriving { method, charge, message: None }, None),
-            None => {
-                let (state, inflow) = answering(dispatch, &head, &waker);
+    /// Begins a call. `None` if memory is short.
+    pub(super) fn new(dispatch: &Dispatch, head: Arc<Head>, waker: Arc<CallWaker>) -> Option<Call> {
+        let charged = dispatch.charge(&head.uri, &head.headers);
+        let (state, inflow) = match (dispatch.unary(&head), charged) {
+            (_, Err(Limit::Memory)) => return None,
+            (Some(method), Ok(charge)) => (State::Arriving { method, charge, message: None }, None),
+            (_, charged) => {
+                let (state, inflow) = answering(dispatch, &head, &waker, charged);
                 (state, Some(inflow))
             }
         };
-        Call { waker, deadline: None, request: None, head, state, inflow }
+        Some(Call { waker, deadline: None, request: None, head, state, inflow })
     }
 
     pub(super) fn is_arriving(&self) -> bool {
@@ -80,10 +84,10 @@ impl Call {
         matches!(self.state, State::Draining { .. })
     }
 
-    /// Returns whether the client has read nothing of the response for too long.
-    pub(super) fn is_unread(&self, now: Instant) -> bool {
-        let State::Sending(outflow) = &self.state else { return false };
-        outflow.stalled_since.is_some_and(|since| since + UNREAD_TIMEOUT <= now)
+    /// Returns since when the client has read nothing of the response.
+    pub(super) fn unread_since(&self) -> Option<Instant> {
+        let State::Sending(outflow) = &self.state else { return None };
+        outflow.stalled_since
     }
 
     /// Ends the response with an error, and closes the stream.
@@ -118,7 +122,7 @@ impl Call {
                 || self
                     .request
                     .insert(dispatch.account.charge(Use::Request))
-                    .grow(bytes.len())
+                    .try_grow(Span::Short, bytes.len())
                     .is_ok());
         if is_whole {
             *message = Some(packing::copy(bytes));
@@ -139,9 +143,9 @@ impl Call {
     /// Lets the service read the request itself, if it is still arriving. Returns how many bytes to
     /// release.
     pub(super) fn leave_to_service(&mut self, dispatch: &Dispatch) -> usize {
-        let State::Arriving { message, .. } = &mut self.state else { return 0 };
+        let State::Arriving { message, charge, .. } = &mut self.state else { return 0 };
         let arrived = message.take().unwrap_or_default();
-        let (state, inflow) = answering(dispatch, &self.head, &self.waker);
+        let (state, inflow) = answering(dispatch, &self.head, &self.waker, Ok(charge.take()));
         let released = inflow.push(&arrived, false);
         (self.state, self.inflow, self.request) = (state, Some(inflow), None);
         released
@@ -151,7 +155,8 @@ impl Call {
     /// reset for a failure. Returns false if the stream must be reset at once.
     pub(super) fn drain(&mut self, dispatch: &Dispatch) -> bool {
         let is_plain = !is_grpc(&self.head.headers);
-        let charge = dispatch.charge(&self.head.uri, &self.head.headers).ok().filter(|_| is_plain);
+        let charge =
+            is_plain.then(|| dispatch.charge(&self.head.uri, &self.head.headers).ok()).flatten();
         self.inflow = None;
         charge.map(|_charge| self.state = State::Draining { _charge }).is_some()
     }
@@ -206,12 +211,17 @@ impl Call {
 }
 
 /// Passes a request to its service or page.
-fn answering(dispatch: &Dispatch, head: &Head, waker: &Arc<CallWaker>) -> (State, Inflow) {
+fn answering(
+    dispatch: &Dispatch,
+    head: &Head,
+    waker: &Arc<CallWaker>,
+    charged: Result<Charge, Limit>,
+) -> (State, Inflow) {
     let (inflow, body) =
         inflow(Waker::from(Arc::clone(waker)), dispatch.account.charge(Use::Request));
     let mut request = head.request(tonic::body::Body::new(body));
     request.extensions_mut().insert(inflow.1.clone());
-    let answer = dispatch.answer(request);
+    let answer = dispatch.answer_charged(request, charged);
     (State::Answering(Box::new(answer)), inflow)
 }
 

@@ -10,7 +10,8 @@ use http_body_util::Full;
 use tonic::Status;
 
 use super::traced::TracedBody;
-use crate::memory::Charge;
+use crate::limit::Limit;
+use crate::memory::{Charge, Reserving, Use};
 use crate::unary::Long;
 
 /// The body of a response.
@@ -20,8 +21,9 @@ pub(crate) struct AnswerBody {
     call: Option<Charge>,
     /// The memory of a content that exists as a whole before it is asked for.
     whole: Option<Charge>,
-    /// What is not encoded yet of a long answer, in bytes. Other answers never wait for room.
-    long_bytes: usize,
+    /// What is not encoded yet of a long answer.
+    long: Long,
+    reserving: Reserving,
 }
 
 /// Where the bytes of a response come from.
@@ -46,12 +48,13 @@ impl AnswerBody {
     }
 
     pub(super) fn wrap(response: Response<Content>, call: Option<Charge>) -> Response<AnswerBody> {
-        let long_bytes = response.extensions().get().map_or(0, |Long(bytes)| *bytes);
+        let long = response.extensions().get().copied().unwrap_or_default();
         response.map(|content| {
-            let mut body = AnswerBody { content, call, whole: None, long_bytes };
+            let reserving = Reserving::default();
+            let mut body = AnswerBody { content, call, whole: None, long, reserving };
             let len = body.size_hint().exact().and_then(|len| usize::try_from(len).ok());
-            // If there is no memory, the first piece fails.
-            body.whole = len.and_then(|len| body.call.as_ref()?.account().answer(len).ok());
+            body.whole =
+                len.zip(body.call.as_ref()).map(|(len, it)| it.account().count(Use::Answer, len));
             body
         })
     }
@@ -65,10 +68,15 @@ impl Body for AnswerBody {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let AnswerBody { content, call, whole, long_bytes } = self.get_mut();
+        let AnswerBody { content, call, whole, long, reserving } = self.get_mut();
         let account = call.as_ref().map(Charge::account);
-        if let (Some(account), 1..) = (account, *long_bytes) {
-            ready!(account.poll_room(cx));
+        let mut charge = whole.take();
+        if let (Some(account), None) = (account, &charge)
+            && !matches!(content, Content::Page(_))
+        {
+            let kind = if long.len == 0 { Use::Buffer } else { Use::Answer };
+            let reserved = ready!(reserving.poll(cx, account, kind, long.len.min(long.at_once)));
+            charge = Some(reserved.inspect_err(|_| account.close(Limit::LargestHolder))?);
         }
         let frame = ready!(match content {
             Content::Call(body) => Pin::new(body).poll_frame(cx),
@@ -77,11 +85,11 @@ impl Body for AnswerBody {
             Content::Empty => Poll::Ready(None),
         });
         let Some(frame) = frame.transpose()? else { return Poll::Ready(None) };
-        let (Some(account), Some(len)) = (account, frame.data_ref().map(Bytes::len)) else {
+        let (Some(mut charge), Some(len)) = (charge, frame.data_ref().map(Bytes::len)) else {
             return Poll::Ready(Some(Ok(frame)));
         };
-        *long_bytes = long_bytes.saturating_sub(len);
-        let charge = whole.take().map_or_else(|| account.answer(len), Ok).map_err(Status::from)?;
+        long.len = long.len.saturating_sub(len);
+        charge.force(len);
         Poll::Ready(Some(Ok(frame.map_data(|bytes| charge.attach(bytes)))))
     }
 

@@ -1,5 +1,6 @@
 //! The body of a call, made from the JSON documents that a client sends.
 
+mod fields;
 mod forgiven;
 mod once;
 
@@ -194,6 +195,19 @@ fn first_len(text: &[u8]) -> Result<Option<usize>, serde_json::Error> {
 /// Converts a document to a message with the head that gRPC puts before it.
 fn frame(input: &MessageDescriptor, document: &[u8]) -> Result<Bytes, Status> {
     serde_json::from_slice::<OnceEach>(document).map_err(|error| malformed(&error))?;
+    let mut frame = vec![0; HEAD_BYTES];
+    fields::encode(input, document, &mut frame).map_err(|error| malformed(&error))?;
+    let len = u32::try_from(frame.len() - HEAD_BYTES);
+    (&mut frame[1..]).put_u32(len.map_err(|_| Status::out_of_range("the document is too long"))?);
+    Ok(frame.into())
+}
+
+/// Appends the message for a document, which is converted at once.
+fn encode_whole(
+    input: &MessageDescriptor,
+    document: &[u8],
+    out: &mut Vec<u8>,
+) -> Result<(), serde_json::Error> {
     let mut json = serde_json::Deserializer::from_slice(document);
     let message = DynamicMessage::deserialize_with_options(input.clone(), &mut json, &OPTIONS)
         .or_else(|error| {
@@ -202,15 +216,10 @@ fn frame(input: &MessageDescriptor, document: &[u8]) -> Result<Bytes, Status> {
             // The first error has the position in the client's text.
             DynamicMessage::deserialize_with_options(input.clone(), document, &OPTIONS)
                 .or(Err(error))
-        })
-        .map_err(|error| malformed(&error))?;
-    let len = message.encoded_len();
-    let mut frame = BytesMut::with_capacity(HEAD_BYTES + len);
-    frame.put_u8(0);
-    frame
-        .put_u32(u32::try_from(len).map_err(|_| Status::out_of_range("the document is too long"))?);
-    message.encode(&mut frame).expect("there is room for the message");
-    Ok(frame.freeze())
+        })?;
+    out.reserve(message.encoded_len());
+    message.encode(out).expect("a vector grows");
+    Ok(())
 }
 
 fn malformed(error: &serde_json::Error) -> Status {

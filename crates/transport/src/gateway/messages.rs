@@ -12,8 +12,9 @@ use tonic::{Code, Status};
 
 use super::long::Conversion;
 use super::methods::{Method, Shape};
-use crate::memory::{Account, Charge, SHORT_BYTES_MAX};
+use crate::memory::{Account, Charge, Reserving, UNRESERVED_BYTES_MAX, Use};
 use crate::request::{HEAD_BYTES, message_len};
+use crate::unary::Long;
 use crate::workers::Workers;
 
 /// Fields have the names of `proto/`, and those without a value are left out. Clients rely on that:
@@ -55,26 +56,53 @@ pub(super) struct Messages {
     account: Arc<Account>,
     /// Counts a message while it is collected and converted.
     charge: Option<Charge>,
-    /// Whether that message is complete.
-    is_returned: bool,
+    reserving: Reserving,
+    /// The bytes that the next read encodes, if they need a reservation.
+    expected: Option<usize>,
 }
 
 impl Messages {
-    pub(super) fn new(body: Body, answers: Shape, account: Arc<Account>) -> Messages {
+    pub(super) fn new(
+        response: http::Response<Body>,
+        answers: Shape,
+        account: Arc<Account>,
+    ) -> Messages {
         let whole_bytes_max = match answers {
             Shape::One => ONE_BYTES_MAX,
             Shape::Stream => LINE_BYTES_MAX,
         };
         let read = BytesMut::new();
+        let expected = response
+            .extensions()
+            .get::<Long>()
+            .map(|long| if long.len <= whole_bytes_max { long.len } else { long.at_once });
         Messages {
-            body,
+            body: response.into_body(),
             read,
             is_ended: false,
             whole_bytes_max,
             account,
             charge: None,
-            is_returned: false,
+            reserving: Reserving::default(),
+            expected,
         }
+    }
+
+    /// Frees the memory of the last message, once it is converted.
+    pub(super) fn release(&mut self) {
+        if self.charge.take().is_some() || self.read.is_empty() {
+            // The buffer may be as large as that message.
+            self.read = self.read[..].into();
+        }
+    }
+
+    /// Waits for the memory of a message of this length, its copy, and its JSON.
+    fn poll_room(&mut self, len: usize, cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        if UNRESERVED_BYTES_MAX < len && self.charge.is_none() {
+            let bytes = 2 * len + len / 2;
+            self.charge = Some(ready!(self.reserving.poll(cx, &self.account, Use::Text, bytes))?);
+        }
+        Poll::Ready(Ok(()))
     }
 
     /// Returns the next message; the status if the call has failed; `None` if it has succeeded.
@@ -83,9 +111,8 @@ impl Messages {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Message, Status>>> {
         let before = self.read.len();
-        if std::mem::take(&mut self.is_returned) {
-            // The buffer may be as large as that message.
-            (self.charge, self.read) = (None, self.read[..].into());
+        if let Some(len) = self.expected {
+            ready!(self.poll_room(len, cx))?;
         }
         loop {
             if let Some(len) = message_len(&self.read) {
@@ -93,12 +120,8 @@ impl Messages {
                     self.read.advance(HEAD_BYTES);
                     return Poll::Ready(Some(Ok(Message::Long(len))));
                 }
-                if SHORT_BYTES_MAX < len && self.charge.is_none() {
-                    ready!(self.account.poll_room(cx));
-                    self.charge = Some(self.account.answer(len).map_err(Status::from)?);
-                }
+                ready!(self.poll_room(len, cx))?;
                 if len <= self.read.len() - HEAD_BYTES {
-                    self.is_returned = self.charge.is_some();
                     self.read.advance(HEAD_BYTES);
                     return Poll::Ready(Some(Ok(Message::Whole(self.read.split_to(len).freeze()))));
                 }
@@ -133,6 +156,8 @@ impl Messages {
             }
             ready!(self.poll_read(cx))?;
         }
+        let charge = self.charge.get_or_insert_with(|| self.account.charge(Use::Text));
+        charge.force(self.read.capacity().max(PIECE_BYTES));
         Poll::Ready(Ok(std::mem::take(&mut conversion.text)))
     }
 

@@ -123,7 +123,7 @@ impl Gateway {
             while let Some(Ok(Ok(chunk))) =
                 lines.frame().await.map(|frame| frame.map(Frame::into_data))
             {
-                let Ok(_unread) = account.answer(chunk.len()) else { break };
+                let _unread = account.count(Use::Answer, chunk.len());
                 // A long line has many chunks, which become the fragments of one message.
                 let line = chunk.strip_suffix(b"\n");
                 let is_last = line.is_some() || lines.is_end_stream();

@@ -125,9 +125,9 @@ async fn window_after_long_requests(
 
 #[tokio::test]
 async fn window_grows_after_long_requests_for_as_many_connections_as_there_is_room() {
-    let mut shares = ::memory::Plan::default().clients;
-    shares.calls = shares.calls_of_one;
-    let options = Options { memory: crate::Memory::new(&shares), ..Options::default() };
+    let mut plan = ::memory::Plan::default();
+    plan.clients.requests = plan.clients.requests_of_one;
+    let options = Options { memory: crate::Memory::new(&plan), ..Options::default() };
     let harness = Harness::start(Setup { options, ..Setup::default() }).await;
     let mut clients = Vec::new();
     for expected in [300_000, 300_000, 300_000, 300_000, 256 << 10] {
@@ -139,7 +139,7 @@ async fn window_grows_after_long_requests_for_as_many_connections_as_there_is_ro
 }
 
 fn one_long_request() -> Options {
-    let mut shares = ::memory::Plan::default().clients;
-    shares.long_requests = 60_000;
-    Options { memory: crate::Memory::new(&shares), ..Options::default() }
+    let mut plan = ::memory::Plan::default();
+    plan.clients.long_requests = 60_000;
+    Options { memory: crate::Memory::new(&plan), ..Options::default() }
 }

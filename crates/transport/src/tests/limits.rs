@@ -167,20 +167,32 @@ async fn client_that_breaks_the_protocol_is_sent_away_and_others_are_not() {
 
 #[tokio::test]
 async fn http1_connections_count_with_the_buffers_that_their_headers_have_left() {
-    let shares = ::memory::ClientShares { connections: 60, ..::memory::Plan::default().clients };
-    for (header_bytes, expected) in [(1, 12), (100_000, 2)] {
-        let options = Options { memory: crate::Memory::new(&shares), ..Options::default() };
+    for (header_bytes, expected) in [(1, 30_000..60_000), (100_000, 190_000..260_000)] {
+        let options = Options::default();
+        let memory = options.memory.clone();
         let harness = Harness::start(Setup { options, ..Setup::default() }).await;
         let request =
             format!("GET /x HTTP/1.1\r\nHost: x\r\nX: {}\r\n\r\n", "x".repeat(header_bytes));
-        let mut served = Vec::new();
-        for _ in 0..20 {
-            let mut stream = harness.dial().await;
-            if stream.write_all(request.as_bytes()).await.is_ok() && stream.read_u8().await.is_ok()
-            {
-                served.push(stream);
-            }
-        }
-        assert_eq!(served.len(), expected);
+        let mut stream = harness.dial().await;
+        stream.write_all(request.as_bytes()).await.unwrap();
+        stream.read_u8().await.unwrap();
+        assert!(expected.contains(&memory.used()), "{} bytes", memory.used());
     }
+}
+
+#[tokio::test]
+async fn full_memory_refuses_a_watch_before_it_begins_and_serves_pages_and_short_calls() {
+    let options = Options::default();
+    let _all = options
+        .memory
+        .account()
+        .count(crate::Use::Watch, options.memory.room().capacity - (1 << 20));
+    let harness = Harness::start(Setup { options, ..Setup::default() }).await;
+    assert_eq!(page(harness.dial().await, "/livez").await.0, StatusCode::OK);
+    Client::connect(harness.dial().await).await.range("key").await.unwrap();
+    let (mut client, connection) = h2::client::handshake(harness.dial().await).await.unwrap();
+    tokio::spawn(connection);
+    let head = http::Request::post("http://localhost/etcdserverpb.Watch/Watch").body(()).unwrap();
+    let refusal = client.send_request(head, true).unwrap().0.await.unwrap_err();
+    assert_eq!(refusal.reason(), Some(h2::Reason::REFUSED_STREAM));
 }

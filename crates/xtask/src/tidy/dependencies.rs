@@ -186,7 +186,7 @@ const ALLOWED: &[Allowed] = &[
     },
     Allowed {
         name: "ctl",
-        workspace: &["checks", "client", "etcd-api", "settings", "tls", "undo"],
+        workspace: &["checks", "client", "etcd-api", "memory", "settings", "tls", "undo"],
         outside: Outside::Any,
     },
     Allowed { name: "client", workspace: &["etcd-api", "settings", "tls"], outside: Outside::Any },
@@ -197,7 +197,7 @@ const ALLOWED: &[Allowed] = &[
     Allowed { name: "planner", workspace: &["memory", "versions"], outside: Outside::Blocking },
     Allowed {
         name: "operator",
-        workspace: &["planner", "etcd-api", "metrics"],
+        workspace: &["planner", "etcd-api", "memory", "metrics"],
         outside: Outside::Any,
     },
     Allowed {

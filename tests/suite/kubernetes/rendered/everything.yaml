@@ -483,6 +483,7 @@ spec:
         - alert: HoldfastQuorumLost
           expr: |-
             holdfast_cluster_available == 0 unless on (namespace, name) holdfast_cluster_members_wanted == 0
+            unless on (namespace, name) holdfast_cluster_condition{type="Available", reason="Copying"}
           for: 1m
           labels:
             severity: critical
@@ -582,7 +583,7 @@ spec:
         - alert: HoldfastQuotaNearlyUsed
           expr: |-
             max by (namespace, cluster) (
-              etcd_mvcc_db_total_size_in_use_in_bytes{cluster!="", container=~"holdfast|", job!="kube-etcd"}
+              etcd_mvcc_db_total_size_in_bytes{cluster!="", container=~"holdfast|", job!="kube-etcd"}
               / etcd_server_quota_backend_bytes) > 0.8
           for: 10m
           labels:
@@ -594,6 +595,18 @@ spec:
               deletions still work. The alarm clears itself when a tenth of the quota is
               free again.
             runbook_url: https://runbooks.example/HoldfastQuotaNearlyUsed.md
+        - alert: HoldfastIndexNearlyFull
+          expr: |-
+            max by (namespace, cluster) (holdfast_index_bytes / holdfast_index_limit_bytes) > 0.8
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: 'the index of {{ $labels.namespace }}/{{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its memory'
+            description: >-
+              Keys, history and leases may take a third of the memory limit. At 100 % writes
+              are refused with `mvcc: database space exceeded`.
+            runbook_url: https://runbooks.example/HoldfastIndexNearlyFull.md
         - alert: HoldfastBackupLate
           expr: |-
             time() - max by (namespace, cluster) (holdfast_backup_until_timestamp_seconds) > 300

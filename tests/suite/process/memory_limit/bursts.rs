@@ -1,4 +1,4 @@
-//! Many calls at once, each of which is short but takes much memory, are all answered.
+//! Many calls or clients at once are all served, as long as they fit.
 
 use std::sync::Arc;
 
@@ -9,7 +9,9 @@ use futures_util::future::try_join_all;
 use tests::cgroup::Group;
 use tests::programs::require;
 
+use super::crowd::{Ask, Crowd};
 use super::load::all_keys;
+use super::oracles::Judged;
 use super::{one_member, run};
 
 const LEASE: i64 = 7;
@@ -27,6 +29,43 @@ fn put(number: usize) -> Request {
 #[cfg(feature = "all-levels")]
 mod gate {
     use super::*;
+
+    #[test]
+    fn crowds_that_fit_are_not_refused_and_hold_up_nobody() {
+        let group = require(Group::new(256).map(Arc::new));
+        run(async {
+            let flags = ["--memory-budget-bytes=1000000", "--election-timeout=30000"];
+            let cluster = one_member(&group, &flags)?;
+            let (client, url) = (cluster.client(0)?, cluster.client_url(0));
+            let judged = Judged { url, mebibytes: 256, has_segments: true };
+            let put = async |key| client.put(&format!("k/{key:060}"), &"v".repeat(1000)).await;
+            try_join_all((0..4000).map(put)).await?;
+            let mut crowds = Vec::new();
+            for (ask, clients) in [
+                (Ask::JsonGet, 300),
+                (Ask::QuietJsonWatch, 300),
+                (Ask::Watch, 200),
+                (Ask::List, 30),
+                (Ask::Names, 30),
+            ] {
+                crowds.push(Crowd { ask, clients, reads: false }.connect(&judged.url).await?);
+            }
+            let (urls, watchers) = (cluster.client_urls(), "etcd_debugging_mvcc_watcher_total");
+            tests::converge::metric(&urls, watchers, |count| count == 500.0).await?;
+            client.put("k/large", &"v".repeat(1_000_000)).await?;
+            tests::converge::metric(&urls, "etcd_debugging_mvcc_events_total", |sent| {
+                sent == 200.0
+            })
+            .await?;
+            let (key, range_end) = all_keys();
+            let all = pb::RangeRequest { key, range_end, ..Default::default() };
+            ensure!(client.kv().range(all).await?.into_inner().kvs.len() == 4001);
+            judged.serve_modest().await?;
+            let (refusals, size) = judged.sample().await?;
+            ensure!(refusals == 0.0 && group.kills()? == 0, "{refusals} refusals at {size:.0} MiB");
+            Ok(())
+        });
+    }
 
     #[test]
     fn pages_lists_of_transactions_and_keys_of_a_lease_wait_for_memory() {

@@ -2,6 +2,7 @@
 
 use std::process::Command;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -12,7 +13,9 @@ use tests::{Client, Cluster, Options, Random, Server, programs, wait};
 use tonic::{Code, Status};
 
 use super::super::slow_disks::SlowDisk;
+use super::crowd::Crowd;
 use super::load::{Mix, all_keys};
+use super::oracles::Judged;
 
 /// The time for one step, for each 256 MiB of the limit.
 const PATIENCE: Duration = Duration::from_secs(300);
@@ -30,6 +33,8 @@ pub(super) struct Scenario {
     has_backups: bool,
     is_followed: bool,
     slow_member: Option<usize>,
+    /// Those that come before the first filling, and before the second.
+    crowds: [Crowd; 2],
 }
 
 struct Run<'g> {
@@ -46,10 +51,11 @@ impl Scenario {
             mix: Mix::draw(random),
             mebibytes,
             format: if random.percent(30) { "snapshots" } else { "segments" },
-            client_threads: *random.pick(&[0, 3]),
+            client_threads: *random.pick(&[0, 3, 63]),
             has_backups: random.percent(50),
             is_followed: random.percent(30),
             slow_member: *random.pick(&[None, None, None, Some(0), Some(2)]),
+            crowds: [(); 2].map(|()| Crowd::draw(random)),
         }
     }
 
@@ -92,7 +98,7 @@ impl Run<'_> {
             None => None,
         };
         let readers = mix.read(&urls, 0)?;
-        mix.fill(&urls, 0, &written).await?;
+        self.fill(&urls, 0, &written).await?;
         drop((slow, readers));
         let readers = mix.read(&urls, 2)?;
         self.converge("filled").await?;
@@ -100,7 +106,7 @@ impl Run<'_> {
 
         self.cluster.kill(2);
         self.make_room(&client).await?;
-        mix.fill(&urls[..2], 1, &written).await?;
+        self.fill(&urls[..2], 1, &written).await?;
         // These entries push those out of the log that the third member lacks.
         let nothing = pb::DeleteRangeRequest { key: vec![0; 1 << 20].into(), ..Default::default() };
         for _ in 0..=(self.scenario.mebibytes / 32).min(32) {
@@ -129,6 +135,19 @@ impl Run<'_> {
         // A leader uploads its last changes when it stops.
         (0..self.cluster.members_len()).rev().try_for_each(|at| self.cluster.stop(at))?;
         self.restore_backups("after")
+    }
+
+    /// Writes until there is no space, with a crowd and the oracles at one of the members.
+    async fn fill(&self, urls: &[String], round: usize, written: &Arc<AtomicU64>) -> Result<()> {
+        let Scenario { mix, mebibytes, format, crowds, .. } = self.scenario;
+        let judged =
+            Judged { url: urls[round].clone(), mebibytes, has_segments: format == "segments" };
+        let load = async {
+            let _crowd = crowds[round].connect(&judged.url).await?;
+            mix.fill(urls, round, written).await?;
+            judged.serve_modest().await
+        };
+        judged.beside(load).await
     }
 
     fn backups(&self) -> String {

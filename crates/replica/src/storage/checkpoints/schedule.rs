@@ -10,6 +10,10 @@ use crate::storage::Layout;
 /// From this size on, in bytes, the log between two snapshots is up to a quarter shorter by chance,
 /// so that members do not write theirs at the same moment.
 const STAGGERED_BYTES_MIN: u64 = 1 << 20;
+
+/// Compacted versions of this size, in bytes, are worth a checkpoint, which frees their memory.
+const COMPACTED_BYTES_MIN: u64 = 6 << 20;
+
 /// Why a checkpoint is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::storage) enum Reason {
@@ -33,6 +37,8 @@ pub(in crate::storage) enum Reason {
     Log,
     /// New versions fill a segment.
     Versions,
+    /// Most new versions are compacted already.
+    Compacted,
 }
 
 /// What the decision needs to know of the member. Sizes are in bytes.
@@ -94,6 +100,9 @@ impl Checkpoints {
         if limit(options.snapshot_log_bytes_min) <= self.log_bytes {
             return Some(Reason::Log);
         }
+        if limit(COMPACTED_BYTES_MIN.max(stored)) <= unsaved.saturating_sub(stored) {
+            return Some(Reason::Compacted);
+        }
         let is_full = limit(options.storage.segment_bytes) <= unsaved
             || (has_segments && limit(pieces_min) <= pieces);
         is_full.then_some(Reason::Versions)
@@ -112,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn failed_checkpoint_is_repeated_although_nothing_else_makes_one_due() {
+    fn checkpoint_is_due_early_after_a_failure_or_if_most_new_versions_are_compacted() {
         let checkpoints =
             Checkpoints::new((Index(5), 100), [(Index(5), [].into())].into(), None, 0);
         let options = Options {
@@ -121,7 +130,7 @@ mod tests {
             tick_millis: 100,
             segment_bytes: 1 << 20,
             snapshot_log_bytes_min: 1 << 20,
-            storage: crate::StorageOptions::new(None, 1 << 20, 100),
+            storage: crate::StorageOptions::new(None, 1 << 30, 100),
             request_ticks_max: 10,
             executed_keys_max: 10,
             command_bytes_max: 1000,
@@ -145,5 +154,9 @@ mod tests {
         assert_eq!(checkpoints.due(&facts, &options), None);
         let failed = Facts { has_failed: true, ..facts };
         assert_eq!(checkpoints.due(&failed, &options), Some(Reason::Retry));
+        for (stored, reason) in [(2 << 20, Some(Reason::Compacted)), (9 << 20, None)] {
+            let facts = Facts { layout: Layout::Segments, stored, unsaved: 9 << 20, ..facts };
+            assert_eq!(checkpoints.due(&facts, &options), reason);
+        }
     }
 }

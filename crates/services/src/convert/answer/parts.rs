@@ -87,6 +87,17 @@ impl Loaded<Listed> {
         wire::put_field(buffer, tag, form.encoded_len(version));
         form.encode(version, buffer);
     }
+
+    /// The same, but returns the content of a long field instead of copying it.
+    pub fn put_or_share(self, tag: u8, buffer: &mut dyn BufMut) -> Option<Bytes> {
+        let (Listed { form, version }, len) = (&self.0, self.encoded_len());
+        wire::put_field(buffer, tag, len);
+        if len >= SHARED_BYTES_MIN && form.stored(version).is_some() {
+            return Some(Bytes::from_owner(Stored { form: *form, version: self.0.version }));
+        }
+        form.encode(version, buffer);
+        None
+    }
 }
 
 impl Listing for Parts {
@@ -98,6 +109,11 @@ impl Listing for Parts {
 }
 
 impl Parts {
+    /// Returns the memory of all but the versions, in bytes.
+    pub(crate) fn frame_bytes(&self) -> usize {
+        self.frame.capacity() + self.lists.capacity() * size_of::<List>()
+    }
+
     pub(super) fn new() -> Parts {
         Parts { frame: Vec::with_capacity(FRAME_BYTES), lists: Vec::new(), lists_len: 0 }
     }
@@ -215,18 +231,15 @@ impl Pieces {
                 self.gaps.pop_front();
                 continue;
             }
-            let Loaded(Listed { form, version }) = ready!(next_version())?;
+            let version = ready!(next_version())?;
             gap.left -= 1;
             if piece.capacity() < PIECE_BYTES {
                 piece.reserve(PIECE_BYTES + SHARED_BYTES_MIN);
             }
-            let len = form.encoded_len(&version);
-            wire::put_field(piece, gap.tag, len);
-            if len >= SHARED_BYTES_MIN && form.stored(&version).is_some() {
-                self.shared = Some(Bytes::from_owner(Stored { form, version }));
+            self.shared = version.put_or_share(gap.tag, piece);
+            if self.shared.is_some() {
                 break;
             }
-            form.encode(&version, piece);
         }
         Poll::Ready((!piece.is_empty()).then(|| Ok(std::mem::take(piece).freeze())))
     }

@@ -28,16 +28,34 @@ pub struct TxnRequest {
     pub is_serializable: bool,
 }
 
+/// What a transaction may have.
+#[derive(Clone, Copy, Debug)]
+pub struct TxnLimits {
+    /// The number of items in each list.
+    pub operations: usize,
+    /// The memory of all items, at all levels.
+    pub bytes: usize,
+}
+
+impl TxnLimits {
+    /// For transactions that were accepted already.
+    pub const NONE: TxnLimits = TxnLimits { operations: usize::MAX, bytes: usize::MAX };
+}
+
+/// Memory of a comparison or an operation, with the spare capacity of its list, in bytes.
+const ITEM_BYTES: usize = 256;
+
 /// Decodes a transaction.
 ///
 /// # Errors
 ///
 /// If the bytes are not a valid transaction, an operation is empty, a sort order or comparison is
-/// unknown, or the nesting is too deep.
-pub fn txn(message: Bytes) -> Result<TxnRequest, Status> {
+/// unknown, the nesting is too deep, or a limit is exceeded.
+pub fn txn(message: Bytes, mut limits: TxnLimits) -> Result<TxnRequest, Status> {
     // Whether every operation of the outermost transaction is a serializable range.
     let mut is_serializable = true;
-    let txn = nested(message, TXN_DEPTH_MAX, &mut |is_range| is_serializable &= is_range)?;
+    let txn =
+        nested(message, TXN_DEPTH_MAX, &mut limits, &mut |is_range| is_serializable &= is_range)?;
     let has_operations = !txn.success.is_empty() || !txn.failure.is_empty();
     Ok(TxnRequest { txn, is_serializable: is_serializable && has_operations })
 }
@@ -47,9 +65,11 @@ pub fn txn(message: Bytes) -> Result<TxnRequest, Status> {
 fn nested(
     mut message: Bytes,
     depth_max: usize,
+    left: &mut TxnLimits,
     on_operation: &mut dyn FnMut(bool),
 ) -> Result<Txn, Status> {
-    let below = depth_max.checked_sub(1).ok_or(Refusal::TooManyOperations)?;
+    let too_many = || member::refused(Refusal::TooManyOperations);
+    let below = depth_max.checked_sub(1).ok_or_else(too_many)?;
     let mut txn = Txn::default();
     while let Some((field, body)) = next_message(&mut message)? {
         match field {
@@ -57,9 +77,14 @@ fn nested(
                 let message = api::Compare::decode(body).map_err(|_| malformed())?;
                 push(&mut txn.compare, compare(message)?);
             }
-            2 => push(&mut txn.success, operation(body, below, on_operation)?),
-            3 => push(&mut txn.failure, operation(body, below, on_operation)?),
+            2 => push(&mut txn.success, operation(body, below, left, on_operation)?),
+            3 => push(&mut txn.failure, operation(body, below, left, on_operation)?),
             _ => {}
+        }
+        // Decoding the rest could take a hundred megabytes.
+        left.bytes = left.bytes.checked_sub(ITEM_BYTES).ok_or_else(too_many)?;
+        if left.operations < txn.compare.len().max(txn.success.len()).max(txn.failure.len()) {
+            return Err(too_many());
         }
     }
     Ok(txn)
@@ -74,13 +99,14 @@ fn push<T>(list: &mut Vec<T>, item: T) {
 }
 
 fn operation(
-    message: Bytes,
+    mut message: Bytes,
     depth_max: usize,
+    left: &mut TxnLimits,
     on_operation: &mut dyn FnMut(bool),
 ) -> Result<Operation, Status> {
-    if let Some(inner) = inner_txn(&message)? {
+    if let Some(inner) = inner_txn(&mut message)? {
         on_operation(false);
-        return Ok(Operation::Txn(nested(inner, depth_max, &mut |_| {})?));
+        return Ok(Operation::Txn(nested(inner, depth_max, left, &mut |_| {})?));
     }
     let message = api::RequestOp::decode(message).map_err(|_| malformed())?;
     let is_serializable =
@@ -98,12 +124,16 @@ fn operation(
 }
 
 /// Returns the inner transaction of an operation, if it is one. If there are several requests, the
-/// last one counts. If a transaction is split into several fields, they are merged.
-fn inner_txn(operation: &Bytes) -> Result<Option<Bytes>, Status> {
+/// last one counts. If a transaction is split into several fields, they are merged. Only what
+/// follows them is left of the operation, because prost would decode them without any limit.
+fn inner_txn(operation: &mut Bytes) -> Result<Option<Bytes>, Status> {
     const TXN: u32 = 4;
     let mut rest = operation.clone();
     let mut found: Option<Bytes> = None;
     while let Some((field, body)) = next_message(&mut rest)? {
+        if field == TXN {
+            *operation = rest.clone();
+        }
         found = match (field, found) {
             (TXN, None) => Some(body),
             (TXN, Some(before)) => {

@@ -1,13 +1,13 @@
 //! How groups move through the log, and how watchers join them.
 
 use std::borrow::Borrow;
-use std::sync::Arc;
 
 use mvcc::{EventFilter, KeyRange, Previous, Revision, Version};
 
 use super::super::arena::Key;
 use super::super::index::{Index, Subscription};
-use super::super::outgoing::{LargeRevision, Message, Notice, Outgoing};
+use super::super::outgoing::{Message, Notice, Outgoing};
+use super::large::Pass;
 use super::slice::Slice;
 use super::{Hub, Moment, Watcher, WatcherState, Work};
 use crate::convert::Header;
@@ -23,6 +23,8 @@ pub(super) struct Group {
     /// The next revision.
     pub(super) position: Revision,
     pub(super) index: Index,
+    /// How far it has come within that revision, if that is large.
+    pub(super) pass: Option<Pass>,
 }
 
 /// The ID of a group, which does not change when the group moves. Later groups have higher IDs.
@@ -35,7 +37,7 @@ impl GroupId {
 
 impl Group {
     pub(super) fn new(id: GroupId, position: Revision, seed: u64) -> Group {
-        Group { id, position, index: Index::new(seed) }
+        Group { id, position, index: Index::new(seed), pass: None }
     }
 
     fn is_empty(&self) -> bool {
@@ -91,29 +93,30 @@ impl Hub {
 
     /// Moves a group by one slice of the log. Returns the number of steps.
     fn advance(&mut self, at: usize, now: &Moment<'_>) -> usize {
-        let Group { id, position, index: _ } = self.groups[at];
+        let Group { id, position, .. } = self.groups[at];
         self.moved = id;
         let usual = self.usual_limits;
         self.limits = if self.memory.is_tight() { usual.tightened() } else { usual };
         let changes_max = usual.revision_changes_max;
         let found = now.view.follow_short(position, &ALL, &self.limits.slice, changes_max);
         let found = found.expect("groups at compacted revisions were removed");
-        if found.next == position {
+        if found.next == position || self.groups[at].pass.is_some() {
             return self.advance_large(at, now);
         }
         let next = self.stop_behind(at).map_or(found.next, |stop| stop.min(found.next));
         assert!(position < next && next <= now.next(), "a group moves from {position} to {next}");
         let mut slice = Slice::before(now.view, next, &found.events);
         let mut touched = std::mem::take(&mut self.touched);
-        self.note_all(at, slice.numbered(), &mut touched);
+        self.note_all(at, slice.numbered(), &mut touched, &mut 0);
         // All later messages have higher revisions, so clients can continue from this one.
         let upto = Revision(next.0 - 1);
         let header = Header { raft_term: now.term, ..self.origin }.at(upto);
         let mut steps = 1 + slice.len();
         for key in touched.drain(..) {
             let Subscription { interest, wanted, .. } = self.groups[at].index.subscription(key);
-            steps += match slice.messages(header, wanted, interest.wish, &self.limits) {
-                Some(messages) => self.deliver(at, key, &messages),
+            let (left, tally) = (self.memory.left(), &self.memory.shared);
+            steps += match slice.messages(header, wanted, interest.wish, (&self.limits, tally)) {
+                Some(messages) => self.deliver(at, key, &messages, left),
                 None => self.begin_load(at, key, now),
             };
         }
@@ -123,43 +126,22 @@ impl Hub {
         steps
     }
 
-    /// Moves a group past one large revision. Returns the number of steps.
-    fn advance_large(&mut self, at: usize, now: &Moment<'_>) -> usize {
-        let position = self.groups[at].position;
-        let (changes, mut touched) = (now.view.positions(position..position.next()), Vec::new());
-        let versions = changes.clone().map(|it| now.view.event_at(it, Previous::Unwanted).version);
-        self.note_all(at, (0..).zip(versions), &mut touched);
-        let header = Header { raft_term: now.term, ..self.origin }.at(position);
-        let view = Arc::new(now.view.clone());
-        for key in touched {
-            let Subscription { interest, wanted, .. } = self.groups[at].index.subscription(key);
-            let (first, previous) = (changes.start, interest.wish.previous);
-            let divide_at = interest.wish.parts.divide_at(self.limits.divide_at);
-            let revision = LargeRevision { view: Arc::clone(&view), first, previous };
-            let messages = revision.messages(header, wanted, divide_at);
-            self.deliver(at, key, &messages);
-        }
-        self.held_views.push(Arc::downgrade(&view));
-        self.groups[at].position = position.next();
-        self.on_arrival(at);
-        changes.count()
-    }
-
     /// Finds the subscriptions that want these changes. If their lists take too much memory, some
     /// leave the group, and get the changes later.
-    fn note_all(
+    pub(super) fn note_all(
         &mut self,
         at: usize,
         changes: impl Iterator<Item = (u32, impl Borrow<Version>)>,
         touched: &mut Vec<Key<Subscription>>,
+        noted: &mut usize,
     ) {
-        let (position, mut noted) = (self.groups[at].position, 0);
+        let position = self.groups[at].position;
         for (number, version) in changes {
-            noted += self.groups[at].index.note(number, version.borrow(), touched);
-            while self.limits.noted_max < noted && 1 < touched.len() {
+            *noted += self.groups[at].index.note(number, version.borrow(), touched);
+            while self.limits.noted_max < *noted && 1 < touched.len() {
                 let last = touched.pop().expect("there are several");
                 let Subscription { members, wanted, .. } = self.groups[at].index.subscription(last);
-                noted -= wanted.len();
+                *noted -= wanted.len();
                 for watcher in members.clone() {
                     self.leave(watcher);
                     self.block(watcher, position);
@@ -179,9 +161,15 @@ impl Hub {
     }
 
     /// Sends the changes of a slice to the watchers of a subscription. Watchers whose stream has no
-    /// room are blocked.
-    fn deliver(&mut self, at: usize, key: Key<Subscription>, messages: &[Message]) -> usize {
-        let Group { id: _, position, index } = &self.groups[at];
+    /// room are blocked. `left` is the memory that was left before the messages were made.
+    pub(super) fn deliver(
+        &mut self,
+        at: usize,
+        key: Key<Subscription>,
+        messages: &[Message],
+        left: usize,
+    ) -> usize {
+        let Group { position, index, .. } = &self.groups[at];
         let (position, members_len) = (*position, index.subscription(key).members.len());
         let bytes = messages.iter().map(Message::memory).sum();
         let mut without_room = Vec::new();
@@ -189,7 +177,7 @@ impl Hub {
             let member = self.groups[at].index.subscription(key).members[place];
             let stream = self.watchers[member].stream;
             let is_full = self.limits.queue_bytes_max <= self.streams[stream].queue_bytes();
-            if is_full || !self.claim(stream, bytes) {
+            if is_full || (left == 0 && !self.claim(stream, bytes)) {
                 without_room.push(member);
             } else {
                 self.send_events(member, messages);
@@ -212,7 +200,7 @@ impl Hub {
             let bytes_max = self.limits.answer_bytes_max;
             let is_new = stream.push_events(watcher.id, message, bytes_max, &mut watcher.last);
             self.answers_queued += u64::from(is_new);
-            self.memory.events += message.memory();
+            self.memory.events += size_of::<Outgoing>();
             self.events_pending += message.events_len();
         }
         if !stream.is_ready {
@@ -262,6 +250,11 @@ impl Hub {
     }
 
     fn join_group(&mut self, at: usize, key: Key<Watcher>) {
+        if self.groups[at].pass.is_some() {
+            // It has missed the first changes of the revision, and tries again in the next turn.
+            self.block(key, self.groups[at].position);
+            return self.starve(self.watchers[key].stream);
+        }
         let group = &mut self.groups[at];
         let watcher = &mut self.watchers[key];
         let (slot, interest) = group.index.add(key, &watcher.interest);
@@ -271,7 +264,7 @@ impl Hub {
 
     /// Adds the watchers that wait at a group's revision, and merges the group with the next one if
     /// that has the same revision.
-    fn on_arrival(&mut self, at: usize) {
+    pub(super) fn on_arrival(&mut self, at: usize) {
         let position = self.groups[at].position;
         while let Some((start, watcher)) = self.next_waiting(position)
             && start == position
@@ -284,8 +277,9 @@ impl Hub {
         if position == other.position {
             let other = self.groups.remove(at + 1);
             let here = &mut self.groups[at];
-            let is_smaller = here.index.members_len() < other.index.members_len();
-            let moving = if is_smaller { std::mem::replace(here, other) } else { other };
+            let gives_way =
+                here.index.members_len() < other.index.members_len() || other.pass.is_some();
+            let moving = if gives_way { std::mem::replace(here, other) } else { other };
             for watcher in moving.index.members() {
                 self.join_group(at, watcher);
             }

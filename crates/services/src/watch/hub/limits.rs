@@ -57,7 +57,7 @@ impl Limits {
         };
         Limits {
             queue_bytes_max: self.queue_bytes_max.min(BYTES_MAX),
-            encoded_bytes_max: self.encoded_bytes_max.min(4 * BYTES_MAX),
+
             slice: tight(self.slice),
             load: tight(self.load),
             ..self

@@ -12,6 +12,7 @@ use super::super::arena::Key;
 use super::super::index::Subscription;
 use super::super::interest::Parts;
 use super::super::outgoing::{Shown, messages};
+use super::memory::USUAL_BYTES_MAX;
 use super::{Hub, Moment, Stream, Watcher, WatcherState};
 use crate::convert::Header;
 
@@ -25,7 +26,7 @@ pub(in super::super) struct Load {
     /// For each event, whether its version is followed by the previous one.
     has_previous: Vec<bool>,
     /// Length of the versions, in bytes. It counts towards the queue of each member's stream.
-    bytes: usize,
+    pub(super) bytes: usize,
     parts: Parts,
 }
 
@@ -62,7 +63,7 @@ impl Hub {
             self.leave(member);
             let stream = self.watchers[member].stream;
             if self.limits.queue_bytes_max <= self.streams[stream].promised_bytes()
-                || !self.claim(stream, usize::MAX)
+                || (load.is_none() && !self.claim(stream, USUAL_BYTES_MAX))
             {
                 self.block(member, from);
                 continue;
@@ -78,7 +79,7 @@ impl Hub {
             self.loads[load].members.insert(member);
             self.streams[stream].loading_bytes += self.loads[load].bytes;
             self.watchers[member].place = WatcherState::Loading(load);
-            self.memory.events += self.loads[load].bytes;
+
             self.loading_len += 1;
         }
         steps
@@ -95,6 +96,7 @@ impl Hub {
         let both = |event: Event| [Some(event.version), event.previous];
         let versions: Vec<Version> = events.into_iter().flat_map(both).flatten().collect();
         let bytes = versions.iter().map(Version::encoded_len).sum();
+        self.memory.events += bytes;
         let members = BTreeSet::new();
         let key = self.loads.insert(Load { members, from, next, has_previous, bytes, parts });
         self.requested.push((key, versions));
@@ -123,6 +125,7 @@ impl Hub {
         let shown: Vec<Shown<'_>> = has_previous.into_iter().map(show).collect();
         let header = Header { raft_term: now.term, ..self.origin }.at(Revision(next.0 - 1));
         let messages = messages(header, &shown, parts.divide_at(self.limits.divide_at));
+        let messages = self.memory.shared.count(messages);
         for member in members {
             self.send_events(member, &messages);
             self.start_at(member, next, now);
@@ -142,7 +145,7 @@ impl Hub {
         for member in &load.members {
             self.streams[self.watchers[*member].stream].loading_bytes -= load.bytes;
         }
-        self.memory.events -= load.members.len() * load.bytes;
+        self.memory.events -= load.bytes;
         self.loading_len -= load.members.len();
         load
     }
@@ -152,7 +155,7 @@ impl Hub {
         let load = &mut self.loads[key];
         assert!(load.members.remove(&watcher), "watcher {watcher:?} is not in its load");
         self.streams[self.watchers[watcher].stream].loading_bytes -= load.bytes;
-        self.memory.events -= load.bytes;
+
         self.loading_len -= 1;
     }
 

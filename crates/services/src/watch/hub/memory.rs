@@ -1,18 +1,20 @@
-//! Keeps watchers and their events within their share of the memory.
+//! Keeps the events of watchers within the memory that is free.
 //!
-//! Events count from when they are loaded or queued until their stream asks for the next ones. A
-//! stream that finds no memory is **starved**: its watchers are blocked until others free some.
+//! Events count from when they are loaded or queued until the last stream has sent them, and once
+//! for all streams. A stream that finds no memory is **starved**: its watchers are blocked until
+//! others free some.
 
 use std::collections::VecDeque;
 
 use super::super::arena::Key;
+use super::super::outgoing::Tally;
 use super::{Hub, Moment, Stream, Watcher};
 
 /// Memory of a watcher without its keys, in bytes.
 const WATCHER_BYTES: usize = 512;
 
-/// Half of the memory for events is for streams that hold no more than this, in bytes.
-const USUAL_BYTES_MAX: usize = 64 << 10;
+/// Some memory is kept for streams that hold no more than this, in bytes.
+pub(super) const USUAL_BYTES_MAX: usize = 64 << 10;
 
 /// A stream can always hold this much, in bytes.
 const SMALL_BYTES_MAX: usize = 4 << 10;
@@ -20,32 +22,43 @@ const SMALL_BYTES_MAX: usize = 4 << 10;
 /// What a starved stream is expected to take when it continues, in bytes.
 const EXPECTED_BYTES: usize = 64 << 10;
 
+/// Above this size, events are queued in small batches, however much memory is free, in bytes.
+const TIGHT_BYTES: usize = 64 << 20;
+
 /// The memory of a hub, in bytes.
 #[derive(Debug)]
 pub(super) struct Memory {
-    max: usize,
-    pub(super) watchers: usize,
+    /// The limits for events of any size, and for streams that hold little.
+    max: [usize; 2],
+    /// The entries of queues, and the values that are being loaded.
     pub(super) events: usize,
+    /// The messages.
+    pub(super) shared: Tally,
     pub(super) starved: VecDeque<Key<Stream>>,
 }
 
 impl Memory {
     pub(super) fn new() -> Memory {
-        Memory { max: usize::MAX, watchers: 0, events: 0, starved: VecDeque::new() }
+        Memory {
+            max: [usize::MAX; 2],
+            events: 0,
+            shared: Tally::default(),
+            starved: VecDeque::new(),
+        }
     }
 
-    fn events_max(&self) -> usize {
-        self.max.saturating_sub(self.watchers)
+    fn used(&self) -> usize {
+        self.events + self.shared.bytes()
     }
 
     /// Returns what is left for events of any size. One message always fits.
     pub(super) fn left(&self) -> usize {
-        (self.events_max() / 2).max(1).saturating_sub(self.events)
+        self.max[0].max(1).saturating_sub(self.used())
     }
 
     /// Returns whether streams should get smaller batches.
     pub(super) fn is_tight(&self) -> bool {
-        self.left() / 3 < self.events
+        self.left().min(TIGHT_BYTES) < self.used()
     }
 }
 
@@ -57,18 +70,19 @@ impl Watcher {
 }
 
 impl Hub {
-    /// Returns the memory of watchers and events, in bytes.
+    /// Returns the memory of the events, in bytes.
     pub(in super::super) fn bytes(&self) -> usize {
-        self.memory.watchers + self.memory.events
+        self.memory.used()
     }
 
-    pub(in super::super) fn set_bytes_max(&mut self, bytes: usize) {
+    /// Sets the limits for events of any size, and for streams that hold little.
+    pub(in super::super) fn set_bytes_max(&mut self, bytes: [usize; 2]) {
         self.memory.max = bytes;
     }
 
-    /// Returns the memory of the watchers alone, in bytes.
-    pub(in super::super) fn watchers_bytes(&self) -> usize {
-        self.memory.watchers
+    /// Returns the memory of a stream's watchers, and of the events that it holds, in bytes.
+    pub(in super::super) fn held_by(&self, key: Key<Stream>) -> [usize; 2] {
+        [self.streams[key].watchers_bytes, self.streams[key].memory()]
     }
 
     /// Returns whether a stream waits for memory.
@@ -78,7 +92,7 @@ impl Hub {
 
     /// Returns whether there is memory for events of this size. If not, the stream is starved.
     pub(super) fn claim(&mut self, key: Key<Stream>, bytes: usize) -> bool {
-        let has_spare = self.memory.events < self.memory.events_max();
+        let has_spare = self.memory.used() < self.memory.max[1];
         let small = if has_spare { USUAL_BYTES_MAX } else { SMALL_BYTES_MAX };
         let fits =
             0 < self.memory.left() || self.streams[key].memory().saturating_add(bytes) <= small;
@@ -97,7 +111,7 @@ impl Hub {
 
     /// Lets the streams continue that have waited longest, as far as there is memory.
     pub(super) fn feed_starved(&mut self, now: &Moment<'_>) {
-        for _ in 0..self.memory.left().div_ceil(EXPECTED_BYTES) {
+        for _ in 0..self.memory.left().div_ceil(EXPECTED_BYTES).min(self.memory.starved.len()) {
             let Some(key) = self.memory.starved.pop_front() else { return };
             self.streams[key].is_starved = false;
             self.unblock(key, now);
@@ -106,7 +120,7 @@ impl Hub {
 
     pub(super) fn remove_watcher(&mut self, key: Key<Watcher>) -> Watcher {
         let watcher = self.watchers.remove(key);
-        self.memory.watchers -= watcher.bytes();
+        self.streams[watcher.stream].watchers_bytes -= watcher.bytes();
         watcher
     }
 }

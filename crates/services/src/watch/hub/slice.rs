@@ -5,7 +5,7 @@ use std::cell::OnceCell;
 use mvcc::{Event, Previous, Revision, Version, View};
 
 use super::super::interest::{Parts, Wish};
-use super::super::outgoing::{Message, Referred, Shown, long_messages, messages};
+use super::super::outgoing::{Message, Referred, Shown, Tally, long_messages, messages};
 use super::Limits;
 use crate::convert::Header;
 
@@ -60,7 +60,7 @@ impl<'v> Slice<'v> {
         header: Header,
         wanted: &[u32],
         wish: Wish,
-        limits: &Limits,
+        (limits, tally): (&Limits, &Tally),
     ) -> Option<Vec<Message>> {
         let Wish { kinds: _, previous, parts } = wish;
         let is_same = |known: &&Known| {
@@ -84,6 +84,7 @@ impl<'v> Slice<'v> {
             }
             messages(header, &shown, divide_at)
         };
+        let messages = tally.count(messages);
         if self.known.len() < KNOWN_MAX {
             let (wanted, messages) = (wanted.to_vec(), messages.clone());
             self.known.push(Known { wanted, previous, parts, messages });

@@ -24,6 +24,9 @@ pub(in super::super) struct Stream {
     pub(super) loading_bytes: usize,
     /// Memory of the events in the queue, and of those that were taken last, in bytes.
     memory: [usize; 2],
+    /// The part of that which no other stream shares.
+    pub(super) own: [usize; 2],
+    pub(super) watchers_bytes: usize,
     pub(super) is_starved: bool,
     /// Number of events in the queue.
     events_len: usize,
@@ -53,6 +56,8 @@ impl Stream {
             queue_bytes: 0,
             loading_bytes: 0,
             memory: [0; 2],
+            own: [0; 2],
+            watchers_bytes: 0,
             is_starved: false,
             events_len: 0,
             epoch: 1,
@@ -140,6 +145,7 @@ impl Stream {
         let outgoing = Outgoing::events(id, message);
         self.queue_bytes += outgoing.weight();
         self.memory[0] += message.memory();
+        self.own[0] += size_of::<Outgoing>();
         self.events_len += outgoing.events_len();
         if last.epoch == self.epoch && self.queue[last.at].add(message, bytes_max) {
             return false;
@@ -154,15 +160,15 @@ impl Stream {
         self.memory[0] + self.memory[1] + self.loading_bytes
     }
 
-    /// Takes the queue. Returns the memory of what was taken before, which has been sent.
+    /// Takes the queue. Returns the own memory of what was taken before, which has been sent.
     pub(super) fn take(&mut self, into: &mut VecDeque<Outgoing>) -> usize {
         assert!(into.is_empty(), "{} messages were taken before and not sent", into.len());
         std::mem::swap(&mut self.queue, into);
         self.epoch += 1;
         self.queue_bytes = 0;
         self.events_len = 0;
-        let [queued, sent] = self.memory;
-        self.memory = [0, queued];
+        let [queued, sent] = self.own;
+        (self.memory, self.own) = ([0, self.memory[0]], [0, queued]);
         sent
     }
 

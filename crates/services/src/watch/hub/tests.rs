@@ -115,7 +115,7 @@ impl World {
             noted_max: rng.pick(&[2, 2048]),
         };
         let mut hub = Hub::new(ORIGIN, limits, seed);
-        hub.set_bytes_max(rng.pick(&[0, 10_000, usize::MAX]));
+        hub.set_bytes_max(rng.pick(&[[0; 2], [5000, 10_000], [usize::MAX; 2]]));
         World {
             hub,
             segments: rng.one_in(2).then(Segments::default),
@@ -163,7 +163,9 @@ impl World {
             _ => self.compact(),
         }
         let Hub { groups, waiting, blocked_len, streams, memory, .. } = &self.hub;
-        assert_eq!(memory.events, streams.keys().map(|key| streams[key].memory()).sum::<usize>());
+        let loads = self.hub.loads.keys().map(|key| self.hub.loads[key].bytes);
+        let queued = streams.keys().flat_map(|key| streams[key].own);
+        assert_eq!(memory.events, queued.chain(loads).sum::<usize>());
         let [is_split, waits, is_blocked] =
             [1 < groups.len(), !waiting.is_empty(), 0 < *blocked_len];
         for (what, is_met) in [("groups", is_split), ("waiting", waits), ("blocked", is_blocked)] {

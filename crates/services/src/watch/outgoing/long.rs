@@ -17,7 +17,7 @@ use tonic::Status;
 use transport::{Piecewise, Reply};
 
 use super::{EVENT_KV, EVENT_PREV_KV, EVENT_TYPE, EVENTS, Message, divide, event_len, event_type};
-use crate::answer::{Ahead, Source, WHOLE_BYTES_MAX, check_len};
+use crate::answer::{Ahead, ListMemory, Source, check_len};
 use crate::convert::{Header, KeyForm, Listed, Loaded, wire};
 
 /// Length of a piece, in bytes. It is exceeded if the last version in it is longer.
@@ -36,7 +36,6 @@ pub(super) struct Events {
     events: References,
     /// Length of their fields, in bytes.
     pub(super) len: usize,
-    has_cold: bool,
 }
 
 #[derive(Debug)]
@@ -63,24 +62,31 @@ impl LargeRevision {
         Referred { version: event.version, previous: event.previous }
     }
 
-    /// Like [`long_messages`], for the changes with these numbers.
+    /// Returns the length of the event for the change with this number, in bytes.
+    pub(in super::super) fn event_len(&self, number: u32) -> u32 {
+        // No client can receive a longer one.
+        u32::try_from(self.event(number).encoded_len()).unwrap_or(u32::MAX)
+    }
+
+    /// Like [`long_messages`], for the changes with these numbers and lengths.
     pub(in super::super) fn messages(
         &self,
         header: Header,
-        wanted: &[u32],
+        mut numbers: &[u32],
+        lens: &[u32],
         divide_at: Option<usize>,
     ) -> Vec<Message> {
-        let sized = Vec::from_iter(wanted.iter().map(|it| (*it, self.event(*it).encoded_len())));
-        let message = |part: &[(u32, usize)], more_follows| {
-            let len = part.iter().map(|(_, len)| wire::field_len(*len)).sum();
-            let run = part.first().zip(part.last()).map(|(first, last)| first.0..last.0 + 1);
+        let message = |lens: &[u32], more_follows| {
+            let len = lens.iter().map(|len| wire::field_len(*len as usize)).sum();
+            let part = numbers.split_off(..lens.len()).expect("each length has a number");
+            let run = part.first().zip(part.last()).map(|(first, last)| *first..last + 1);
             let events = match run.filter(|run| run.len() == part.len()) {
                 Some(run) => References::Run(self.clone(), run),
-                None => References::InRevision(self.clone(), part.iter().map(|it| it.0).collect()),
+                None => References::InRevision(self.clone(), part.to_vec()),
             };
-            Events { events, len, has_cold: self.view.may_be_cold() }.message(header, more_follows)
+            Events { events, len }.message(header, more_follows)
         };
-        divide(header, &sized, divide_at, |(_, len)| *len, message)
+        divide(header, lens, divide_at, |len| *len as usize, message)
     }
 }
 
@@ -101,15 +107,14 @@ impl Events {
         }
     }
 
-    /// Returns the memory of the references, and of the values that are loaded without a
-    /// reservation, in bytes.
+    /// Returns the memory of the references, in bytes.
     pub(super) fn memory(&self) -> usize {
         let each = match self.events {
             References::Listed(_) => 512,
             References::InRevision(..) => size_of::<u32>(),
             References::Run(..) => 0,
         };
-        self.count() * each + if self.len <= WHOLE_BYTES_MAX { self.len } else { 0 }
+        self.count() * each
     }
 
     fn message(self, header: Header, more_follows: bool) -> Message {
@@ -127,15 +132,15 @@ pub(in super::super) struct EventPieces {
     lacks_previous: bool,
     /// The piece that is being filled.
     piece: Vec<u8>,
+    /// The next piece, if it is sent from the memory of its version.
+    shared: Option<Bytes>,
+    /// Keeps the memory of the events counted.
+    _counted: Bytes,
 }
 
 impl Referred {
     pub(in super::super) fn of(version: &Version, previous: Option<&Version>) -> Referred {
         Referred { version: version.clone(), previous: previous.cloned() }
-    }
-
-    fn versions(&self) -> impl Iterator<Item = &Version> {
-        std::iter::once(&self.version).chain(&self.previous)
     }
 
     fn encoded_len(&self) -> usize {
@@ -152,16 +157,23 @@ pub(in super::super) fn long_messages(
 ) -> Vec<Message> {
     divide(header, events, divide_at, Referred::encoded_len, |part, more_follows| {
         let len = part.iter().map(|event| wire::field_len(event.encoded_len())).sum();
-        let has_cold = part.iter().flat_map(Referred::versions).any(Version::is_cold);
+
         let events = References::Listed(part.to_vec());
-        Events { events, len, has_cold }.message(header, more_follows)
+        Events { events, len }.message(header, more_follows)
     })
 }
 
 impl EventPieces {
     /// Begins a response. `before` has its other fields.
-    pub(super) fn new(before: Vec<u8>, events: Arc<Events>) -> EventPieces {
-        EventPieces { events, done: 0, lacks_previous: false, piece: before }
+    pub(super) fn new(before: Vec<u8>, events: Arc<Events>, _counted: Bytes) -> EventPieces {
+        EventPieces {
+            events,
+            done: 0,
+            lacks_previous: false,
+            piece: before,
+            shared: None,
+            _counted,
+        }
     }
 
     /// Waits for memory and for the first values.
@@ -169,17 +181,14 @@ impl EventPieces {
         let len = self.piece.len() + self.events.len;
         check_len(len)?;
         // The references are shared, and exist whether this stream waits or not.
-        let source = Source {
-            versions: Box::new(self.versions()),
-            held_bytes: 0,
-            may_be_cold: self.events.has_cold,
-            reuse: Reuse::Unlikely,
-        };
-        let pools = (handle.bulk(), handle.readers());
+        let source =
+            Source { versions: Box::new(self.versions()), held_bytes: 0, reuse: Reuse::Unlikely };
+
         // The shard watches the views of large revisions, and other events hold none.
-        let (mut versions, end) = Ahead::open(pools, source, None, pending()).await?;
+        let mut versions =
+            Ahead::open(handle.readers(), source, ListMemory::NONE, pending()).await?;
         let pieces = poll_fn(move |context| self.poll_next(|| versions.poll_version(context)));
-        Ok(Reply::InPieces(Piecewise::new(len, pieces, end)))
+        Ok(Reply::InPieces(Piecewise::new(len, pieces, pending())))
     }
 
     /// Returns the versions in the order in which they are needed.
@@ -194,17 +203,21 @@ impl EventPieces {
         &mut self,
         mut next_version: impl FnMut() -> Poll<Result<Loaded<Listed>, Status>>,
     ) -> Poll<Option<Result<Bytes, Status>>> {
+        if let Some(shared) = self.shared.take() {
+            return Poll::Ready(Some(Ok(shared)));
+        }
         let piece = &mut self.piece;
-        while piece.len() < PIECE_BYTES
+        while self.shared.is_none()
+            && piece.len() < PIECE_BYTES
             && let Some(event) = self.events.get(self.done)
         {
             let version = ready!(next_version())?;
             if self.lacks_previous {
-                version.put(EVENT_PREV_KV, piece);
+                self.shared = version.put_or_share(EVENT_PREV_KV, piece);
             } else {
                 wire::put_field(piece, EVENTS, event.encoded_len());
                 wire::put_number(piece, EVENT_TYPE, event_type(event.version.kind()));
-                version.put(EVENT_KV, piece);
+                self.shared = version.put_or_share(EVENT_KV, piece);
             }
             self.lacks_previous = !self.lacks_previous && event.previous.is_some();
             self.done += usize::from(!self.lacks_previous);

@@ -6,6 +6,9 @@ use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
+/// Limits the memory for the names of one object. No request has more than a few dozen fields.
+const FIELDS_MAX: usize = 1000;
+
 /// A document in which every field of every object occurs at most once.
 pub(super) struct OnceEach;
 
@@ -59,6 +62,11 @@ impl<'de> Visitor<'de> for AnyValue {
             let is_first = names.insert(in_camel_case(&name));
             if !is_first {
                 return Err(A::Error::custom(format_args!("the field {name:?} occurs twice")));
+            }
+            if FIELDS_MAX < names.len() {
+                return Err(A::Error::custom(format_args!(
+                    "an object has over {FIELDS_MAX} fields"
+                )));
             }
             fields.next_value::<OnceEach>()?;
         }

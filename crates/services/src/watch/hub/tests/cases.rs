@@ -77,25 +77,48 @@ fn watcher_that_waits_for_the_disk_delays_no_other_and_keeps_its_previous_versio
 }
 
 #[test]
-fn streams_that_are_not_read_take_no_more_than_the_share_and_delay_no_small_event() {
-    let (mut store, mut hub) = (Store::new(), Hub::new(ORIGIN, Limits::new(1 << 20), 1));
-    hub.set_bytes_max(1 << 20);
-    let streams = Vec::from_iter(["large"; 100].into_iter().chain(["small"]).map(|key| {
-        let request = WatchCreateRequest { key: key.into(), ..Default::default() };
-        let stream = hub.open(Duration::ZERO, INTERVAL);
-        hub.create(stream, &request, Duration::ZERO, &Moment { view: store.now(), term: 1 });
-        stream
-    }));
-    store.write().put(b"large", &[0; 100_000], None);
-    store.write().put(b"small", &[0; 6000], None);
-    let now = Moment { view: store.now(), term: 1 };
-    let mut take = |stream| {
+fn shared_event_counts_once_and_others_keep_within_the_limit_but_delay_no_small_one() {
+    for (keys, at_once) in [(1, 100), (100, 6)] {
+        let (mut store, mut hub) = (Store::new(), Hub::new(ORIGIN, Limits::new(1 << 20), 1));
+        hub.set_bytes_max([1 << 19, 1 << 20]);
+        let streams = Vec::from_iter((1..=keys).cycle().take(100).chain([200]).map(|key| {
+            let request = WatchCreateRequest { key: vec![key].into(), ..Default::default() };
+            let stream = hub.open(Duration::ZERO, INTERVAL);
+            hub.create(stream, &request, Duration::ZERO, &Moment { view: store.now(), term: 1 });
+            stream
+        }));
+        (1..=keys).for_each(|key| _ = store.write().put(&[key], &[0; 100_000], None));
+        store.write().put(&[200], &[0; 6000], None);
+        let now = Moment { view: store.now(), term: 1 };
         while hub.turn(&now) == Work::Remains {}
-        assert!(hub.bytes() < (1 << 20) + 110_000, "{} bytes", hub.bytes());
-        let mut taken = VecDeque::new();
-        hub.take(stream, &mut taken, &now);
-        taken.iter().map(Outgoing::events_len).sum::<usize>()
-    };
-    assert_eq!(take(streams[100]), 1);
-    assert_eq!(streams.repeat(40).into_iter().map(take).sum::<usize>(), 100);
+        assert_eq!(hub.counts(&now).events_pending, at_once + 1);
+        let mut take = |stream| {
+            while hub.turn(&now) == Work::Remains {}
+            assert!(hub.bytes() < 700_000, "{} bytes", hub.bytes());
+            let mut taken = VecDeque::new();
+            hub.take(stream, &mut taken, &now);
+            taken.iter().map(Outgoing::events_len).sum::<usize>()
+        };
+        assert_eq!(take(streams[100]), 1);
+        assert_eq!(streams.repeat(40).into_iter().map(take).sum::<usize>(), 100);
+        assert_eq!(hub.bytes(), 0);
+    }
+}
+
+#[test]
+fn large_revision_takes_several_turns_and_reaches_a_watcher_that_comes_in_between() {
+    let (mut store, mut hub) = (Store::new(), Hub::new(ORIGIN, Limits::new(1 << 20), 1));
+    let mut transaction = store.write();
+    (0..10_000).for_each(|key| _ = transaction.put(key.to_string().as_bytes(), b"", None));
+    transaction.commit();
+    let now = Moment { view: store.now(), term: 1 };
+    for key in ["9999", "0"] {
+        let request =
+            WatchCreateRequest { key: key.into(), start_revision: 2, ..Default::default() };
+        let stream = hub.open(Duration::ZERO, INTERVAL);
+        hub.create(stream, &request, Duration::ZERO, &now);
+        assert_eq!((hub.turn(&now), hub.counts(&now).events_pending), (Work::Remains, 0));
+    }
+    while hub.turn(&now) == Work::Remains {}
+    assert_eq!(hub.counts(&now).events_pending, 2);
 }

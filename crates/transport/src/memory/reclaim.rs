@@ -1,0 +1,202 @@
+//! Watches the connections while memory is short, and closes those that [`choose_victims`] names.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use ::memory::{Activity, Claim, Holder, choose_victims};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep};
+
+use super::{Account, Memory, Use};
+use crate::limit::Limit;
+
+/// Time between two rounds. Waiters repeat their claims more often.
+const INTERVAL: Duration = Duration::from_millis(300);
+
+/// Time after which a connection counts as idle or stalled.
+const QUIET_TIME: Duration = Duration::from_millis(900);
+
+/// A client that reads fewer bytes in that time has stalled. Pings are no progress.
+const READ_BYTES_MIN: u64 = 1 << 10;
+
+/// An active connection with no more than this is closed only if the capacity has shrunk, in bytes.
+/// A scrape of the metrics holds about half of it.
+pub(super) const SPARED_BYTES: usize = 512 << 10;
+
+/// The connections that became idle last stay open up to this size, in bytes. Their clients may
+/// be between two calls, and closing them would gain little.
+const SPARED_IDLE_BYTES: usize = 768 << 10;
+
+#[derive(Debug, Default)]
+pub(super) struct Reclaimer {
+    /// The open connections, the newest first. Equal ones are closed in this order: they are
+    /// neighbours in memory, and the allocator returns only whole pages.
+    connections: Mutex<BTreeMap<Reverse<usize>, Watched>>,
+    registered: AtomicUsize,
+    /// The strongest claim since the last round.
+    claim: Mutex<Option<Claim>>,
+    is_needed: Notify,
+    /// The memory of the connections that had no call in the last two rounds.
+    pub(super) idle_bytes: AtomicUsize,
+}
+
+#[derive(Debug)]
+struct Watched {
+    account: Arc<Account>,
+    /// What it seems to be doing, since when, and how many bytes it had sent then.
+    seen: Option<(Activity, Instant, u64)>,
+}
+
+/// Lets a connection be closed for its memory, until this is dropped.
+pub(crate) struct Registration(Arc<Account>, Reverse<usize>);
+
+impl Reclaimer {
+    pub(super) fn wake(&self) {
+        self.is_needed.notify_one();
+    }
+}
+
+impl Account {
+    pub(crate) fn register(self: &Arc<Self>) -> Registration {
+        let watched = Watched { account: Arc::clone(self), seen: None };
+        let place = Reverse(self.memory.reclaimer.registered.fetch_add(1, Relaxed));
+        self.memory.reclaimer.connections.lock().insert(place, watched);
+        Registration(Arc::clone(self), place)
+    }
+}
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        self.0.memory.reclaimer.connections.lock().remove(&self.1);
+    }
+}
+
+impl Watched {
+    /// Looks at the connection. What was seen before the shortage `began` says nothing.
+    fn observe(&mut self, began: Instant, now: Instant) -> (Holder, Instant) {
+        let (account, sent) = (&self.account, self.account.sent.load(Relaxed));
+        let (seeming, progress) = match account.unsent() {
+            0 if account.in_calls() == 0 => (Activity::Idle, 1),
+            0 => (Activity::Active, 0),
+            _ => (Activity::Stalled, READ_BYTES_MIN),
+        };
+        self.seen.take_if(|it| it.0 != seeming || it.1 < began || progress <= sent - it.2);
+        let (_, since, _) = *self.seen.get_or_insert((seeming, now, sent));
+        let own = account.in_calls() + account.held(Use::Connection);
+        let shared = account.held(Use::Shared);
+        let is_light = account.held(Use::Watch) == 0 && own + shared <= SPARED_BYTES;
+        let activity = match seeming {
+            Activity::Idle | Activity::Stalled if QUIET_TIME <= now - since => seeming,
+            _ if is_light => Activity::Passing,
+            Activity::Idle | Activity::Stalled | Activity::Passing | Activity::Active => {
+                Activity::Active
+            }
+        };
+        (Holder { own, shared, activity }, since)
+    }
+}
+
+/// Keeps the connections open that became idle last. `since` has the time for each holder.
+fn spare_recent(holders: &mut [Holder], since: Vec<Instant>) {
+    let idle = holders.iter_mut().zip(since).filter(|(it, _)| it.activity == Activity::Idle);
+    let mut idle = Vec::from_iter(idle);
+    idle.sort_unstable_by_key(|(holder, since)| (Reverse(*since), holder.own));
+    let mut bytes = 0;
+    for (holder, _) in idle {
+        bytes += holder.own;
+        if bytes <= SPARED_IDLE_BYTES {
+            holder.activity = Activity::Passing;
+        }
+    }
+}
+
+impl Memory {
+    /// Asks that `bytes` fit below a level, for a client that would then hold `own` bytes. It has
+    /// no effect unless memory is short. Call it again for as long as they do not fit.
+    pub fn claim(&self, bytes: usize, level: usize, own: usize) {
+        let (room, needed) = (self.room(), self.used().saturating_add(bytes));
+        if needed < room.short_from {
+            return;
+        }
+        let missing = needed.saturating_sub(level);
+        let new = Claim { missing, spared: own.saturating_mul(2).max(SPARED_BYTES) };
+        let mut claim = self.reclaimer.claim.lock();
+        *claim = claim.iter().copied().chain([new]).min_by_key(|it| (it.spared, it.missing));
+        self.reclaimer.wake();
+    }
+
+    /// Returns what must be freed now.
+    fn take_claim(&self) -> Option<Claim> {
+        let (room, used, claim) = (self.room(), self.used(), self.reclaimer.claim.lock().take());
+        if room.capacity < used && (room.short_from <= used || room.is_critical) {
+            // Not all that is freed leaves the process.
+            let beyond = if room.is_critical { room.reserve } else { room.reserve / 8 };
+            return Some(Claim { missing: used - room.capacity + beyond, spared: 0 });
+        }
+        // The store has grown, and watches leave no room for answers.
+        let excess = self.standing().saturating_sub(room.capacity - room.reserve / 4 * 3);
+        if 0 < excess && claim.is_some_and(|claim| claim.spared < usize::MAX) && 0 < self.wanted() {
+            return Some(Claim { missing: excess + room.reserve / 4, spared: 0 });
+        }
+        // Freeing more than one waiter needs saves the others a round each.
+        let missing = self.wanted().min(2 * room.reserve) + room.reserve / 8;
+        claim.map(|claim| Claim { missing: claim.missing.saturating_add(missing), ..claim })
+    }
+
+    /// Closes connections whenever that is needed. Never returns.
+    pub(crate) async fn reclaim(&self) {
+        let (mut began, mut last) = (Instant::now(), None);
+        loop {
+            self.reclaimer.is_needed.notified().await;
+            let now = Instant::now();
+            if last.replace(now).is_none_or(|last| 5 * QUIET_TIME < now - last) {
+                began = now;
+            }
+            self.round(began, now);
+            sleep(if self.room().is_critical { INTERVAL / 2 } else { INTERVAL }).await;
+        }
+    }
+
+    fn round(&self, began: Instant, now: Instant) {
+        let (room, claim) = (self.room(), self.take_claim());
+        let (accounts, (mut holders, since)): (Vec<_>, (Vec<_>, Vec<_>)) =
+            (self.reclaimer.connections.lock())
+                .values_mut()
+                .map(|watched| (Arc::clone(&watched.account), watched.observe(began, now)))
+                .unzip();
+        // A new connection has no call either, until it is read.
+        let idle =
+            accounts.iter().zip(&since).filter(|(it, since)| it.in_calls() == 0 && **since < now);
+        self.reclaimer
+            .idle_bytes
+            .store(idle.map(|(it, _)| it.held(Use::Connection)).sum(), Relaxed);
+        spare_recent(&mut holders, since);
+        if room.is_critical {
+            let pace = self.shares().pace;
+            let pinning = holders.iter_mut().filter(|it| pace < it.shared);
+            pinning.for_each(|holder| holder.activity = Activity::Stalled);
+        }
+        let mut only = |activity, missing| {
+            let others = holders.iter_mut().filter(|it| it.activity != activity);
+            others.for_each(|holder| holder.activity = Activity::Active);
+            Claim { missing, spared: usize::MAX }
+        };
+        let claim = match claim {
+            Some(claim) if room.is_critical || QUIET_TIME <= now - began => claim,
+            // It is not known yet which connections are idle.
+            Some(_) => return,
+            // Unread answers keep values alive that the store has dropped.
+            None if room.is_critical => only(Activity::Stalled, room.reserve),
+            None => only(Activity::Idle, self.crowding()),
+        };
+        for at in choose_victims(&holders, claim, room.capacity) {
+            let is_idle = holders[at].activity == Activity::Idle;
+            accounts[at].close(if is_idle { Limit::IdleConnection } else { Limit::LargestHolder });
+        }
+    }
+}
