@@ -3,6 +3,7 @@
 mod auth;
 mod backup;
 mod follow;
+mod metrics;
 pub(crate) mod recover;
 mod users;
 

@@ -29,7 +29,7 @@ pub(crate) mod volumes;
 
 use crate::crd::{Remedy, Retention};
 use crate::observed::{Audience, Child, Identity, JobState, Membership, Ordinal, View, quorum};
-use crate::step::{CertificateStep, Next, Step};
+use crate::step::{CertificateStep, ClientStep, Next, Step};
 use refuse::Refusal;
 
 /// The result of all checks.
@@ -82,6 +82,7 @@ const SERVING: &[Check] = &[
     scale::surplus_member,
     volumes::growth,
     roll::next_pod,
+    roll::full_pod,
     relocate::next_member,
     scale::surplus_volume,
     auth::switch,
@@ -111,6 +112,7 @@ const LEADERLESS: &[Check] = &[
     roll::refusing_survivor,
     roll::crowding_pod,
     leaderless::next_pod,
+    roll::full_pod,
     clients::step,
     metadata,
     access,
@@ -354,6 +356,15 @@ fn certificates(view: &View<'_>) -> Next {
     let retire = CertificateStep::RetireAuthorities(Audience::Client);
     match certificate::step(&view.observed.certificates, view.observed.now) {
         Some(step) if step == retire && clients::uses_old_authority(view) => Next::Nothing,
+        // Afterwards no client could get a certificate until the members trust the new authority.
+        Some(CertificateStep::AddAuthority(Audience::Client))
+            if let Next::Step(step) = clients::step(view)
+                && let Step::Client(ClientStep::Issue(name)) = &step
+                && !view.observed.clients.contains_key(name)
+                && view.error_of(&step).is_none() =>
+        {
+            Next::Step(step)
+        }
         Some(step) => Next::Step(Step::Certificate(step)),
         None => Next::Nothing,
     }
@@ -423,6 +434,7 @@ fn stateful_set(view: &View<'_>) -> Next {
     let is_chosen = view.observed.volumes.values().any(|volume| volume.mark.is_founder);
     if view.identity == Identity::NotFormed
         && !is_chosen
+        && view.observed.pods.keys().all(|ordinal| roll::keeps_volume(view, *ordinal))
         && let Some(set) = set
         && set.claims.as_ref().is_some_and(|claims| *claims != view.observed.wanted_claims)
     {

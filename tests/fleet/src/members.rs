@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
 use etcd_api::etcdserverpb::{Member, MemberListResponse, ResponseHeader, StatusResponse};
-use etcd_api::holdfast::StateResponse;
+use etcd_api::holdfast::{StateResponse, Storage};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Body, Incoming};
 use hyper::header::{HeaderMap, HeaderValue};
@@ -54,15 +54,15 @@ async fn connection(stream: TcpStream, world: Shared) -> Result<()> {
 
 fn tls(world: &Shared, cluster: usize) -> Result<ServerConfig> {
     let file = |secret: &str, file: &str| {
-        let key = format!("{}/{NAME}-client-{secret}", namespace(cluster));
+        let key = format!("{}/{NAME}{secret}", namespace(cluster));
         let secret = world.lock().objects.get("secrets", &key).context("no Secret")?;
         anyhow::Ok(BASE64_STANDARD.decode(secret["data"][file].as_str().context("no file")?)?)
     };
     let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_slice(&file("ca", "ca.crt")?)?)?;
+    roots.add(CertificateDer::from_pem_slice(&file("-client-ca", "ca.crt")?)?)?;
     let clients = WebPkiClientVerifier::builder(Arc::new(roots)).build()?;
-    let chain = vec![CertificateDer::from_pem_slice(&file("tls", "tls.crt")?)?];
-    let key = PrivateKeyDer::from_pem_slice(&file("tls", "tls.key")?)?;
+    let chain = vec![CertificateDer::from_pem_slice(&file(".server-tls", "tls.crt")?)?];
+    let key = PrivateKeyDer::from_pem_slice(&file(".server-tls", "tls.key")?)?;
     let config = ServerConfig::builder().with_client_cert_verifier(clients);
     let mut config = config.with_single_cert(chain, key)?;
     config.alpn_protocols = vec![b"h2".to_vec()];
@@ -87,7 +87,9 @@ async fn answer(
             world.lock().asked.extend(leads.then_some(at));
             let ResponseHeader { cluster_id, member_id, .. } = header;
             let summary = if leads && cluster.failed.is_none() { cluster.term } else { 0 };
-            let state = StateResponse { cluster_id, member_id, summary, ..Default::default() };
+            let storage = Some(Storage::default());
+            let state =
+                StateResponse { cluster_id, member_id, summary, storage, ..Default::default() };
             Some(state.encode_to_vec())
         }
         "Status" => {

@@ -115,6 +115,10 @@ impl World {
     pub(crate) fn patch(&mut self, kind: &str, key: &str, patch: &Value) -> Value {
         self.counts.patches += 1;
         let is_new = self.objects.get(kind, key).is_none();
+        if kind == "statefulsets" {
+            // A server-side apply removes the annotations that it omits.
+            self.objects.merge(kind, key, &json!({"metadata": {"annotations": null}}));
+        }
         let object = self.objects.merge(kind, key, patch);
         let Some(cluster) = cluster_of(key).filter(|_| kind == "statefulsets" && is_new) else {
             return object;

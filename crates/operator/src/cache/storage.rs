@@ -53,6 +53,7 @@ pub(super) fn storage_of(claim: &PersistentVolumeClaim) -> ObservedStorage {
         class: spec.and_then(|spec| spec.storage_class_name.clone()),
         created: claim.metadata.creation_timestamp.as_ref().map(|created| created.0),
         is_expandable: None,
+        is_class_missing: false,
         is_nearly_full: false,
         resize: claim.status.as_ref().map(resize).unwrap_or_default(),
         refused,

@@ -88,12 +88,27 @@ impl World {
                 return self.retain("backups");
             }
             RemedyAction::RetainVolume => {
-                return self.leader.is_none() && self.retain(&claim_name(ordinals[0]));
+                let is_stuck = self.cluster()["status"]["summary"] == "OperatorDenied"
+                    || self.leader.is_none()
+                    || !self.can_write()
+                    || self.members.values().any(|it| it.is_learner);
+                return is_stuck && self.retain(&claim_name(ordinals[0]));
             }
             RemedyAction::MakeRoom => {
                 return std::mem::replace(&mut self.store.bytes, STORE_BYTES) != STORE_BYTES;
             }
-            RemedyAction::SaveSnapshot => return std::mem::take(&mut self.store.is_log_lost),
+            RemedyAction::SaveSnapshot => {
+                if !std::mem::take(&mut self.store.is_log_lost) {
+                    // The operator learns of the snapshot only from a member that accepts it.
+                    if spec["auth"].is_null()
+                        || self.cluster()["status"]["summary"] != "OperatorDenied"
+                    {
+                        return false;
+                    }
+                    self.delete(PODS, &remedy.members[0]);
+                }
+                return true;
+            }
             RemedyAction::ReplaceMember => return self.try_replace(ordinals[0]),
             RemedyAction::StartOrDeleteNode | RemedyAction::StartMembers => {
                 self.faults = Faults { drains: self.faults.drains, ..Faults::default() };

@@ -109,6 +109,15 @@ fn claim_of_another_application_is_looked_at_and_left_as_it_is() {
 }
 
 #[test]
+fn storage_format_returns() {
+    on_healthy(Platform::default(), &json!({}), async |run| {
+        run.create_again(false).await;
+        run.settle().await;
+        assert_eq!(run.status()["storageFormat"], "Segments");
+    });
+}
+
+#[test]
 fn loss_of_status_and_uid_restarts_no_pod() {
     on_healthy(Platform::default(), &json!({"auth": {}}), async |run| {
         let pods = run.pod_uids();
@@ -217,6 +226,22 @@ fn nobody_is_asked_to_start_a_member_that_runs() {
 }
 
 #[test]
+fn upgrade_of_a_large_index_waits_for_the_memory_that_the_status_names() {
+    on_healthy(Platform::default(), &json!({"version": "0.2.0"}), async |run| {
+        run.world.lock().store.metrics = "\nholdfast_index_bytes 3e8\nholdfast_leases 0\n\
+            holdfast_index_limit_bytes 357913941\netcd_debugging_mvcc_keys_total 1e6\n\
+            holdfast_past_versions 0\netcd_mvcc_db_total_size_in_use_in_bytes 1e8\n\
+            holdfast_storage_format{format=\"segments\"} 1";
+        let pods = run.pod_uids();
+        run.edit(&json!({"version": "0.3.0"})).await;
+        assert_eq!(run.pod_uids(), pods);
+        assert!(run.status()["heldChange"]["cause"].to_string().contains("memory of 1216Mi"));
+        run.edit(&json!({"resources": {"limits": {"memory": "1216Mi"}}})).await;
+        assert!(run.is_healthy());
+    });
+}
+
+#[test]
 fn members_wait_for_the_autoscaler_in_each_zone() {
     on_healthy(Platform { has_zones: true, ..Platform::default() }, &json!({}), async |run| {
         run.edit(&pool(super::nodes::AUTOSCALED)).await;
@@ -283,6 +308,15 @@ fn member_is_replaced_once_its_node_is_out_of_service() {
             assert!(run.is_healthy());
         },
     );
+}
+
+#[test]
+fn damaged_member_is_replaced() {
+    on_healthy(Platform::default(), &json!({}), async |run| {
+        run.world.lock().disks.get_mut(&1).unwrap().is_damaged = true;
+        run.settle().await;
+        assert!(run.is_healthy());
+    });
 }
 
 #[test]
@@ -415,7 +449,7 @@ fn template_that_has_lost_its_secret_is_not_put_back() {
     });
 }
 
-/// Declares a test for the first seed that finds each planted bug.
+/// Declares a test for each seed that has found a real or a planted bug.
 macro_rules! known_seeds {
     ($($name:ident = $seed:literal,)+) => {
         $(#[test] fn $name() { run($seed..=$seed, Run::disturb); })+
@@ -429,19 +463,35 @@ known_seeds! {
     retain_holds_during_a_pause = 30,
     unknown_storage_class_costs_no_member = 24,
     refused_pod_costs_no_member = 32,
-    correction_needs_no_leader = 38,
+    correction_needs_no_leader = 49,
     volumes_wait_for_no_other_member = 55,
-    damaged_member_is_replaced = 14,
     authorities_return = 30,
-    storage_format_returns = 30,
     restart_for_a_token_relies_on_no_full_member = 2305,
-    late_volumes_get_no_second_cluster = 1000,
-    failed_change_is_taken_back = 1000,
-    small_quota_reaches_no_pod = 1000,
-    refused_budget_holds_up_nothing = 1000,
-    lost_volume_gets_a_remedy = 1000,
+    restart_for_a_token_reaches_a_full_single_member = 1108,
+    restart_for_a_token_asks_before_it_stops_one_of_two_voters = 20003,
+    members_that_refuse_the_operator_and_are_not_ready_restart_in_turn = 10110,
+    restore_of_files_on_a_dead_node_gets_a_remedy = 10343,
+    recovery_with_a_stale_declaration_gets_a_remedy = 10399,
+    sole_voter_restarts_for_its_volume_without_a_status = 20412,
+    restored_cluster_without_status_and_data_is_not_bootstrapping = 10524,
+    claim_with_a_mistyped_class_follows_the_correction = 20444,
+    ready_majority_that_refuses_the_operator_is_not_called_leaderless = 30793,
+    recovered_cluster_that_refuses_the_operator_is_not_called_unavailable = 40204,
+    last_member_that_accepts_the_operator_stays = 40793,
+    full_volume_behind_an_unproven_template_gets_a_remedy = 40820,
+    supervised_restart_for_a_token_names_its_downtime = 41386,
+    restart_for_a_token_beside_a_lost_volume_gets_a_remedy = 41434,
+    full_disk_is_named_beside_the_quota = 41484,
+    sole_voter_that_nobody_can_join_is_not_to_be_replaced = 43004,
+    damaged_founder_gets_a_remedy_without_a_status = 43048,
+    unchecked_volume_that_is_being_deleted_keeps_its_pod = 43185,
+    member_without_a_node_beside_a_deleted_claim_gets_a_remedy = 50496,
+    late_volumes_get_no_second_cluster = 1088,
+    small_quota_reaches_no_pod = 1022,
+    refused_budget_holds_up_nothing = 1045,
+    lost_volume_gets_a_remedy = 1020,
     available_needs_an_endpoint = 1000,
-    update_and_drain_stop_one_member = 1000,
-    restored_pod_waits_for_its_files = 1000,
-    password_follows_its_secret = 1000,
+    update_and_drain_stop_one_member = 1023,
+    restored_pod_waits_for_its_files = 1051,
+    password_follows_its_secret = 1001,
 }

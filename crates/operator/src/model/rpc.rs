@@ -52,7 +52,9 @@ pub(super) fn connect(
             let method = head.uri.path().rsplit('.').next().unwrap();
             let token = head.headers.get("authorization").map(|token| token.to_str().unwrap());
             let body = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
-            let answer = body.get(5..).map_or(SILENCE, |request| {
+            let page =
+                if method == "/metrics" { Ok(world.lock().store.metrics.into()) } else { SILENCE };
+            let answer = body.get(5..).map_or(page, |request| {
                 world.lock().answer(ordinal, &Call { method, request, token, has_root_certificate })
             });
             Ok::<_, Infallible>(response(answer.as_deref().map_err(|refusal| *refusal)))

@@ -19,4 +19,6 @@ pub(super) struct Store {
     pub(super) explanation: &'static str,
     /// Whether the log of the only member was deleted.
     pub(super) is_log_lost: bool,
+    /// The page `/metrics` of the members.
+    pub(super) metrics: &'static str,
 }

@@ -64,7 +64,8 @@ impl Pods {
         let Some(pod) = self.observed.get_mut(&ordinal) else { return };
         let live_bytes = u64::try_from(status.db_size).unwrap_or(0);
         if self.unjudged.contains(&ordinal) {
-            pod.storage = storage(&Storage::of_older_member(status, pod.is_ready()));
+            let judged = storage(&Storage::of_older_member(status, pod.is_ready()));
+            pod.storage = StorageReport { upgrade_limit: pod.storage.upgrade_limit, ..judged };
             pod.storage.unplanned_bytes = live_bytes >> 22 << 22;
         }
         let needs = pod.storage.needs.get_or_insert_default();
@@ -76,9 +77,11 @@ impl Pods {
     pub(super) async fn ask(&mut self, reached: BTreeMap<Ordinal, Member>) {
         let asked = reached.into_iter().map(|(ordinal, member)| async move {
             let state = member.state().await;
-            (ordinal, member, state)
+            let is_unplanned = state.as_ref().is_ok_and(|state| state.storage.is_none());
+            let store = if is_unplanned { member.unplanned_store().await } else { None };
+            (ordinal, member, state, store)
         });
-        for (ordinal, member, state) in join_all(asked).await {
+        for (ordinal, member, state, store) in join_all(asked).await {
             let Some(observed) = self.observed.get_mut(&ordinal) else { continue };
             match state {
                 Ok(state) => {
@@ -87,6 +90,8 @@ impl Pods {
                     self.summaries.extend((state.summary != 0).then_some((ordinal, state.summary)));
                     observed.data = data_report(&state, self.versions.get(&ordinal));
                     observed.storage = state.storage.as_ref().map(storage).unwrap_or_default();
+                    observed.storage.upgrade_limit =
+                        store.map(|it| it.limit_for_next_version() as u64);
                     self.unjudged.extend(state.storage.is_none().then_some(ordinal));
                     observed.membership = membership(state);
                     self.members.insert(ordinal, member);
@@ -115,6 +120,7 @@ fn storage(told: &Storage) -> StorageReport {
         has_segments: told.has_segments,
         lacks_space,
         unplanned_bytes: 0,
+        upgrade_limit: None,
         needs: (told.counted_bytes > 0).then_some(Needs {
             counted_bytes: told.counted_bytes,
             pinned_bytes: told.pinned_bytes,

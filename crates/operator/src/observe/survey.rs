@@ -166,7 +166,7 @@ mod tests {
         let dial = |_| std::future::ready(Ok([(Ordinal(0), member.clone())].into()));
         let found = survey(&Site::demo(), &ACCESS, pods(address), Some(earlier), dial).await;
         let is_reused = found.unwrap().answers.is_some_and(|answers| answers.are_reused());
-        (is_reused, recorded.lock().len())
+        (is_reused, recorded.lock().iter().filter(|(method, _)| method != "metrics").count())
     }
 
     #[tokio::test]

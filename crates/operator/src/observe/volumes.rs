@@ -121,6 +121,11 @@ fn observed(claim: ClaimRow, caches: &Caches, site: &Site) -> ObservedVolume {
         location: location(&claim, caches),
         storage: ObservedStorage {
             is_expandable: is_expandable(claim.storage.class.as_deref(), caches),
+            is_class_missing: claim.storage.class.as_deref().is_some_and(|class| {
+                !class.is_empty()
+                    && caches.classes.is_complete()
+                    && caches.classes.named(class).is_none()
+            }),
             ..claim.storage
         },
         uid: claim.uid,

@@ -143,7 +143,13 @@ pub(crate) fn is_denied(view: &View<'_>) -> bool {
 /// Returns whether the members would refuse a step, because the operator lacks the right to it.
 pub(super) fn is_refused(view: &View<'_>, step: &Step) -> bool {
     match step {
-        Step::AddLearner(_) | Step::Promote(..) | Step::RemoveMember(..) => is_denied(view),
+        Step::AddLearner(_) | Step::Promote(..) => is_denied(view),
+        // The last member that accepts the operator stays until another one does.
+        Step::RemoveMember(ordinal, _) => {
+            let accepting =
+                view.members().filter(|(at, _, it)| view.stores(it) && !refuses(view, *at));
+            is_denied(view) || accepting.map(|(at, ..)| at).eq([*ordinal])
+        }
         Step::TransferLeadership { from, .. } => refuses(view, *from),
         Step::Follow(_) | Step::Recover(_) => is_denied(view),
         Step::Storage(step) => step.changes_members() && is_denied(view),

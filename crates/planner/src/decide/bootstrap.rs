@@ -5,7 +5,7 @@
 
 use super::restore;
 use crate::crd::{Remedy, RemedyAction};
-use crate::observed::{Mark, Ordinal, View};
+use crate::observed::{Mark, Ordinal, StorageFault, View};
 use crate::step::{Next, Step};
 
 /// Seconds that a cluster waits for its first pod before another member may bootstrap it.
@@ -47,6 +47,9 @@ pub(super) fn form(view: &View<'_>) -> Next {
                         content: restore::content(view),
                     })
                 })
+            }
+            Some(_) if view.fault(*ordinal) == Some(StorageFault::Damaged) => {
+                Next::Suggest(giving_up(view, *ordinal))
             }
             Some(_) | None => Next::WaitFor(view.awaited(*ordinal)),
         },

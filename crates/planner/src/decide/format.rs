@@ -84,7 +84,8 @@ fn is_starting(view: &View<'_>) -> bool {
     view.leader_report().is_none() && view.observed.cluster.status.quorum.is_none()
 }
 
-/// Says so if a change lowers the quota or the memory limit below what the data of a member needs.
+/// Says so if the data of a member does not fit into a lower quota or memory limit, or into the
+/// memory plan of the next version.
 pub(super) fn misfit(view: &View<'_>) -> Option<String> {
     let before = view.observed.platform.working.as_ref().map(|working| &working.spec);
     let quota = quota_bytes(view);
@@ -107,6 +108,20 @@ pub(super) fn misfit(view: &View<'_>) -> Option<String> {
             "the store was too large for the {} of spec.server.quotaBytes, and the change waits \
              until it needs less than half",
             quantity_of(quota)
+        ));
+    }
+    let is_upgrade = before.is_some_and(|it| MemoryPlan.is_missing_in(&it.version))
+        && !MemoryPlan.is_missing_in(&view.spec.version);
+    let needed = view.observed.pods.values().filter_map(|pod| pod.storage.upgrade_limit).max();
+    if let Some((needed, limit)) = needed.zip(memory_limit(view.spec))
+        && is_upgrade
+        && limit < needed
+    {
+        return Some(format!(
+            "with this data, version {} needs a spec.resources.limits.memory of {}, or writes may \
+             stop",
+            view.spec.version,
+            quantity_of(needed)
         ));
     }
     let limit = lower_limit?;
@@ -137,7 +152,8 @@ fn lacks_memory(view: &View<'_>) -> bool {
 
 /// Says so if the data of older members may not fit into the memory plan of the requested version.
 pub(crate) fn small_memory(view: &View<'_>) -> Option<String> {
-    let stored = view.observed.pods.values().map(|pod| pod.storage.unplanned_bytes).max()?;
+    let unmeasured = view.observed.pods.values().filter(|pod| pod.storage.upgrade_limit.is_none());
+    let stored = unmeasured.map(|pod| pod.storage.unplanned_bytes).max()?;
     // They do not say how many keys they have. The smallest take three times their counted size.
     let needed = memory::limit_for(usize::try_from(stored).ok()?.saturating_mul(3)) as u64;
     let is_small = 0 < stored && memory_limit(view.spec)? < needed;

@@ -3,7 +3,7 @@
 //! No step releases the last copy of data or backups, and none gives up something that works
 //! before its replacement is known to be possible.
 
-use super::{format, last_copy, relocate};
+use super::{format, last_copy, relocate, scale};
 use crate::crd::{Remedy, RemedyAction};
 use crate::observed::{Loss, Ordinal, Requirement, View};
 use crate::step::{Step, StorageStep};
@@ -48,6 +48,12 @@ pub(super) fn remedy(view: &View<'_>, requirement: Requirement, cause: &str) -> 
             view.advise(RemedyAction::ScaleOut, &[ordinal], |scale| {
                 format!("{cause}: correct that, or add such a node; to move the member, {scale}")
             })
+        }
+        // Nobody could take the place of this member.
+        Requirement::Reach(_)
+            if view.voters().count() == 1 && view.members().any(|it| scale::is_stuck(view, it)) =>
+        {
+            correction(view, cause)
         }
         Requirement::Reach(ordinal) => {
             view.advise(RemedyAction::ReplaceMember, &[ordinal], |replace| {

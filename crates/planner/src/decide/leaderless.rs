@@ -19,8 +19,7 @@ pub(crate) fn next_pod(view: &View<'_>) -> Next {
         it.status != ConditionStatus::True
             && view.has_passed(it.last_transition_time.0, PATIENCE_SECONDS)
     });
-    let voters = status.quorum.as_ref().map_or(view.spec.replicas, |quorum| quorum.voters);
-    let voters = usize::try_from(voters).unwrap_or(usize::MAX);
+    let voters = view.last_voters_len();
     let running = view.observed.pods.values().filter(|pod| runs_member(pod)).count();
     // With fewer, the cause is known, and a survivor of a lost majority is better left alone.
     let could_elect = quorum(voters) <= running;
@@ -31,7 +30,7 @@ pub(crate) fn next_pod(view: &View<'_>) -> Next {
         && has_lasted
         && could_elect;
     let outdated = view.outdated().filter(|(_, pod)| is_due && runs_member(pod));
-    let next = outdated.max_by_key(|(ordinal, _)| roll::keeps_volume(view, *ordinal));
+    let next = outdated.max_by_key(|(at, pod)| (roll::keeps_volume(view, *at), !pod.is_ready()));
     let Some((ordinal, pod)) = next else { return Next::Nothing };
     let name = view.pod_name(ordinal);
 

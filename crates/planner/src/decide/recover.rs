@@ -385,7 +385,8 @@ pub(crate) fn obstacle(view: &View<'_>, recovery: &RecoveryStatus) -> Option<Obs
     let member_id = MemberId::parse(&recovery.member_id)?;
     let lost = LostCluster::of(view, Some(member_id))?;
     // A survivor that has retired is silent until its next start.
-    let is_stuck = recovery.started && lost.guard.could_return();
+    let has_lost_status = view.observed.cluster.status.quorum.is_none();
+    let is_stuck = (recovery.started || has_lost_status) && lost.guard.could_return();
     lost.contradiction(view).or_else(|| is_stuck.then(|| lost.uncertainty(view)))
 }
 

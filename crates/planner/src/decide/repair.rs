@@ -118,7 +118,7 @@ pub(crate) fn advice(view: &View<'_>) -> Vec<Remedy> {
             volume.location == Location::Present && !volume.is_deleting && !volume.is_to_be_replaced
         });
         let has_other_cause = pod.is_ready()
-            || pod.is_being_filled
+            || (pod.is_being_filled && !pod.is_node_silent)
             || pod.state.is_misconfigured()
             || pod.tls_error.is_some()
             || view.loss(*ordinal).is_some()
@@ -294,15 +294,20 @@ fn is_reusable(view: &View<'_>, ordinal: Ordinal, volume: &ObservedVolume) -> bo
 }
 
 /// Returns whether no member can join on a volume: it is damaged, the user has given it up, or the
-/// claim waits for a larger volume than the specification asks for now.
+/// claim waits for a larger volume or an unknown class, which the specification no longer asks for.
 fn is_unusable(view: &View<'_>, ordinal: Ordinal, volume: &ObservedVolume) -> bool {
-    let is_too_large = volume.location == Location::Unbound
-        && in_bytes(&view.spec.storage.size.0) < volume.storage.requested
+    let (storage, class) = (&volume.storage, &view.spec.storage.storage_class_name);
+    let has_unknown_class = storage.is_class_missing
+        && storage.class != *class
+        && view.problem(ordinal).is_some()
+        && !view.observed.platform.used_volumes.contains(&ordinal);
+    let is_outdated = volume.location == Location::Unbound
+        && (in_bytes(&view.spec.storage.size.0) < storage.requested || has_unknown_class)
         && view.specified_revision().is_some();
     // The cache may still show the pod that had the previous claim.
     let is_damaged = view.fault(ordinal) == Some(StorageFault::Damaged)
         && volume.location == Location::Present
         && view.pod(ordinal).is_some_and(|pod| !pod.is_deleting);
     let is_switched_off = view.observed.recover.out_of_service.contains(&ordinal);
-    volume.is_to_be_replaced || is_damaged || is_too_large || is_switched_off
+    volume.is_to_be_replaced || is_damaged || is_outdated || is_switched_off
 }

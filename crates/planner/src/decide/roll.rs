@@ -1,6 +1,6 @@
 //! Rolls out changes: restarts outdated pods one at a time, the leader's last.
 
-use super::{auth, canary, divergence, harm, recover, scale};
+use super::{auth, canary, change, divergence, harm, recover, scale};
 use crate::crd::{ConditionStatus, ConditionType, OperationType, RemedyAction, UpdateStrategy};
 use crate::observed::{
     Child, Identity, MemberId, ObservedMember, ObservedPod, ObservedVolume, Ordinal, View, quorum,
@@ -87,9 +87,6 @@ pub(super) fn refused_pod(view: &View<'_>) -> Next {
         (is_ready, view.fault(*ordinal).is_some(), !leads(*ordinal), *ordinal)
     });
     let Some((ordinal, pod)) = next else { return Next::Nothing };
-    if is_supervised(view) {
-        return supervised(view, ordinal);
-    }
     // Pods that are learners or no members are never ready.
     let is_fit =
         |pod: &ObservedPod| !pod.is_deleting && pod.storage.fault.is_none() && is_stable(view, pod);
@@ -99,13 +96,21 @@ pub(super) fn refused_pod(view: &View<'_>) -> Next {
     // A member that is lost can only be replaced after this restart.
     let is_stuck = has_waited(view) && is_template_sound(view);
     if stable < voters && !(is_stuck && quorum(voters) + usize::from(is_fit(pod)) <= stable) {
-        if is_stuck && is_fit(pod) {
-            let cause = "the members refuse the operator until they restart, and one is missing";
+        let is_suspect = view.observed.pods.keys().any(|at| change::symptom(view, *at).is_some());
+        if (is_stuck || has_waited(view) && !is_suspect) && is_stable(view, pod) {
+            let cause = "the members refuse the operator until they restart, and one is unwell";
             return with_downtime(view, ordinal, cause);
         }
         return Next::WaitFor(format!(
             "waiting until all {voters} voters are ready and stable, to restart one"
         ));
+    }
+    if voters.max(stable) == 2 {
+        let cause = "the members refuse the operator until they restart, and there are only two";
+        return with_downtime(view, ordinal, cause);
+    }
+    if is_supervised(view) {
+        return supervised(view, ordinal);
     }
     Next::Step(Step::DeletePod(ordinal, pod.uid.clone()))
 }
@@ -242,6 +247,24 @@ pub(super) fn crowding_pod(view: &View<'_>) -> Next {
     }
 }
 
+/// Asks for the restart that a full volume needs to grow, if writes have stopped and the new pod
+/// template has not run anywhere.
+pub(super) fn full_pod(view: &View<'_>) -> Next {
+    let is_full = |at: Ordinal| {
+        view.fault(at).is_some()
+            && view.volume(at).is_some_and(|it| it.is_growing() && !it.is_deleting)
+    };
+    let full = view.outdated().find(|(at, pod)| is_full(*at) && !pod.is_deleting);
+    match full.zip(unproven(view)) {
+        Some(((ordinal, _), wait)) if !view.can_commit() && has_waited(view) => with_downtime(
+            view,
+            ordinal,
+            &format!("a full volume may need a restart to grow; {wait}"),
+        ),
+        Some(_) | None => Next::Nothing,
+    }
+}
+
 fn with_downtime(view: &View<'_>, ordinal: Ordinal, cause: &str) -> Next {
     let Some(pod) = view.pod(ordinal) else { return Next::Nothing };
     let sentence = |delete: &str| format!("{cause}. If that lasts, {delete}");
@@ -316,15 +339,22 @@ pub(super) fn is_supervised(view: &View<'_>) -> bool {
 /// member that answers still helps with reads, so those go one at a time.
 fn is_useless(view: &View<'_>, ordinal: Ordinal, pod: &ObservedPod) -> bool {
     let serves = view.member(ordinal).is_some_and(|(_, member)| member.health.is_serving());
-    let is_next = !serves || unproven(view).is_none();
+    // One that refuses the operator may serve unseen, so the restarted ones must be back.
+    let refuses = |at: Ordinal| view.observed.auth.distrusting.contains(&at);
+    let are_back =
+        || view.members().all(|(at, _, it)| refuses(at) || it.is_learner || view.stores(it));
+    let is_next = (!serves || unproven(view).is_none())
+        && (!refuses(ordinal) || pod.tls_error.is_some() || are_back());
     !pod.is_deleting && !view.is_working(ordinal) && is_next && keeps_volume(view, ordinal)
 }
 
 /// Returns whether no member loses its volume when the pod is deleted.
 pub(super) fn keeps_volume(view: &View<'_>, ordinal: Ordinal) -> bool {
+    let may_have_data = view.observed.platform.used_volumes.contains(&ordinal)
+        && view.pod(ordinal).is_some_and(|pod| !pod.membership.is_awaiting());
     let is_member = |volume: &ObservedVolume| match view.leader_report() {
         Some(_) => view.member(ordinal).is_some(),
-        None => volume.mark.member_id.is_some(),
+        None => volume.mark.member_id.is_some() || may_have_data,
     };
     view.volume(ordinal).is_none_or(|volume| !volume.is_deleting || !is_member(volume))
 }

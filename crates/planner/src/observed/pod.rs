@@ -58,6 +58,8 @@ pub struct StorageReport {
     /// The size of its keys and their history in bytes, if its version has no memory plan. It is
     /// rounded, so that it seldom changes.
     pub unplanned_bytes: u64,
+    /// The memory limit that such a member needs in the next version, in bytes, if that is known.
+    pub upgrade_limit: Option<u64>,
     /// What its data needs. `None` if it does not tell its status.
     pub needs: Option<Needs>,
 }

@@ -107,5 +107,8 @@ pub(crate) fn recovery_due_at(
     let silent: Option<Vec<Timestamp>> =
         members.map(|member| member.last_seen.as_ref().map(|time| time.0)).collect();
     let patience = SignedDuration::from_secs(i64::from(spec.repair.replace_after_seconds));
-    silent?.into_iter().max()?.checked_add(patience).ok()
+    // No member is known if their claims were lost together with the status.
+    let loss = status.conditions.iter().find(|it| it.reason == crate::crd::Reason::DataLost);
+    let since = silent?.into_iter().max().or(loss.map(|it| it.last_transition_time.0));
+    since?.checked_add(patience).ok()
 }

@@ -340,6 +340,17 @@ impl<'a> View<'a> {
         self.specified_revision().is_some() && self.outdated().next().is_none()
     }
 
+    /// Returns the number of voters while no leader answers: from the status, or else from the
+    /// newest log, or else from the specification.
+    pub(crate) fn last_voters_len(&self) -> usize {
+        let known = self.observed.cluster.status.quorum.as_ref().map(|quorum| quorum.voters);
+        let logs = self.observed.recover.reports.values().filter(|it| !it.voters.is_empty());
+        match (known, logs.max_by_key(|report| report.last)) {
+            (None, Some(newest)) => newest.voters.len(),
+            _ => usize::try_from(known.unwrap_or(self.spec.replicas)).unwrap_or(usize::MAX),
+        }
+    }
+
     /// Returns whether a pod must restart: it differs from the wanted revision, or its volume can
     /// only grow then.
     pub(crate) fn is_outdated(&self, ordinal: Ordinal, wanted: &str) -> bool {

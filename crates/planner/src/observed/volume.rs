@@ -153,6 +153,8 @@ pub struct ObservedStorage {
     pub requested: Option<u64>,
     /// StorageClass of the claim.
     pub class: Option<String>,
+    /// Whether it names a class that does not exist.
+    pub is_class_missing: bool,
     /// When the claim was created.
     pub created: Option<Timestamp>,
     /// Whether the StorageClass allows volumes to grow, if known.

@@ -73,7 +73,8 @@ pub(super) fn explain(
     status: &RaftClusterStatus,
     (state, reason, text): (ConditionStatus, Reason, String),
 ) -> (ConditionStatus, Reason, String) {
-    if state == ConditionStatus::True {
+    if state == ConditionStatus::True || reason == Reason::OperatorDenied && new_id(view).is_some()
+    {
         return (state, reason, text);
     }
     if let Some(recovery) = &view.observed.cluster.status.recovery {

@@ -10,7 +10,8 @@ use crate::observed::{Location, ObservedPod, Ordinal, View};
 pub(super) fn all(view: &View<'_>, decision: &Decision, recovery: Option<Remedy>) -> Vec<Remedy> {
     let mut found = Vec::from_iter(last_copy::danger(view));
     found.extend(decision.refusal.as_ref().map(Refusal::remedy));
-    found.extend(alarm::remedy(view).or_else(|| full_disks(view)));
+    found.extend(alarm::remedy(view));
+    found.extend(full_disks(view));
     // Without a leader, members cannot say whether authentication is on.
     let mut refusing = view.observed.auth.distrusting.iter().filter_map(|at| view.pod(*at));
     if auth::is_denied(view)
@@ -38,9 +39,11 @@ pub(super) fn all(view: &View<'_>, decision: &Decision, recovery: Option<Remedy>
     remedies
 }
 
-/// Without a leader, no member can move to the nodes that the specification allows.
+/// Without a leader, or while the data is in danger, no member can move to the nodes that the
+/// specification allows.
 fn lack_of_nodes(view: &View<'_>) -> Option<Remedy> {
-    if view.leader_report().is_some() || view.hold.is_some() {
+    let can_move = view.leader_report().is_some() && last_copy::danger(view).is_none();
+    if can_move || view.hold.is_some() {
         return None;
     }
     let ordinal = view.observed.platform.without_node.iter().copied().find(|at| {

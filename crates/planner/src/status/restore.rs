@@ -186,8 +186,8 @@ fn beside(status: &RaftClusterStatus, others: &[OtherHistory]) -> String {
     let start = if is_unrecorded { "has no recorded origin" } else { "began empty or as a copy" };
     format!(
         "the cluster {start}, and its path holds other backups that were not restored: {}. To \
-         restore one instead of its present data, delete the RaftCluster and its volume claims, and \
-         create it with spec.restore.history",
+         restore one instead of its present data, delete the RaftCluster and its volume claims, \
+         and create it with spec.restore.history",
         described.collect::<Vec<String>>().join(", ")
     )
 }

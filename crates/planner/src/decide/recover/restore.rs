@@ -54,7 +54,9 @@ pub(super) fn assess(view: &View<'_>) -> Assessment {
         }
         return futile(ObstacleReason::NoData, cause);
     }
-    if guard.gone.is_empty() {
+    // If the status and the members' claims are lost, no member is known that could be gone.
+    let are_all_empty = view.observed.volumes.keys().all(|at| view.can_join(*at));
+    if guard.gone.is_empty() && (guard.could_return() || !are_all_empty) {
         return Assessment::Futile(guard.uncertainty(view, POSSIBILITY));
     }
     if guard.could_return() {

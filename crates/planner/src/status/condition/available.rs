@@ -27,9 +27,7 @@ pub(super) fn condition(view: &View<'_>, decision: &Decision) -> State {
     if decide::auth::is_denied(view) {
         return State(ConditionStatus::Unknown, Reason::OperatorDenied, decide::auth::denial(view));
     }
-    let known = &view.observed.cluster.status.quorum;
-    let voters = known.as_ref().map_or(view.spec.replicas, |quorum| quorum.voters);
-    let voters = usize::try_from(voters).unwrap_or(usize::MAX).max(1);
+    let voters = view.last_voters_len().max(1);
     let empty = voter_pods(view).filter(|(_, pod)| pod.membership.is_awaiting()).count();
     if voters < empty + quorum(voters) {
         let text = format!(
@@ -90,15 +88,16 @@ fn with_quorum(view: &View<'_>, decision: &Decision) -> State {
     )
 }
 
-/// Returns the pods of the voters that a leader last reported, or all pods if none has. A learner,
+/// Returns the pods of the voters that a leader or a log last named, or else all pods. A learner,
 /// or a pod that has not joined, neither helps the quorum nor has data that the quorum needs.
 fn voter_pods<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a Ordinal, &'a ObservedPod)> {
     let is_known = view.observed.cluster.status.quorum.is_some();
+    let listed = &view.observed.recover.listed;
     let votes = |it: &MemberStatus| it.member_id.is_some() && it.role != MemberRole::Learner;
-    view.observed
-        .pods
-        .iter()
-        .filter(move |(at, _)| !is_known || view.before(**at).is_none_or(votes))
+    view.observed.pods.iter().filter(move |(at, _)| match is_known {
+        true => view.before(**at).is_none_or(votes),
+        false => listed.is_empty() || listed.contains_key(at),
+    })
 }
 
 /// Tells why members that have their data have no leader.
@@ -140,6 +139,10 @@ fn without_leader(view: &View<'_>, voters: usize) -> State {
             format!("the members are ready, but none answers the operator: {cause}{problems}");
         return State(ConditionStatus::Unknown, Reason::Unreachable, text);
     }
+    let refuses = |at: &Ordinal| view.observed.auth.distrusting.contains(at);
+    if needed <= running().filter(|(at, it)| it.is_ready() && refuses(at)).count() {
+        return State(ConditionStatus::Unknown, Reason::OperatorDenied, decide::auth::denial(view));
+    }
     no(Reason::NoLeader, &format!("the members run, but have no leader{problems}"))
 }
 
@@ -148,7 +151,8 @@ fn without_leader(view: &View<'_>, voters: usize) -> State {
 fn is_first_alone(view: &View<'_>) -> bool {
     let mut founders = view.observed.volumes.iter().filter(|(_, volume)| volume.mark.is_founder);
     let status = &view.observed.cluster.status;
-    let is_restored = status.restore.as_ref().is_some_and(|restore| restore.source.is_some());
+    let is_restored = status.restore.as_ref().is_some_and(|restore| restore.source.is_some())
+        && view.observed.volumes.values().all(|volume| volume.mark.cluster_id.is_none());
     status.quorum.is_none()
         && (is_restored || founders.any(|(ordinal, _)| !view.can_join(*ordinal)))
 }
