@@ -19,7 +19,7 @@ mod victims;
 
 pub use room::{Room, Usage};
 pub use upgrade::UnplannedStore;
-pub use victims::{Activity, Claim, Holder, choose_victims};
+pub use victims::{Activity, Claim, Holder, Shortage, choose_victims};
 
 const MIB: usize = 1 << 20;
 const GIB: usize = 1 << 30;

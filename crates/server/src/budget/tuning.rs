@@ -65,8 +65,8 @@ pub(crate) fn configure_command() {
 /// Turns huge pages off if there is little memory. Unlike the other settings, this also works for
 /// commands, and after the limit was lowered.
 pub(crate) fn limit_pages() {
-    if process_inputs().is_tight() && env::var_os(TIGHT[1].0).is_none() {
-        _ = rustix::thread::disable_transparent_huge_pages(true);
+    if process_inputs().is_tight() {
+        allow_huge_pages(false);
     }
 }
 

@@ -23,7 +23,7 @@ const VIEW_INTERVAL: Duration = Duration::from_millis(250);
 /// Time for which a client may read nothing while its events hold a view that keeps too much.
 const VIEW_PATIENCE: Duration = Duration::from_secs(3);
 
-/// How many times as long it may take to read them.
+/// Time in which a client must have read those events, in multiples of [`VIEW_PATIENCE`].
 const VIEW_ROUNDS: usize = 10;
 
 /// Why a watch is refused if memory is short.
@@ -40,7 +40,7 @@ pub(super) struct Charges {
     holders: BTreeMap<Key<Stream>, [Option<Arc<Holder>>; 2]>,
 }
 
-/// A connection, for as long as it has not sent certain events.
+/// A connection with unsent events that hold a view. It is dropped once they are sent.
 struct Holder(Arc<Account>);
 
 impl Charges {

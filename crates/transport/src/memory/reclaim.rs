@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use ::memory::{Activity, Claim, Holder, choose_victims};
+use ::memory::{Activity, Claim, Holder, Shortage, choose_victims};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
@@ -27,10 +27,6 @@ const READ_BYTES_MIN: u64 = 1 << 10;
 /// An active connection with no more than this is closed only if the capacity has shrunk, in bytes.
 /// A scrape of the metrics holds about half of it.
 pub(super) const SPARED_BYTES: usize = 512 << 10;
-
-/// The connections that became idle last stay open up to this size, in bytes. Their clients may
-/// be between two calls, and closing them would gain little.
-const SPARED_IDLE_BYTES: usize = 768 << 10;
 
 #[derive(Debug, Default)]
 pub(super) struct Reclaimer {
@@ -78,7 +74,7 @@ impl Drop for Registration {
 
 impl Watched {
     /// Looks at the connection. What was seen before the shortage `began` says nothing.
-    fn observe(&mut self, began: Instant, now: Instant) -> (Holder, Instant) {
+    fn observe(&mut self, began: Instant, now: Instant) -> Holder {
         let (account, sent) = (&self.account, self.account.sent.load(Relaxed));
         let (seeming, progress) = match account.unsent() {
             0 if account.in_calls() == 0 => (Activity::Idle, 1),
@@ -97,21 +93,7 @@ impl Watched {
                 Activity::Active
             }
         };
-        (Holder { own, shared, activity }, since)
-    }
-}
-
-/// Keeps the connections open that became idle last. `since` has the time for each holder.
-fn spare_recent(holders: &mut [Holder], since: Vec<Instant>) {
-    let idle = holders.iter_mut().zip(since).filter(|(it, _)| it.activity == Activity::Idle);
-    let mut idle = Vec::from_iter(idle);
-    idle.sort_unstable_by_key(|(holder, since)| (Reverse(*since), holder.own));
-    let mut bytes = 0;
-    for (holder, _) in idle {
-        bytes += holder.own;
-        if bytes <= SPARED_IDLE_BYTES {
-            holder.activity = Activity::Passing;
-        }
+        Holder { own, shared, activity, time: now - since }
     }
 }
 
@@ -164,38 +146,26 @@ impl Memory {
 
     fn round(&self, began: Instant, now: Instant) {
         let (room, claim) = (self.room(), self.take_claim());
-        let (accounts, (mut holders, since)): (Vec<_>, (Vec<_>, Vec<_>)) =
-            (self.reclaimer.connections.lock())
-                .values_mut()
-                .map(|watched| (Arc::clone(&watched.account), watched.observe(began, now)))
-                .unzip();
+        let (accounts, holders): (Vec<_>, Vec<_>) = (self.reclaimer.connections.lock())
+            .values_mut()
+            .map(|watched| (Arc::clone(&watched.account), watched.observe(began, now)))
+            .unzip();
         // A new connection has no call either, until it is read.
-        let idle =
-            accounts.iter().zip(&since).filter(|(it, since)| it.in_calls() == 0 && **since < now);
+        let idle = accounts
+            .iter()
+            .zip(&holders)
+            .filter(|(it, seen)| it.in_calls() == 0 && !seen.time.is_zero());
         self.reclaimer
             .idle_bytes
             .store(idle.map(|(it, _)| it.held(Use::Connection)).sum(), Relaxed);
-        spare_recent(&mut holders, since);
-        if room.is_critical {
-            let pace = self.shares().pace;
-            let pinning = holders.iter_mut().filter(|it| pace < it.shared);
-            pinning.for_each(|holder| holder.activity = Activity::Stalled);
+        // It is not known yet which connections are idle.
+        if claim.is_some() && !room.is_critical && now - began < QUIET_TIME {
+            return;
         }
-        let mut only = |activity, missing| {
-            let others = holders.iter_mut().filter(|it| it.activity != activity);
-            others.for_each(|holder| holder.activity = Activity::Active);
-            Claim { missing, spared: usize::MAX }
-        };
-        let claim = match claim {
-            Some(claim) if room.is_critical || QUIET_TIME <= now - began => claim,
-            // It is not known yet which connections are idle.
-            Some(_) => return,
-            // Unread answers keep values alive that the store has dropped.
-            None if room.is_critical => only(Activity::Stalled, room.reserve),
-            None => only(Activity::Idle, self.crowding()),
-        };
-        for at in choose_victims(&holders, claim, room.capacity) {
-            let is_idle = holders[at].activity == Activity::Idle;
+        let shortage =
+            Shortage { room, claim, crowding: self.crowding(), shared_max: self.shares().pace };
+        for (at, activity) in choose_victims(holders, shortage) {
+            let is_idle = activity == Activity::Idle;
             accounts[at].close(if is_idle { Limit::IdleConnection } else { Limit::LargestHolder });
         }
     }
