@@ -40,6 +40,24 @@ fn empty_learner_is_no_lost_data() {
     });
 }
 
+#[test]
+fn empty_learner_is_no_lost_data_without_a_status() {
+    run(0..1, async |run| {
+        run.world.lock().edit(&json!({"replicas": 3, "version": "0.3.0"}));
+        run.grow_to(3).await;
+        {
+            let mut world = run.world.lock();
+            world.disks.get_mut(&0).unwrap().space = Space::Full;
+            world.leader = None;
+            world.lose_status();
+        }
+        for _ in 0..3 {
+            run.reconcile(true).await;
+            assert!(!run.status().to_string().contains("DataLost"), "{}", run.status());
+        }
+    });
+}
+
 /// Runs a case on a healthy cluster of three members, with these further fields.
 fn on_healthy(platform: Platform, spec: &Value, case: impl AsyncFn(&mut Run)) {
     run(0..1, async |run| {

@@ -175,7 +175,7 @@ pub(super) fn is_refused(view: &View<'_>, step: &Step) -> bool {
 }
 
 /// Returns whether a member refuses requests that only administrators may make.
-pub(super) fn refuses(view: &View<'_>, ordinal: Ordinal) -> bool {
+pub(crate) fn refuses(view: &View<'_>, ordinal: Ordinal) -> bool {
     is_denied(view) || view.observed.auth.distrusting.contains(&ordinal)
 }
 

@@ -91,14 +91,13 @@ pub(super) fn refused_pod(view: &View<'_>) -> Next {
     let is_fit =
         |pod: &ObservedPod| !pod.is_deleting && pod.storage.fault.is_none() && is_stable(view, pod);
     let stable = view.observed.pods.values().filter(|pod| is_fit(pod)).count();
-    let known = view.observed.cluster.status.quorum.as_ref().map(|quorum| quorum.voters);
-    let voters = usize::try_from(known.unwrap_or(view.spec.replicas)).unwrap_or(usize::MAX);
+    let voters = view.last_voters_len();
     // A member that is lost can only be replaced after this restart.
     let is_stuck = has_waited(view) && is_template_sound(view);
     if stable < voters && !(is_stuck && quorum(voters) + usize::from(is_fit(pod)) <= stable) {
         let is_suspect = view.observed.pods.keys().any(|at| change::symptom(view, *at).is_some());
         if (is_stuck || has_waited(view) && !is_suspect) && is_stable(view, pod) {
-            let cause = "the members refuse the operator until they restart, and one is unwell";
+            let cause = "the members refuse the operator until they restart, and one is not ready";
             return with_downtime(view, ordinal, cause);
         }
         return Next::WaitFor(format!(
@@ -339,12 +338,14 @@ pub(super) fn is_supervised(view: &View<'_>) -> bool {
 /// member that answers still helps with reads, so those go one at a time.
 fn is_useless(view: &View<'_>, ordinal: Ordinal, pod: &ObservedPod) -> bool {
     let serves = view.member(ordinal).is_some_and(|(_, member)| member.health.is_serving());
-    // One that refuses the operator may serve unseen, so the restarted ones must be back.
-    let refuses = |at: Ordinal| view.observed.auth.distrusting.contains(&at);
-    let are_back =
-        || view.members().all(|(at, _, it)| refuses(at) || it.is_learner || view.stores(it));
+    // A member that refuses the operator may still serve clients, so restarted ones must be back.
+    let distrusting = &view.observed.auth.distrusting;
+    let are_back = || {
+        view.members()
+            .all(|(at, _, it)| distrusting.contains(&at) || it.is_learner || view.stores(it))
+    };
     let is_next = (!serves || unproven(view).is_none())
-        && (!refuses(ordinal) || pod.tls_error.is_some() || are_back());
+        && (!distrusting.contains(&ordinal) || pod.tls_error.is_some() || are_back());
     !pod.is_deleting && !view.is_working(ordinal) && is_next && keeps_volume(view, ordinal)
 }
 

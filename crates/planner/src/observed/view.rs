@@ -344,11 +344,16 @@ impl<'a> View<'a> {
     /// newest log, or else from the specification.
     pub(crate) fn last_voters_len(&self) -> usize {
         let known = self.observed.cluster.status.quorum.as_ref().map(|quorum| quorum.voters);
-        let logs = self.observed.recover.reports.values().filter(|it| !it.voters.is_empty());
-        match (known, logs.max_by_key(|report| report.last)) {
+        match (known, self.newest_log()) {
             (None, Some(newest)) => newest.voters.len(),
             _ => usize::try_from(known.unwrap_or(self.spec.replicas)).unwrap_or(usize::MAX),
         }
+    }
+
+    /// Returns the report of the newest log that names voters.
+    pub(crate) fn newest_log(&self) -> Option<&super::LogReport> {
+        let logs = self.observed.recover.reports.values().filter(|it| !it.voters.is_empty());
+        logs.max_by_key(|report| report.last)
     }
 
     /// Returns whether a pod must restart: it differs from the wanted revision, or its volume can

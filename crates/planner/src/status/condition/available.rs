@@ -93,10 +93,11 @@ fn with_quorum(view: &View<'_>, decision: &Decision) -> State {
 fn voter_pods<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a Ordinal, &'a ObservedPod)> {
     let is_known = view.observed.cluster.status.quorum.is_some();
     let listed = &view.observed.recover.listed;
+    let in_log = |id| view.newest_log().is_none_or(|log| log.voters.contains(id));
     let votes = |it: &MemberStatus| it.member_id.is_some() && it.role != MemberRole::Learner;
     view.observed.pods.iter().filter(move |(at, _)| match is_known {
         true => view.before(**at).is_none_or(votes),
-        false => listed.is_empty() || listed.contains_key(at),
+        false => listed.is_empty() || listed.get(at).is_some_and(in_log),
     })
 }
 
@@ -139,8 +140,9 @@ fn without_leader(view: &View<'_>, voters: usize) -> State {
             format!("the members are ready, but none answers the operator: {cause}{problems}");
         return State(ConditionStatus::Unknown, Reason::Unreachable, text);
     }
-    let refuses = |at: &Ordinal| view.observed.auth.distrusting.contains(at);
-    if needed <= running().filter(|(at, it)| it.is_ready() && refuses(at)).count() {
+    if needed
+        <= running().filter(|(at, it)| it.is_ready() && decide::auth::refuses(view, **at)).count()
+    {
         return State(ConditionStatus::Unknown, Reason::OperatorDenied, decide::auth::denial(view));
     }
     no(Reason::NoLeader, &format!("the members run, but have no leader{problems}"))
