@@ -144,6 +144,7 @@ mod comparison;
 mod event;
 mod fault;
 mod group_commit;
+mod integrity;
 mod job;
 mod journal;
 mod lease;
@@ -168,6 +169,7 @@ pub use comparison::{CheckResult, CheckResults, Checked, Comparison, Judged, Ver
 pub use event::{Event, Ticket};
 pub use fault::{DamagedSnapshot, Fault};
 pub use group_commit::GroupCommit;
+pub use integrity::CALL_WAIT_MILLIS;
 pub use job::{ExecutionJob, ExecutionOutcome, Finished, Job, RemovalJob};
 pub use journal::has_log;
 pub use message::{ForwardRefusal, LeaseRequestKind, LeaseTtl, MembershipRefusal, PeerMessage};
@@ -176,7 +178,7 @@ pub use options::{
 };
 pub use output::{Outgoing, Output, Published, Reply, TransferRefusal, Unavailable};
 pub use quarantine::Quarantine;
-pub use replica::{CALL_WAIT_MILLIS, Capture, Identity, Replica, SoleMember};
+pub use replica::{Capture, Identity, Replica, SoleMember};
 pub use rollback::{Mark, Report, SaveMarks};
 pub use snapshot_file::{SnapshotJob, SnapshotOutcome, SnapshotReader, Stock};
 pub use snapshot_store::{Loading, SnapshotReceiver, SnapshotStore};

@@ -36,7 +36,7 @@ pub struct Outgoing {
     /// The receiver.
     pub to: MemberId,
     /// The message. An `InstallSnapshot` only announces its snapshot: see
-    /// [`crate::Replica::read_snapshot`].
+    /// [`crate::SnapshotStore::read`].
     pub message: PeerMessage,
 }
 

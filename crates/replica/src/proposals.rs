@@ -35,6 +35,9 @@ use store::{Command, Encoder, MembershipContext, RequestId};
 use crate::event::Ticket;
 use crate::output::Unavailable;
 
+/// The request ID of commands that no client waits for.
+pub(crate) const NO_CLIENT: RequestId = RequestId { origin: 0, sequence: 0 };
+
 /// The commands of this member's clients that are not executed yet.
 #[derive(Debug)]
 pub(crate) struct Proposals {

@@ -4,8 +4,7 @@ mod apply;
 mod background;
 mod capture;
 mod change;
-mod checks;
-mod isolation;
+mod integrity;
 mod jobs;
 mod lead;
 mod leases;
@@ -14,7 +13,6 @@ mod propose;
 mod publish;
 mod reads;
 mod repair;
-mod reports;
 mod rights;
 mod sole_member;
 mod startup;
@@ -38,13 +36,9 @@ use self::background::{Background, Load};
 pub use self::capture::Capture;
 use self::capture::Uncompacted;
 use self::change::Changes;
-use self::checks::Checks;
-use self::isolation::Isolation;
 use self::lead::Lead;
 use self::publish::Publication;
 use self::reads::Reads;
-pub use self::reports::CALL_WAIT_MILLIS;
-use self::reports::Reports;
 pub use self::sole_member::SoleMember;
 use self::succession::Succession;
 use self::transfers::Transfers;
@@ -52,17 +46,17 @@ use self::turn::RunState;
 use crate::clients::Clients;
 use crate::event::{Event, Ticket};
 use crate::fault::Fault;
+use crate::integrity::Integrity;
 use crate::job::BackgroundJob;
 use crate::journal::Journal;
 use crate::lease::LeaseRequests;
 use crate::message::{LeaseRequestKind, PeerMessage};
 use crate::options::{Bootstrap, Options};
-use crate::output::{Outgoing, Output, Published, Reply};
+use crate::output::{Outgoing, Output, Published, Reply, Unavailable};
 use crate::promise::EarlierPromises;
 use crate::proposals::Proposals;
 use crate::rollback::SaveMarks;
-use crate::snapshot_file::SnapshotReader;
-use crate::snapshot_store::{SnapshotReceiver, SnapshotStore};
+use crate::snapshot_store::SnapshotStore;
 use crate::status::Unsynced;
 use crate::storage::Storage;
 
@@ -119,9 +113,7 @@ pub struct Replica {
     busy_leader: Option<(Term, MemberId)>,
     succession: Succession,
     earlier_promises: EarlierPromises,
-    reports: Reports,
-    checks: Checks,
-    isolation: Isolation,
+    integrity: Integrity,
     background: Background,
     uncompacted: Uncompacted,
     publication: Publication,
@@ -207,19 +199,24 @@ impl Replica {
     /// Handles one event. The next [`Replica::flush`] returns its effects.
     pub fn feed(&mut self, event: Event) {
         self.run_state.mark_dirty();
-        if self.turns_away(&event) {
-            return;
+        if self.integrity.quarantine().is_some()
+            && let Some(ticket) = integrity::ticket_of(&event)
+        {
+            return self.out.replies.push((ticket, Reply::Unavailable(Unavailable::Quarantined)));
         }
         match event {
             Event::Tick => self.on_tick(),
             Event::Paused => self.on_paused(),
             Event::CompactionAwaited => self.background.throttle.lift(),
             Event::TicksLate => self.core.feed(Input::Paused),
+            Event::Peer { .. } if self.integrity.has_forked() => {}
             Event::Peer { from, message } => self.on_peer(from, message),
             // A former leader also sends these notices, so they must not delay an election.
             Event::ArrivingAt(peer) if self.core.leader() == Some(peer) => {}
             Event::ArrivingFrom(peer) | Event::ArrivingAt(peer) => self.core.hear_from(peer),
-            Event::Connected { peer, sends_reports } => self.on_connected(peer, sends_reports),
+            Event::Connected { peer, sends_reports } => {
+                self.with_integrity(|it, cx| it.on_connected(cx, peer, sends_reports));
+            }
             Event::Unreachable(member) => self.on_unreachable(member),
             Event::LeaderGone => self.on_leader_gone(),
             Event::Propose { ticket, command } => self.on_propose(ticket, &command),
@@ -331,7 +328,7 @@ impl Replica {
     pub fn close(mut self) -> Result<(), Fault> {
         self.run_state.check()?;
         // A full disk must not fail the shutdown: see the module `rollback::files`.
-        let _saved = self.unsaved_marks().map(SaveMarks::run);
+        let _saved = self.integrity.unsaved_marks().map(SaveMarks::run);
         self.journal.close()
     }
 
@@ -417,24 +414,6 @@ impl Replica {
         self.storage.files().clone()
     }
 
-    /// Takes a snapshot to send it: see [`SnapshotStore::read`].
-    ///
-    /// # Errors
-    ///
-    /// If the message is outdated.
-    pub fn read_snapshot(&self, message: &Message) -> Result<SnapshotReader, Fault> {
-        self.storage.files().read(message)
-    }
-
-    /// Begins to receive a snapshot: see [`SnapshotStore::receive`].
-    ///
-    /// # Errors
-    ///
-    /// If the message does not announce a snapshot, or there is no space for it.
-    pub fn receive_snapshot(&self, message: &Message) -> Result<SnapshotReceiver, Fault> {
-        self.storage.files().receive(message)
-    }
-
     // === Sending ===
 
     /// Returns the leader, if one is known and it has not refused a request in this tick.
@@ -445,7 +424,7 @@ impl Replica {
 
     fn send(&mut self, to: MemberId, message: PeerMessage) {
         assert!(to != self.id, "a message to this member itself");
-        if !self.has_forked() {
+        if !self.integrity.has_forked() {
             self.out.messages.push(Outgoing { to, message });
         }
     }
@@ -453,7 +432,7 @@ impl Replica {
     /// Sends messages of the core.
     fn send_all(&mut self, messages: Vec<Message>) {
         for mut message in messages {
-            if self.may_send(&message) {
+            if self.with_integrity(|it, cx| it.may_send(cx, &message)) {
                 self.limit_acknowledgement(&mut message);
                 self.send(message.to, PeerMessage::Raft(message));
             }

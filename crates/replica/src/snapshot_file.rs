@@ -23,6 +23,7 @@ use mvcc::ChunkContent;
 use raft::Index;
 use store::{LoadError, SnapshotLoader, StateMachine};
 
+pub(crate) use self::reader::Transfer;
 pub use feed::Stock;
 pub(crate) use feed::{segment_list, segment_piece};
 pub(crate) use format::{Damage, Framer, HEAD_SNAPSHOT, Head, Piece, Scan};

@@ -5,8 +5,8 @@ mod receiver;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use disk::{Cause, Disk, DiskError};
 use mvcc::{Base, Segment, SegmentFiles};
@@ -17,7 +17,7 @@ pub use self::loading::Loading;
 pub use self::receiver::SnapshotReceiver;
 use crate::fault::Fault;
 use crate::segment_files::{SegmentDir, lock};
-use crate::snapshot_file::{Head, SnapshotReader};
+use crate::snapshot_file::{Head, SnapshotReader, Transfer};
 use crate::status::Shortage;
 
 /// The time after which a snapshot is dropped that nobody has begun to send, in ticks.
@@ -55,8 +55,8 @@ struct Inbox {
     spare: SegmentFiles,
     /// The shortage that made the last receiver fail, until the replica takes it.
     shortage: Option<Shortage>,
-    /// Each receiver holds a clone.
-    receiving: Arc<()>,
+    /// The number of snapshots that are being received.
+    receivers: usize,
 }
 
 /// The segments of this member's store.
@@ -72,7 +72,7 @@ struct Offer {
     meta: SnapshotMeta,
     /// `None` once a sender has taken it.
     reader: Option<SnapshotReader>,
-    liveness: Weak<AtomicBool>,
+    transfer: Arc<Mutex<Transfer>>,
     /// The time since it was offered.
     ticks: u32,
 }
@@ -124,6 +124,7 @@ impl SnapshotStore {
             && offer.meta == snapshot.meta
             && let Some(reader) = offer.reader.take()
         {
+            *lock(&offer.transfer) = Transfer::Whole;
             return Ok(reader);
         }
         Err(Fault::Snapshot(format!("{message} is outdated")))
@@ -144,8 +145,8 @@ impl SnapshotStore {
     ) {
         let head = self.head(meta);
         let reader = SnapshotReader::for_peer(&head, state, save);
-        let liveness = reader.liveness();
-        let offer = Offer { meta: head.meta, reader: Some(reader), liveness, ticks: 0 };
+        let transfer = reader.transfer();
+        let offer = Offer { meta: head.meta, reader: Some(reader), transfer, ticks: 0 };
         self.lock().offers.insert(to, offer);
     }
 
@@ -155,11 +156,12 @@ impl SnapshotStore {
         offers.retain(|_, offer| {
             offer.ticks = offer.ticks.saturating_add(1);
             offer.reader.take_if(|_| offer.ticks > OFFER_TICKS);
-            offer.liveness.strong_count() > 0
+            *lock(&offer.transfer) != Transfer::Ended
         });
-        let sending = |(to, offer): (&MemberId, &Offer)| {
-            let is_resumable = offer.liveness.upgrade()?.load(Ordering::Relaxed);
-            offer.reader.is_none().then_some(Sending { to: *to, is_resumable })
+        let sending = |(to, offer): (&MemberId, &Offer)| match *lock(&offer.transfer) {
+            Transfer::Offered | Transfer::Ended => None,
+            Transfer::Whole => Some(Sending { to: *to, is_resumable: false }),
+            Transfer::Segments => Some(Sending { to: *to, is_resumable: true }),
         };
         offers.iter().filter_map(sending).collect()
     }
@@ -182,7 +184,7 @@ impl SnapshotStore {
 
     /// Returns whether a snapshot is being received.
     pub(crate) fn is_receiving(&self) -> bool {
-        Arc::strong_count(&self.lock().receiving) > 1
+        self.lock().receivers > 0
     }
 
     /// Lets go of the segments that were kept for the next transfer.

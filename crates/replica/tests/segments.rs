@@ -277,8 +277,9 @@ pub(crate) fn begin_transfer() -> (TestCluster, SnapshotReader, SnapshotReceiver
         }
     };
     cluster.discard(|one| one.to == 3);
-    let mut reader = cluster.replica(1).read_snapshot(&message).expect("it is announced");
-    let mut receiver = cluster.replica(3).receive_snapshot(&message).expect("the disk has space");
+    let mut reader = cluster.replica(1).snapshot_store().read(&message).expect("it is announced");
+    let mut receiver =
+        cluster.replica(3).snapshot_store().receive(&message).expect("the disk has space");
     reader.send_segments(receiver.stock().expect("it takes segments")).expect("no value is lost");
     (cluster, reader, receiver)
 }

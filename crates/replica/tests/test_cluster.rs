@@ -485,7 +485,7 @@ impl TestCluster {
 
     /// Copies a snapshot from one member to another.
     fn transfer(&mut self, from: u64, to: u64, message: &Message) -> Result<Message, Fault> {
-        let mut receiver = self.replica(to).receive_snapshot(message)?;
+        let mut receiver = self.replica(to).snapshot_store().receive(message)?;
         receiver.prepare_stock();
         // One tick begins the checkpoint, and the next finds it written.
         for _ in 0..2 {
@@ -494,7 +494,7 @@ impl TestCluster {
             }
         }
         let sender = self.nodes[&from].replica.as_ref().expect("the sender is running");
-        let (mut reader, mut file) = (sender.read_snapshot(message)?, Vec::new());
+        let (mut reader, mut file) = (sender.snapshot_store().read(message)?, Vec::new());
         if let Some(stock) = receiver.stock() {
             reader.send_segments(stock)?;
         }

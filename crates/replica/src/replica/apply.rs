@@ -143,7 +143,7 @@ impl Replica {
             // Called before the entry is executed: its own command was sent in its term, and is not
             // lost.
             self.proposals.on_term_applied(id.term);
-            self.reports.on_new_term(before, self.state_machine.view_now().revision());
+            self.integrity.on_new_term(before, self.state_machine.view_now().revision());
         }
         let wrong = |found: String| Fault::Entry { at: id, found };
         match &entry.payload {
@@ -173,7 +173,7 @@ impl Replica {
         self.backlog.bytes -= entry.size();
         self.storage.on_applied(entry);
         self.transfers.applied_bytes += entry.size() as u64;
-        self.take_check(entry);
+        self.with_integrity(|it, cx| it.take_check(cx, entry));
     }
 
     /// Tries a command again that has waited.
@@ -287,8 +287,7 @@ impl Replica {
         self.backlog = Backlog::new(self.backlog.keys_left);
         self.applied = meta.id;
         self.applied_membership.clone_from(&meta.membership);
-        self.checks.on_installed(meta.id.index);
-        self.save_copy_state();
+        self.integrity.on_installed(meta.id.index);
         self.proposals.on_skipped(meta.id.term);
         // If a change of a client here was skipped, its result is unknown. Clients whose change is
         // already committed can still learn that the joint configuration was left.

@@ -53,7 +53,7 @@ impl Replica {
             snapshot: self.state_machine.snapshot(),
             index: self.applied.index,
             uncompacted,
-            peer_diverged_at: self.checks.peer_diverged_at(),
+            peer_diverged_at: self.integrity.checks().peer_diverged_at(),
         }
     }
 

@@ -8,12 +8,12 @@ use raft::{EntryId, MemberId, Membership, MembershipError, Term, TransferError};
 use store::{MembershipContext, Rejection, RequestId};
 
 use super::Replica;
-use super::lead::NO_CLIENT;
 use crate::clients::Waiting;
 use crate::event::Ticket;
 use crate::message::{ForwardRefusal, MembershipRefusal};
 use crate::output::{Reply, TransferRefusal};
 use crate::proposals::Content;
+use crate::proposals::NO_CLIENT;
 
 /// The part of the leader's log that a learner must hold to be promoted, in percent, as in etcd.
 const READY_PERCENT: u64 = 90;
@@ -253,7 +253,7 @@ impl Replica {
             status.members.iter().any(|member| {
                 member.id == id
                     && member.last_contact_ticks < self.core.patience_ticks()
-                    && !self.checks.differs(id)
+                    && !self.integrity.checks().differs(id)
                     && status.last.index.0 * READY_PERCENT <= member.matched.0 * 100
             })
         };
@@ -288,7 +288,10 @@ impl Replica {
             Some(id == self.id || heard && !self.unreachable.contains(&id))
         };
         // A member that has diverged still votes, but another one must lead.
-        if voters.iter().all(|id| self.checks.has_diverged(*id) || answers(*id) == Some(false)) {
+        if voters
+            .iter()
+            .all(|id| self.integrity.checks().has_diverged(*id) || answers(*id) == Some(false))
+        {
             return Err(MembershipRefusal::Unhealthy);
         }
         match after.quorum().vote_result(answers) {
@@ -319,7 +322,7 @@ impl Replica {
 
     /// Transfers leadership to this voter or the best one, but to none that has diverged.
     pub(super) fn hand_over(&mut self, to: Option<MemberId>) -> Result<MemberId, TransferError> {
-        let (core, has_diverged) = (&self.core, |id| self.checks.has_diverged(id));
+        let (core, has_diverged) = (&self.core, |id| self.integrity.checks().has_diverged(id));
         let to = match to {
             Some(to) if has_diverged(to) => return Err(TransferError::NotVoter(to)),
             None if self.lead.is_some() && core.membership().voters().any(has_diverged) => {

@@ -42,7 +42,8 @@ impl Replica {
         storage.prepare_log(&mut cx);
         let compaction = || self.state_machine.view_now().unhashed_compaction().cloned();
         if self.hashing.may_begin(self.now)
-            && let Some(job) = self.checks.take_job().or_else(|| compaction().map(Job::Hash))
+            && let Some(job) =
+                self.integrity.take_check_job().or_else(|| compaction().map(Job::Hash))
         {
             self.hashing = BackgroundJob::UnderWay;
             self.out.jobs.push(job);
@@ -74,7 +75,7 @@ impl Replica {
             Finished::Hash => self.hashing = BackgroundJob::READY,
             Finished::Check(at, hash) => {
                 self.hashing = BackgroundJob::READY;
-                self.on_hashed(at, hash);
+                self.integrity.on_hashed(at, hash);
             }
             Finished::Records(to, records) => self.on_records_read(to, records),
             Finished::Discard => {}

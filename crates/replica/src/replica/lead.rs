@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use raft::quorum::VoteResult;
 use raft::{Index, MemberId, RoleKind, Term};
-use store::{AlarmAction, AlarmKind, Command, RequestId, SpaceVerdict};
+use store::{AlarmAction, AlarmKind, Command, SpaceVerdict};
 
 use super::Replica;
 use super::change::RemoteChange;
@@ -12,6 +12,7 @@ use super::leases::Postponed;
 use super::memory::Growth;
 use crate::lease::LeaseClock;
 use crate::message::{ForwardRefusal, LeaseRequestKind};
+use crate::proposals::NO_CLIENT;
 use crate::status::Full;
 
 /// The state that only a leader has. It ends with the term.
@@ -65,9 +66,6 @@ pub(super) struct PeerRequest {
     pub(super) kind: LeaseRequestKind,
 }
 
-/// The request ID of commands that no client waits for.
-pub(super) const NO_CLIENT: RequestId = RequestId { origin: 0, sequence: 0 };
-
 impl Replica {
     /// Creates the leader's state when this member begins to lead, and drops it when it stops.
     pub(super) fn follow_role(&mut self) {
@@ -81,7 +79,7 @@ impl Replica {
             self.return_lease_requests(lead.postponed.requests, lead.postponed.remote);
         }
         if leads && self.lead.is_none() {
-            self.reports.on_elected();
+            self.integrity.on_elected();
             let tick_millis = self.options.tick_millis;
             self.lead = Some(Lead {
                 term,

@@ -34,7 +34,7 @@ impl Replica {
             && last.term == core.term()
             && last.role == core.role()
             && last.leader == core.leader()
-            && last.is_starting == self.is_starting()
+            && last.is_starting == self.integrity.is_starting(&self.core, self.applied)
             && *last.membership == *core.membership();
         if is_same && !self.publication.is_stale {
             return;
@@ -69,9 +69,9 @@ impl Replica {
             downgrade: state_machine.downgrade().cloned(),
             auth: state_machine.auth().clone(),
             has_old_rights: self.publication.rights.is_after(self.applied)
-                || self.behind().is_some(),
-            is_starting: self.is_starting(),
-            quarantine: self.quarantine(),
+                || self.integrity.behind(&self.core, &self.applied_membership).is_some(),
+            is_starting: self.integrity.is_starting(&self.core, self.applied),
+            quarantine: self.integrity.quarantine(),
             follow: state_machine.follow().clone(),
             lineage: state_machine.lineage(),
             tally: state_machine.tally(),

@@ -52,7 +52,8 @@ impl Replica {
             membership: self.applied_membership.clone(),
             members,
             history,
-            is_stuck: self.behind().is_some() || self.isolation.cause.is_some(),
+            is_stuck: self.integrity.behind(&self.core, &self.applied_membership).is_some()
+                || self.integrity.is_in_doubt(),
             snapshot: self.state_machine.snapshot(),
         })
     }

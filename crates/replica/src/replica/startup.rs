@@ -27,11 +27,11 @@ use super::apply::Backlog;
 use super::change::Changes;
 use super::publish::Publication;
 use super::reads::Reads;
-use super::reports::Reports;
 use super::turn::RunState;
 use super::{Identity, Replica};
 use crate::clients::Clients;
 use crate::fault::Fault;
+use crate::integrity::Integrity;
 use crate::job::BackgroundJob;
 use crate::journal::{Journal, WAL, has_log};
 use crate::lease::LeaseRequests;
@@ -287,7 +287,8 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
     assert!(status.role == RoleKind::Follower, "a member starts as a {}", status.role);
     let names = disk.list(&options.dir)?;
     let earlier_promises = EarlierPromises::read(disk.clone(), &options, &names)?;
-    let reports = Reports::read(Files { disk: disk.clone(), dir: options.dir.clone() }, &names);
+    let files = Files { disk: disk.clone(), dir: options.dir.clone() };
+    let integrity = Integrity::read(files, &names, &options, status.last.index);
     core.set_tick_length(Duration::from_millis(options.tick_millis.into()));
     core.refuse_votes(earlier_promises.ticks());
     let seed = options.core.seed;
@@ -300,7 +301,7 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         identity.member_id,
     );
     let storage = Storage::new(snapshot_store, stored.0, stored.1, &state_machine, seed);
-    let replica = Replica {
+    let mut replica = Replica {
         id,
         identity,
         now: 0,
@@ -329,9 +330,7 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         busy_leader: None,
         succession: super::Succession::default(),
         earlier_promises,
-        checks: super::Checks::new(status.last.index, &names),
-        isolation: super::Isolation::new(Quarantine::read(&reports.files, &names)),
-        reports,
+        integrity,
         uncompacted: super::Uncompacted::default(),
         damage: None,
         is_removal_reported: false,
@@ -339,18 +338,12 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         violations: 0,
         options,
     };
-    Ok(replica.started())
-}
-
-impl Replica {
-    fn started(mut self) -> Replica {
-        self.set_campaigning(true);
-        // Include members added since the snapshot, or a clone would think that it is alone.
-        let (members, quarantine) = (self.members_now(), self.quarantine());
-        let first = Arc::make_mut(&mut self.publication.published);
-        first.members = members;
-        first.quarantine = quarantine;
-        self.run_state.mark_dirty();
-        self
-    }
+    replica.set_campaigning(true);
+    // Include members added since the snapshot, or a clone would think that it is alone.
+    let members = replica.members_now();
+    let first = Arc::make_mut(&mut replica.publication.published);
+    first.members = members;
+    first.quarantine = replica.integrity.quarantine();
+    replica.run_state.mark_dirty();
+    Ok(replica)
 }

@@ -42,9 +42,9 @@ impl Replica {
             dropped: self.dropped,
             violations: self.violations,
             retries: self.proposals.retries(),
-            behind: self.behind(),
-            rival: self.rival(),
-            comparison: self.comparison(),
+            behind: self.integrity.behind(&self.core, &self.applied_membership),
+            rival: self.integrity.rival(),
+            comparison: self.integrity.comparison(),
         }
     }
 }

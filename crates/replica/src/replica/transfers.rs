@@ -49,7 +49,7 @@ impl Replica {
     pub(super) fn release_entries(&mut self) {
         if self.options.core.catch_up_entries == u64::MAX {
             let peers = self.core.membership().members().into_iter().filter(|it| *it != self.id);
-            let stored = peers.map(|peer| self.reports.rollback.mark(peer).kept.index);
+            let stored = peers.map(|peer| self.integrity.kept_by(peer));
             let old = Index(self.applied.index.0.saturating_sub(SPARE_ENTRIES));
             self.core.release_entries(stored.fold(old, Index::min));
         }
@@ -115,7 +115,7 @@ impl Replica {
         match self.storage.files().take(&snapshot.data) {
             Some(received) => {
                 self.transfers.incoming.push(received);
-                if !self.has_forked() && self.reports.rollback.admit(&message) {
+                if self.integrity.admit(&message) {
                     self.core.feed(Input::Message(message));
                 }
             }

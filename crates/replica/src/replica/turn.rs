@@ -8,6 +8,7 @@ use super::background::Load;
 use crate::clients::Waiting;
 use crate::event::Ticket;
 use crate::fault::Fault;
+use crate::integrity::Integrity;
 use crate::journal::Synced;
 use crate::message::{MembershipRefusal, PeerMessage};
 use crate::output::{Reply, TransferRefusal, Unavailable};
@@ -68,7 +69,7 @@ impl Replica {
             self.try_changes();
             let effects = self.core.flush();
             self.follow_role();
-            if effects.is_empty() && !self.recover_from_rollback() {
+            if effects.is_empty() && !self.with_integrity(Integrity::recover_from_rollback) {
                 break;
             }
             self.carry_out(effects)?;
@@ -143,6 +144,7 @@ impl Replica {
 
     pub(super) fn on_tick(&mut self) {
         self.now += 1;
+        self.integrity.count_tick();
         self.refused_by = None;
         self.busy_leader = None;
         self.journal.on_tick();
@@ -162,15 +164,18 @@ impl Replica {
         }
         self.follow_role();
         self.maybe_campaign();
-        self.campaign_alone();
+        self.with_integrity(Integrity::campaign_alone);
         self.give_up_until(self.now);
         let (leader, term) = (self.core.leader(), self.core.term());
         self.lease_requests.follow(leader, term, self.now);
         self.expire_leases();
         self.promote_ready();
-        self.send_reports();
-        self.propose_check();
-        self.save_quarantine();
+        self.with_integrity(Integrity::send_reports);
+        // The rest of a full disk is for commands that free space.
+        if self.lead.is_some() && !self.is_out_of_space() {
+            self.with_integrity(Integrity::propose_check);
+        }
+        self.integrity.save_quarantine();
         self.watch_damage();
         let (storage, mut cx) = self.storage();
         if let Err(fault) = storage.on_tick(&mut cx).and_then(|()| self.retry_blocked()) {
@@ -241,8 +246,14 @@ impl Replica {
         self.unreachable.remove(&from);
         match message {
             PeerMessage::Raft(message) => self.on_raft(from, message),
-            PeerMessage::Report(report) => self.on_report(from, *report),
-            PeerMessage::CheckResults(results) => self.on_check_results(from, *results),
+            PeerMessage::Report(report) => {
+                // The core may have won an election since the last flush.
+                self.follow_role();
+                self.with_integrity(|it, cx| it.on_report(cx, from, *report));
+            }
+            PeerMessage::CheckResults(results) => {
+                self.with_integrity(|it, cx| it.on_check_results(cx, from, *results));
+            }
             PeerMessage::RecordsWanted(changes) => self.on_records_wanted(from, changes),
             PeerMessage::Records(records) => self.on_records(from, &records),
             PeerMessage::ShortOfSpace => self.on_short_of_space(from),
@@ -275,7 +286,7 @@ impl Replica {
             self.violations += 1;
             return;
         }
-        if !self.reports.rollback.admit(&message) {
+        if !self.integrity.admit(&message) {
             self.dropped += 1;
             return;
         }
@@ -300,7 +311,7 @@ impl Replica {
 
     fn on_dropped(&mut self, Dropped { from, reason }: Dropped) {
         if matches!(reason, DropReason::SecondLeader | DropReason::ContradictsCommitted) {
-            self.on_rival(from);
+            self.with_integrity(|it, cx| it.on_rival(cx, from));
         }
         if reason.is_violation() {
             self.violations += 1;

@@ -1,13 +1,27 @@
 //! Encodes a state as a snapshot file, for the disk or for a peer.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Mutex};
 
 use store::{Chunks, Save, Snapshot};
 
 use super::feed::Feed;
 use super::{Framer, Head, Stock};
 use crate::fault::Fault;
+use crate::segment_files::lock;
+
+/// How far the transfer of a snapshot to a peer is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Transfer {
+    /// No sender has taken the snapshot yet.
+    #[default]
+    Offered,
+    /// All versions are being sent.
+    Whole,
+    /// Segments are being sent, so another transfer after it would be small.
+    Segments,
+    /// The reader was dropped.
+    Ended,
+}
 
 /// Produces a snapshot file piece by piece, and waits for the disk if values are cold. It keeps the
 /// state in memory as it was, so dropping it may take long.
@@ -20,8 +34,13 @@ pub struct SnapshotReader {
     content: Content,
     /// What is needed to send segments instead, until the first piece.
     segments: Option<(Snapshot, Save)>,
-    /// Whether it sends segments.
-    alive: Arc<AtomicBool>,
+    transfer: Arc<Mutex<Transfer>>,
+}
+
+impl Drop for SnapshotReader {
+    fn drop(&mut self) {
+        *lock(&self.transfer) = Transfer::Ended;
+    }
 }
 
 #[derive(Debug)]
@@ -33,19 +52,26 @@ enum Content {
 impl SnapshotReader {
     pub(crate) fn new(head: &Head, chunks: Chunks) -> SnapshotReader {
         let (head, framer) = head.encode();
-        let (content, alive) = (Content::Whole(Box::new(chunks)), Arc::default());
-        SnapshotReader { head, framer: Some(framer), content, segments: None, alive }
+        let content = Content::Whole(Box::new(chunks));
+        SnapshotReader {
+            head,
+            framer: Some(framer),
+            content,
+            segments: None,
+            transfer: Arc::default(),
+        }
     }
 
     /// Creates a reader for a peer. With `save`, it can send segments.
     pub(crate) fn for_peer(head: &Head, snapshot: Snapshot, save: Option<Save>) -> SnapshotReader {
-        let segments = save.map(|save| (snapshot.clone(), save));
-        SnapshotReader { segments, ..SnapshotReader::new(head, snapshot.chunks()) }
+        let mut reader = SnapshotReader::new(head, snapshot.clone().chunks());
+        reader.segments = save.map(|save| (snapshot, save));
+        reader
     }
 
-    /// Returns a reference that shows whether this reader still exists, and sends segments.
-    pub(crate) fn liveness(&self) -> Weak<AtomicBool> {
-        Arc::downgrade(&self.alive)
+    /// Returns the state of its transfer, which it keeps up to date.
+    pub(crate) fn transfer(&self) -> Arc<Mutex<Transfer>> {
+        Arc::clone(&self.transfer)
     }
 
     /// Returns whether [`SnapshotReader::send_segments`] has an effect.
@@ -63,7 +89,7 @@ impl SnapshotReader {
     pub fn send_segments(&mut self, stock: Stock) -> Result<(), Fault> {
         if let Some((snapshot, save)) = self.segments.take() {
             self.content = Content::Segments(Feed::new(snapshot, save, stock)?);
-            self.alive.store(true, Ordering::Relaxed);
+            *lock(&self.transfer) = Transfer::Segments;
         }
         Ok(())
     }

@@ -37,7 +37,6 @@ pub struct SnapshotReceiver {
     /// The size of the segments that are sent, if it is known, and of all that has arrived.
     announced_bytes: u64,
     arrived_bytes: u64,
-    _receiving: Arc<()>,
 }
 
 impl SnapshotReceiver {
@@ -50,8 +49,10 @@ impl SnapshotReceiver {
             return Err(Fault::Snapshot(format!("{message} does not announce one")));
         };
         let name = format!("received-{:016x}-{number}.tmp", snapshot.meta.id.index.0);
+        let file = BlockFile::create(store.disk.clone(), store.dir.join(&name))?;
+        store.lock().receivers += 1;
         Ok(SnapshotReceiver {
-            file: BlockFile::create(store.disk.clone(), store.dir.join(&name))?,
+            file,
             snapshot_store: store.clone(),
             announced: message.clone(),
             meta: snapshot.meta.clone(),
@@ -66,7 +67,6 @@ impl SnapshotReceiver {
             offered: SegmentFiles::new(),
             announced_bytes: 0,
             arrived_bytes: 0,
-            _receiving: Arc::clone(&store.lock().receiving),
         })
     }
 
@@ -243,6 +243,7 @@ impl SnapshotReceiver {
 
 impl Drop for SnapshotReceiver {
     fn drop(&mut self) {
+        self.snapshot_store.lock().receivers -= 1;
         if !self.is_finished {
             self.loading.cancel();
             // If it cannot be removed now, the next start removes it.

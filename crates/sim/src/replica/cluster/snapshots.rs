@@ -35,7 +35,7 @@ impl Cluster {
             self.members[at].process().refused.push(Event::SnapshotFailed(message.to));
             return Ok(());
         }
-        let mut reader = match self.members[at].process().replica.read_snapshot(&message) {
+        let mut reader = match self.members[at].process().replica.snapshot_store().read(&message) {
             Ok(reader) => reader,
             Err(fault) => {
                 // A newer snapshot has already replaced it.
@@ -44,13 +44,14 @@ impl Cluster {
                 return Ok(());
             }
         };
-        let mut receiver = match self.members[target].process().replica.receive_snapshot(&message) {
-            Ok(receiver) => receiver,
-            Err(fault) => {
-                self.members[at].process().refused.push(Event::SnapshotFailed(message.to));
-                return self.on_snapshot_fault(target, &fault);
-            }
-        };
+        let mut receiver =
+            match self.members[target].process().replica.snapshot_store().receive(&message) {
+                Ok(receiver) => receiver,
+                Err(fault) => {
+                    self.members[at].process().refused.push(Event::SnapshotFailed(message.to));
+                    return self.on_snapshot_fault(target, &fault);
+                }
+            };
         if reader.has_segments()
             && let Some(stock) = receiver.stock()
         {

@@ -11,11 +11,12 @@ use mvcc::View;
 use raft::{Entry, EntryId, Index, MemberId, Membership, Payload};
 use store::{AlarmAction, AlarmKind, Command, DIGESTS_VERSION, RequestId};
 
-use super::Replica;
 use super::reports::REPORT_MILLIS;
+use super::{Context, Integrity};
 use crate::comparison::{Check, CheckResult, CheckResults, Comparison, Series, Verdict};
 use crate::job::Job;
 use crate::message::PeerMessage;
+use crate::proposals::NO_CLIENT;
 use crate::quarantine::Quarantine;
 
 const QUICK: RequestId = RequestId { origin: 0, sequence: 1 };
@@ -29,7 +30,7 @@ const ATTEMPTS_MAX: u8 = 3;
 
 /// The checks of this member.
 #[derive(Debug)]
-pub(super) struct Checks {
+pub(crate) struct Checks {
     /// The commands of the two kinds of check entries.
     commands: (Bytes, Bytes),
     quick: Series,
@@ -79,31 +80,18 @@ impl Checks {
         }
     }
 
-    /// Records that the leader's snapshot has replaced the state.
-    pub(super) fn on_installed(&mut self, at: Index) {
-        self.quick.clear();
-        self.full.clear();
-        (self.quick.checked.is_copy, self.full.checked.is_copy) = (true, true);
-        (self.hashing, self.view, self.wanted) = (None, None, (at, ATTEMPTS_MAX));
-    }
-
-    /// Returns the job that hashes the stored versions, if one waits.
-    pub(super) fn take_job(&mut self) -> Option<Job> {
-        Some(Job::Check(self.hashing.as_ref()?.0.at, Box::new(self.view.take()?)))
-    }
-
     /// Returns the latest check at which a peer says that it has diverged; zero if none does.
-    pub(super) fn peer_diverged_at(&self) -> Index {
+    pub(crate) fn peer_diverged_at(&self) -> Index {
         self.peers.values().map(|peer| peer.diverged_at).max().unwrap_or_default()
     }
 
     /// Returns whether a peer says that it has diverged, and so cannot lead.
-    pub(super) fn has_diverged(&self, peer: MemberId) -> bool {
+    pub(crate) fn has_diverged(&self, peer: MemberId) -> bool {
         self.peers.get(&peer).is_some_and(|it| Index::ZERO < it.diverged_at)
     }
 
     /// Returns whether a peer is known to have other data than this member.
-    pub(super) fn differs(&self, peer: MemberId) -> bool {
+    pub(crate) fn differs(&self, peer: MemberId) -> bool {
         let names_it = |series: &Series| series.differing.contains(&peer);
         self.has_diverged(peer) || names_it(&self.quick) || names_it(&self.full)
     }
@@ -115,24 +103,41 @@ impl Checks {
     }
 }
 
-impl Replica {
-    fn uptime(&self) -> Duration {
-        Duration::from_millis(self.now * u64::from(self.options.tick_millis))
+impl Integrity {
+    /// Records that the leader's snapshot has replaced the state.
+    pub(crate) fn on_installed(&mut self, at: Index) {
+        let checks = &mut self.checks;
+        for series in [&mut checks.quick, &mut checks.full] {
+            series.clear();
+            series.checked.is_copy = true;
+        }
+        checks.hashing = None;
+        checks.view = None;
+        checks.wanted = (at, ATTEMPTS_MAX);
+        self.save_copy_state();
     }
 
-    /// Proposes a check if this member leads, and one is due.
-    pub(super) fn propose_check(&mut self) {
-        let (checks, options, now) = (&self.checks, self.options.checks, self.uptime());
+    /// Returns the job that hashes the stored versions, if one waits.
+    pub(crate) fn take_check_job(&mut self) -> Option<Job> {
+        Some(Job::Check(self.checks.hashing.as_ref()?.0.at, Box::new(self.checks.view.take()?)))
+    }
+
+    fn uptime(&self) -> Duration {
+        Duration::from_millis(self.now * u64::from(self.tick_millis))
+    }
+
+    /// Proposes a check if one is due. This member must lead.
+    pub(crate) fn propose_check(&mut self, cx: &mut Context<'_>) {
+        let (checks, options, now) = (&self.checks, self.options, self.uptime());
         // On slow disks, a check would delay the first commit of a term.
-        let is_pending = self.applied.term < self.core.term()
-            || !self.applied.is_up_to_date_with(checks.proposed);
-        // The rest of a full disk is for commands that free space.
-        if self.lead.is_none() || checks.peers.is_empty() || is_pending || self.is_out_of_space() {
+        let is_pending =
+            cx.applied.term < cx.core.term() || !cx.applied.is_up_to_date_with(checks.proposed);
+        if checks.peers.is_empty() || is_pending {
             return;
         }
         let is_wanted = checks.wants_full() || checks.peers.values().any(|peer| peer.wants_full);
         let pause = if is_wanted { options.full_pause.min(options.full) } else { options.full };
-        let has_news = is_wanted || checks.is_urgent || checks.last.0 < self.applied.index;
+        let has_news = is_wanted || checks.is_urgent || checks.last.0 < cx.applied.index;
         let quick_pause = if checks.is_urgent { options.quick / 10 } else { options.quick };
         // Members must exchange their results before later ones replace them.
         let pause = pause.max(Duration::from_millis(REPORT_MILLIS.into()));
@@ -143,13 +148,13 @@ impl Replica {
         } else {
             return;
         };
-        if let Ok(id) = self.core.propose(command.clone()) {
+        if let Ok(id) = cx.core.propose(command.clone()) {
             self.checks.proposed = id;
         }
     }
 
     /// Takes a check, if the entry that was just applied asks for one.
-    pub(super) fn take_check(&mut self, entry: &Entry) {
+    pub(crate) fn take_check(&mut self, cx: &mut Context<'_>, entry: &Entry) {
         let Payload::Command(command) = &entry.payload else {
             self.checks.is_urgent = true;
             return;
@@ -158,7 +163,7 @@ impl Replica {
         if !is_full && *command != self.checks.commands.0 {
             return;
         }
-        let (now, checks, membership) = (self.uptime(), &mut self.checks, &self.applied_membership);
+        let (now, checks, membership) = (self.uptime(), &mut self.checks, cx.membership);
         let is_full = is_full && checks.replayed < entry.index;
         (checks.last, checks.is_urgent) = ((entry.index, now), false);
         if is_full {
@@ -172,19 +177,19 @@ impl Replica {
         let result = CheckResult {
             at: entry.id(),
             version: DIGESTS_VERSION,
-            revision: self.state_machine.view_now().revision(),
-            hashes: self.state_machine.digests().to_vec(),
+            revision: cx.state.view_now().revision(),
+            hashes: cx.state.digests().to_vec(),
             is_copy: checks.quick.checked.is_copy,
         };
         if is_full && checks.hashing.is_none() {
             checks.hashing = Some((result.clone(), membership.clone()));
-            checks.view = Some(self.state_machine.view());
+            checks.view = Some(cx.state.view());
         }
         checks.quick.push(Check::new(self.id, result, membership, now));
     }
 
     /// Completes a full check.
-    pub(super) fn on_hashed(&mut self, at: EntryId, hash: u32) {
+    pub(crate) fn on_hashed(&mut self, at: EntryId, hash: u32) {
         let (now, checks) = (self.uptime(), &mut self.checks);
         if let Some((mut result, membership)) = checks.hashing.take_if(|(it, _)| it.at == at) {
             result.hashes.push(hash.into());
@@ -195,7 +200,7 @@ impl Replica {
     }
 
     /// Saves whether this member is a copy. After a failure, the next call tries again.
-    pub(super) fn save_copy_state(&mut self) {
+    fn save_copy_state(&mut self) {
         let checks = &mut self.checks;
         let is_copy = checks.quick.checked.is_copy || checks.full.checked.is_copy;
         if is_copy != checks.is_saved_as_copy && self.reports.files.set(COPY, is_copy).is_ok() {
@@ -203,8 +208,8 @@ impl Replica {
         }
     }
 
-    pub(super) fn send_check_results(&mut self) {
-        self.judge_checks();
+    pub(crate) fn send_check_results(&mut self, cx: &mut Context<'_>) {
+        self.judge_checks(cx);
         self.save_copy_state();
         let diverged_at = match self.quarantine() {
             Some(Quarantine::Diverged { at }) => at,
@@ -214,20 +219,25 @@ impl Replica {
         let results =
             CheckResults { quick, full, wants_full: self.checks.wants_full(), diverged_at };
         for peer in self.reports.rollback.peers() {
-            self.send(peer, PeerMessage::CheckResults(Box::new(results.clone())));
+            self.send(cx, peer, PeerMessage::CheckResults(Box::new(results.clone())));
         }
     }
 
-    pub(super) fn on_check_results(&mut self, from: MemberId, results: CheckResults) {
+    pub(crate) fn on_check_results(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: MemberId,
+        results: CheckResults,
+    ) {
         self.checks.peers.insert(from, results);
-        self.judge_checks();
+        self.judge_checks(cx);
     }
 
-    fn judge_checks(&mut self) {
-        let (now, options, checks) = (self.uptime(), self.options.checks, &mut self.checks);
-        checks.peers.retain(|peer, _| self.core.membership().contains(*peer));
-        checks.quick.follow(&self.applied_membership);
-        checks.full.follow(&self.applied_membership);
+    fn judge_checks(&mut self, cx: &mut Context<'_>) {
+        let (now, options, checks) = (self.uptime(), self.options, &mut self.checks);
+        checks.peers.retain(|peer, _| cx.core.membership().contains(*peer));
+        checks.quick.follow(cx.membership);
+        checks.full.follow(cx.membership);
         for (peer, results) in &checks.peers {
             for (series, told) in
                 [(&mut checks.quick, &results.quick), (&mut checks.full, &results.full)]
@@ -246,32 +256,38 @@ impl Replica {
         match self.isolation.cause {
             None if verdict == Verdict::Diverged && options.enforces => {
                 checks.wanted = (at, ATTEMPTS_MAX);
-                self.enter_quarantine(Quarantine::Diverged { at });
+                self.enter_quarantine(cx, Quarantine::Diverged { at });
             }
             Some(Quarantine::Diverged { at })
                 if verdict == Verdict::Equal && full.verdict == Verdict::Equal && at < full.at =>
             {
-                self.set_quarantine(None);
+                self.set_quarantine(cx, None);
             }
             Some(_) | None => {}
         }
-        self.raise_alarm(verdict == Verdict::Disputed && options.enforces && options.raises_alarm);
+        self.raise_alarm(
+            cx,
+            verdict == Verdict::Disputed && options.enforces && options.raises_alarm,
+        );
     }
 
     /// Raises the alarm `CORRUPT` once for each dispute, if this member leads.
-    fn raise_alarm(&mut self, is_due: bool) {
+    fn raise_alarm(&mut self, cx: &mut Context<'_>, is_due: bool) {
         let (action, kind) = (AlarmAction::Activate, AlarmKind::Corrupt);
         self.checks.has_raised_alarm = is_due
             && (self.checks.has_raised_alarm
-                || self.propose_internal(&Command::Alarm { action, member: 0, kind }).is_some());
+                || cx
+                    .core
+                    .propose(Command::Alarm { action, member: 0, kind }.encode(NO_CLIENT))
+                    .is_ok());
     }
 
-    pub(super) fn comparison(&self) -> Comparison {
+    pub(crate) fn comparison(&self) -> Comparison {
         Comparison {
             quick: self.checks.quick.checked.clone(),
             full: self.checks.full.checked.clone(),
             uptime: self.uptime(),
-            full_interval: self.options.checks.full,
+            full_interval: self.options.full,
         }
     }
 }
