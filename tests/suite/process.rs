@@ -45,6 +45,7 @@ mod partitions;
 #[cfg(feature = "all-levels")]
 mod previous_release;
 mod progress;
+mod recover;
 mod recovery;
 mod refused_connections;
 mod slow_disks;

@@ -125,6 +125,18 @@ pub fn choose(
     if is_one_cluster || !matches!(wanted, Wanted::Time(_)) {
         narrow(&mut heads, |head| listing.lineage(head.id).iter().any(|one| holds(one, wanted)));
     }
+    // After its leader has diverged, the majority begins another history. The old one keeps only
+    // the states from before that.
+    let superseded = heads.iter().flat_map(|old| {
+        let successors = heads.iter().filter(|new| {
+            old.has_diverged
+                && new.cluster_id == old.cluster_id
+                && old.lifetime().0 < new.lifetime().0
+        });
+        successors.map(|new| if has_begun(new, wanted) { old.id } else { new.id })
+    });
+    let superseded = Vec::from_iter(superseded);
+    narrow(&mut heads, |history| !superseded.contains(&history.id));
     // Nobody wants the backups of a cluster that started again with empty disks.
     narrow(&mut heads, |history| !history.is_blank());
     match heads[..] {
@@ -152,12 +164,15 @@ fn holds(history: &History, wanted: &Wanted) -> bool {
 
 /// Returns the history in a lineage to which a state belongs.
 pub(crate) fn locate<'a>(lineage: &[&'a History], wanted: &Wanted) -> Option<&'a History> {
-    let has_begun = |history: &&&History| match wanted {
+    lineage.iter().find(|history| has_begun(history, wanted)).or(lineage.last()).copied()
+}
+
+fn has_begun(history: &History, wanted: &Wanted) -> bool {
+    match wanted {
         Wanted::Revision(revision) => {
             let first = &history.files()[0];
             first.after().unwrap_or(first.last).revision <= *revision
         }
         Wanted::Latest | Wanted::Time(_) | Wanted::Snapshot(_) => holds(history, wanted),
-    };
-    lineage.iter().find(has_begun).or(lineage.last()).copied()
+    }
 }

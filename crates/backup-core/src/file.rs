@@ -3,6 +3,7 @@
 //! ```text
 //! HISTORY/snapshots/TIME-CLUSTER-PARENT-KEY-KEYS-INDEX-REVISION-DIGEST
 //! HISTORY/changes/TIME-TIMING-INDEX0-DIGEST0-KEY-KEYS-INDEX-REVISION0-REVISION-DIGEST
+//! HISTORY/snapshots/diverged
 //! HISTORY/pins/NAME
 //!
 //! first format:
@@ -28,6 +29,8 @@ use crate::store::{Entry, KeyId};
 pub const SNAPSHOTS: &str = "snapshots";
 /// Directory of its files with changes.
 pub const CHANGES: &str = "changes";
+/// Marks a history whose last files are from a leader with other data than the majority.
+pub(crate) const DIVERGED: &str = "diverged";
 /// Separates the name of a file from a suffix while it is being written to a volume.
 pub const UNFINISHED: char = '#';
 

@@ -24,6 +24,8 @@ pub struct History {
     pub parent: Option<HistoryId>,
     /// The directory of its files. Only in the first format can several histories share one.
     pub directory: HistoryId,
+    /// Whether its last files are from a leader with other data than the majority.
+    pub has_diverged: bool,
     /// All files, in the order of their states.
     files: Vec<File>,
     /// How the state at the end of each file is reached.
@@ -90,8 +92,17 @@ impl History {
         });
         let (cluster_id, parent) = named.unwrap_or((0, None));
         let (links, timeline) = (vec![Link::Unreachable; files.len()], Vec::new());
-        let mut history =
-            History { id, cluster_id, parent, directory, files, links, timeline, now };
+        let mut history = History {
+            id,
+            cluster_id,
+            parent,
+            directory,
+            has_diverged: false,
+            files,
+            links,
+            timeline,
+            now,
+        };
         history.exclude(|file| file.bytes == 0 && !file.is_heartbeat());
         history
     }

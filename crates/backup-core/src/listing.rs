@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use store::HistoryId;
 
 use crate::clock::{FUTURE_MIN, MINUTE, Millis};
-use crate::file::{CHANGES, File, Kind, SNAPSHOTS, UNFINISHED, parse_stamp, stamp};
+use crate::file::{CHANGES, DIVERGED, File, Kind, SNAPSHOTS, UNFINISHED, parse_stamp, stamp};
 use crate::history::{History, Range};
 use crate::store::{ObjectStore, StoreError, list};
 
@@ -31,6 +31,8 @@ pub struct Listing {
     pub other_directories: Vec<String>,
     /// Paths of files that were never finished, with their times.
     pub unfinished: Vec<(String, Millis)>,
+    /// The directories with the mark of [`History::has_diverged`].
+    pub(crate) diverged: BTreeSet<HistoryId>,
 }
 
 impl Listing {
@@ -84,7 +86,10 @@ impl Listing {
     ) -> Result<(), StoreError> {
         let after = if is_deep { String::new() } else { beginning_of_recent(&files, now) };
         files.extend(self.files(store, directory, CHANGES, &after).await?);
-        self.histories.extend(History::of(directory, files, now));
+        for mut history in History::of(directory, files, now) {
+            history.has_diverged = self.diverged.contains(&history.id);
+            self.histories.push(history);
+        }
         Ok(())
     }
 
@@ -97,6 +102,7 @@ impl Listing {
     ) -> Result<Vec<File>, StoreError> {
         let path = format!("{directory}/{part}");
         let entries = list(store, &path, after).await?;
+        self.diverged.extend(entries.iter().any(|it| it.name == DIVERGED).then_some(directory));
         for entry in entries.iter().filter(|entry| entry.name.contains(UNFINISHED)) {
             let time = entry.name.split('-').next().and_then(parse_stamp);
             self.unfinished.extend(time.map(|time| (format!("{path}/{}", entry.name), time)));

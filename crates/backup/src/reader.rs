@@ -188,6 +188,13 @@ impl Reader {
         match restore(&self.repository, &self.listing, request).await {
             Ok(mut restored) => {
                 restored.warnings.extend(self.clock_warning.clone());
+                if self.listing.get(restored.history).is_some_and(|it| it.has_diverged) {
+                    restored.warnings.push(format!(
+                        "the last changes of history {} are from a member whose data differed \
+                         from that of the majority",
+                        restored.history
+                    ));
+                }
                 Ok(restored)
             }
             Err(error) => Err(self.explain(error).await),

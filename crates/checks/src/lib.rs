@@ -141,6 +141,11 @@ fn quorum(cluster: &Cluster<'_>, topic: &mut Topic) {
             topic.add(Warning, format!("{name} is {lag} entries behind"), remedy);
         }
     }
+    let forced = cluster.states().filter(|(_, it)| it.vitals.iter().any(|it| it.has_force_flag));
+    for (name, _) in forced {
+        let message = format!("{name} has --force-new-cluster, so a restart can split the cluster");
+        topic.add(Warning, message, "remove the flag from its settings, and restart it");
+    }
     if all == 1 || all % 2 == 0 {
         let message = format!("{} of {all} voters may fail", all.saturating_sub(1) / 2);
         topic.add(Warning, message, "run three voters to survive one failure, or five for two");
@@ -157,6 +162,10 @@ fn data(cluster: &Cluster<'_>, topic: &mut Topic) {
     for (name, comparison) in told.iter().filter(|(_, it)| it.differs()) {
         let remedy = "save a snapshot of it, and see \"If members differ\" in the manual";
         topic.add(Failed, format!("{name}: {}", comparison.text), remedy);
+    }
+    let warnings = told.iter().map(|(_, it)| &it.warning).filter(|it| !it.is_empty());
+    for warning in BTreeSet::from_iter(warnings) {
+        topic.add(Warning, warning, "see \"If members differ\" in the manual");
     }
     if cluster.has_alarm("CORRUPT") {
         let remedy = "if a copy of this cluster was promoted, stop this one; otherwise replace the \

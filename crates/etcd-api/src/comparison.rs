@@ -1,5 +1,7 @@
 //! Sums up what members say about the comparison of their data.
 
+use std::collections::BTreeSet;
+
 use crate::holdfast::{Comparison, ComparisonVerdict};
 
 impl Comparison {
@@ -9,11 +11,13 @@ impl Comparison {
         matches!(self.verdict(), Disputed | Diverged | Forked)
     }
 
-    /// Returns a line about the cluster, and one for each named member that differs.
+    /// Returns a line about the cluster, one for each named member that differs, and warnings.
     pub fn lines<'a>(members: impl IntoIterator<Item = (&'a str, &'a Comparison)>) -> Vec<String> {
         let (odd, others): (Vec<_>, Vec<_>) = members.into_iter().partition(|(_, it)| it.differs());
         let best = others.iter().min_by_key(|(_, it)| it.verdict() != ComparisonVerdict::Equal);
+        let warnings = odd.iter().chain(&others).map(|(_, it)| it.warning.clone());
+        let warnings = BTreeSet::from_iter(warnings.filter(|it| !it.is_empty()));
         let odd = odd.iter().map(|(name, it)| format!("{name}: {}", it.text));
-        best.map(|(_, it)| it.text.clone()).into_iter().chain(odd).collect()
+        best.map(|(_, it)| it.text.clone()).into_iter().chain(odd).chain(warnings).collect()
     }
 }

@@ -106,6 +106,8 @@ refusals! {
     /// The member's data is in doubt. The request had no effect. etcd has no such error.
     Quarantined = Unavailable,
         "holdfast: this member's data differs from its cluster's: use another member";
+    /// The same for etcd's Go client, which sends a write to another member only after this text.
+    NoConnection = Unavailable, "there is no connection available";
     /// No leader was found before the client's deadline. The text is Go's.
     NeverProposed = DeadlineExceeded, "context deadline exceeded";
     /// The request timed out.

@@ -15,18 +15,18 @@ pub(crate) fn describe_rollback(behind: &Behind) -> String {
             let voters: Vec<String> = voters.iter().map(|voter| format!("{:x}", voter.0)).collect();
             format!(
                 "it takes no part until it has heard from {}. Start these members. If one is lost, \
-                 remove it; without a majority, continue with the newest member and \
-                 --force-new-cluster",
+                 remove it; without a majority, stop all members, and run `holdfast recover` on \
+                 the newest",
                 voters.join(", ")
             )
         }
         Behind::Alone => "it knows no other voter that could send what it has lost. Start the \
                           other members. If it was the only voter, put its newest disk back, or \
-                          continue with the newest member and --force-new-cluster"
+                          stop all members, and run `holdfast recover` on the newest"
             .to_owned(),
         Behind::CatchesUp => {
-            "it is catching up. If no leader is elected, continue with the newest \
-                              member, even a learner, and --force-new-cluster"
+            "it is catching up. If no leader is elected, stop all members, and run `holdfast \
+             recover` on the newest, even a learner"
                 .to_owned()
         }
     };

@@ -156,14 +156,14 @@ impl Address {
             format!(
                 "If the member has moved, run `holdfast member update {member:x} --peer-urls \
                  {advertised}` with --endpoints of another member; if the others are no majority, \
-                 start it at its old address first"
+                 stop all, and run `holdfast recover --addresses NAME=URL,...` on each"
             )
         };
         (!facts.is_member()).then(|| {
             format!(
                 "no peer has reached this process at {listed}, so it may run on a copy of member \
-                 {member:x}, and takes no part. To make a cluster of its own from a copy, start it \
-                 with --force-new-cluster. {remedy}"
+                 {member:x}, and takes no part. To make a cluster of its own from a copy, stop it, \
+                 and run `holdfast recover --copy`. {remedy}"
             )
         })
     }

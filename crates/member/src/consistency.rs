@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use etcd_api::holdfast::{self as api, ComparisonVerdict};
 use metrics::{Page, Type};
 use raft::MemberId;
-use replica::{Comparison, Judged, Published, Quarantine, Status, Verdict};
+use replica::{Comparison, Judged, OtherHistory, Published, Quarantine, Service, Status, Verdict};
 use tracing::{error, info};
 
 const VERDICTS: [(Verdict, &str); 4] = [
@@ -24,6 +24,21 @@ pub struct Consistency {
     quarantine: Option<Quarantine>,
     rival: Option<MemberId>,
     comparison: Comparison,
+    has_leader: bool,
+    other_histories: Vec<OtherHistory>,
+    claim: Option<u64>,
+}
+
+/// Says which writes only a member has.
+fn own_writes(shared: Option<mvcc::Revision>, last: u64) -> String {
+    match shared.map(|revision| revision.0) {
+        Some(shared) if last <= shared => "It has changed no key since the fork".to_owned(),
+        Some(shared) if shared + 1 == last => {
+            format!("Only it has the writes of its revision {last}")
+        }
+        Some(shared) => format!("Only it has the writes of its revisions {} to {last}", shared + 1),
+        None => format!("Only it has its writes from the fork up to its revision {last}"),
+    }
 }
 
 impl Consistency {
@@ -35,15 +50,21 @@ impl Consistency {
             quarantine: published.quarantine,
             rival: status.rival,
             comparison: status.comparison.clone(),
+            has_leader: published.leader.is_some(),
+            other_histories: status.other_histories.clone(),
+            claim: status.claim,
         }
     }
 
     fn verdict(&self) -> ComparisonVerdict {
         match (self.quarantine, self.comparison.decisive().verdict) {
-            (Some(Quarantine::Forked { .. }), _) => ComparisonVerdict::Forked,
+            (Some(Quarantine::Forked { .. } | Quarantine::Claimed { .. }), _) => {
+                ComparisonVerdict::Forked
+            }
             (Some(Quarantine::Diverged { .. }), _) | (None, Verdict::Diverged) => {
                 ComparisonVerdict::Diverged
             }
+            (None, _) if self.is_stranded() => ComparisonVerdict::Disputed,
             (None, Verdict::Disputed) => ComparisonVerdict::Disputed,
             (None, _) if self.voters_len == 1 => ComparisonVerdict::Alone,
             (None, Verdict::Equal) => ComparisonVerdict::Equal,
@@ -51,39 +72,62 @@ impl Consistency {
         }
     }
 
+    /// Returns whether this member has no leader, and peers with another history.
+    fn is_stranded(&self) -> bool {
+        !self.has_leader && !self.other_histories.is_empty()
+    }
+
     /// Says why this member serves no clients, and what to do; `None` if it does.
     #[must_use]
     pub fn quarantine(&self) -> Option<String> {
         let cause = match self.quarantine? {
             Quarantine::Diverged { .. } => self.difference("that of the majority"),
-            Quarantine::Forked { peer, shared } => {
-                let last = self.revision;
-                let writes = match shared.map(|revision| revision.0) {
-                    Some(shared) if shared == last => {
-                        "It changed no key since it started".to_owned()
-                    }
-                    Some(shared) if shared + 1 == last => {
-                        format!("Only it has the writes of its revision {last}")
-                    }
-                    Some(shared) => {
-                        format!("Only it has the writes of its revisions {} to {last}", shared + 1)
-                    }
-                    None => format!("Only it has its writes from then up to its revision {last}"),
-                };
-                format!(
-                    "This member's disk was put back to an earlier state, and it continued from \
-                     there without its cluster, as member {:x} has shown. {writes}",
-                    peer.0
-                )
+            Quarantine::Forked { peer, shared } => format!(
+                "This member has another history than member {:x}, because disks were put back to \
+                 an earlier state, or restored differently. {}",
+                peer.0,
+                own_writes(shared, self.revision)
+            ),
+            Quarantine::Claimed { cluster_id } => {
+                return Some(format!(
+                    "This member has founded an empty cluster, but cluster {cluster_id:x} calls it \
+                     as its member, so it may have lost its disk. It serves no clients. To join, \
+                     stop it, run `holdfast member remove` and `holdfast member add` at that \
+                     cluster, and start it with an empty data directory and the settings that \
+                     `member add` prints. To go on alone, stop it, and run `holdfast recover`"
+                ));
             }
         };
         Some(format!(
             "{cause}. It serves no clients. Keep its data with `holdfast snapshot save`. Then run \
              `holdfast member remove {:x}` and `holdfast member add` at another voter, and start \
-             it with an empty data directory. If there is no other voter, first restart the member \
-             with the right data with --force-new-cluster",
+             it with an empty data directory. If there is no other voter, first stop all members, \
+             and run `holdfast recover` on the one with the right data",
             self.member
         ))
+    }
+
+    /// Describes peers with another history, and the calls of another cluster.
+    fn warning(&self) -> String {
+        if self.quarantine.is_some() {
+            return String::new();
+        }
+        let others = self.other_histories.iter().map(|other| {
+            let doing = match other.service {
+                Service::Waiting => "has no leader",
+                Service::Serving => "serves clients",
+                Service::Stopped => "has stopped",
+            };
+            let writes = own_writes(other.shared, other.revision.0);
+            format!("Member {:x} has another history, and {doing}. {writes}", other.peer.0)
+        });
+        let claim = self.claim.map(|cluster| {
+            format!(
+                "Cluster {cluster:x} calls this address as its member. If this member has lost its \
+                 disk, there are two clusters; otherwise remove it from that one"
+            )
+        });
+        Vec::from_iter(others.chain(claim)).join(". ")
     }
 
     /// Describes the evidence of a second leader; `None` if there is none.
@@ -128,6 +172,15 @@ impl Consistency {
                         + ". It still serves clients, because of --compare-members=report"
                 })
             }
+            ComparisonVerdict::Disputed if self.is_stranded() => {
+                let shared = self.other_histories.iter().map(|it| it.shared).min().flatten();
+                format!(
+                    "This member has no leader, and another history than some peers. {}. Start \
+                     all members. If no majority serves then, stop them, and run `holdfast \
+                     recover` on the one with the right data",
+                    own_writes(shared, self.revision)
+                )
+            }
             ComparisonVerdict::Disputed => {
                 let others = Vec::from_iter(check.differing.iter().map(|it| format!("{:x}", it.0)));
                 let copies = check.copies.iter().map(|it| {
@@ -161,11 +214,12 @@ impl Consistency {
         api::Comparison {
             verdict: self.verdict().into(),
             text: self.text(),
+            warning: self.warning(),
             is_quarantined: self.quarantine.is_some(),
             diverged_index: match self.quarantine {
                 Some(Quarantine::Diverged { at }) => at.0,
                 None if check.verdict == Verdict::Diverged => check.at.0,
-                Some(Quarantine::Forked { .. }) | None => 0,
+                Some(Quarantine::Forked { .. } | Quarantine::Claimed { .. }) | None => 0,
             },
             full_equal_index: self.comparison.full.last_equal.as_ref().map_or(0, |it| it.at.0),
         }
@@ -206,6 +260,8 @@ impl Consistency {
 pub(crate) struct ConsistencyLog {
     difference: Option<ComparisonVerdict>,
     has_rival: bool,
+    /// The peers with another history, and what each does.
+    others: Vec<(MemberId, Service)>,
 }
 
 impl ConsistencyLog {
@@ -214,6 +270,11 @@ impl ConsistencyLog {
         if !had_rival && let Some(reason) = now.second_leader() {
             error!(reason, "evidence of a second leader");
         }
+        let others = Vec::from_iter(now.other_histories.iter().map(|it| (it.peer, it.service)));
+        if others != self.others && !now.warning().is_empty() {
+            error!(reason = now.warning(), "a peer has another history");
+        }
+        self.others = others;
         match now.verdict() {
             ComparisonVerdict::Unchecked | ComparisonVerdict::Alone => {}
             ComparisonVerdict::Equal => {

@@ -30,7 +30,7 @@ use crate::counters::Metrics;
 use crate::handle::Shared;
 use crate::jobs;
 use crate::log_writer::LogWriter;
-use crate::peer::{Dismissal, Local, Peers};
+use crate::peer::{Local, Peers};
 use crate::random::random;
 use crate::recorder::Recorder;
 use crate::tick_clock::{self, TickClock};
@@ -82,6 +82,7 @@ pub struct Driver {
     /// Whether to campaign for the first election without waiting for the timeout.
     hurry: bool,
     removed: bool,
+    is_disowned: bool,
     /// Whether this process is known to be the member, and not a copy.
     is_member: bool,
     absence: AbsenceLog,
@@ -124,6 +125,7 @@ impl Driver {
             writing_since: None,
             compacting_since: None,
             removed: false,
+            is_disowned: false,
             is_member: false,
             absence: AbsenceLog::new(),
             consistency: ConsistencyLog::default(),
@@ -206,13 +208,11 @@ impl Driver {
             for inspection in inspections {
                 inspection(&self.replica);
             }
-            if self.removed {
+            if self.removed || self.local.is_removed() {
                 return Exit::Removed;
             }
-            match self.local.dismissed() {
-                Some(Dismissal::Removed) => return Exit::Removed,
-                Some(Dismissal::DataLost) => return Exit::DataLost,
-                None => {}
+            if self.is_disowned {
+                return Exit::DataLost;
             }
             if self.shared.inbox.is_stopping() {
                 return Exit::Stopped;
@@ -253,6 +253,7 @@ impl Driver {
             self.replica.feed(event);
         }
         let status = self.replica.status();
+        self.is_disowned = status.is_disowned;
         if !status.compacting
             && let Some(since) = self.compacting_since.take()
         {

@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Instant;
 
 use replica::{Credit, Event, Finished, Job};
-use tracing::warn;
+use tracing::{debug, warn};
 
 use crate::counters::Metrics;
 use crate::handle::Shared;
@@ -33,7 +33,9 @@ fn run_job(job: Job, metrics: &Metrics, rest: &dyn Fn()) -> Finished {
         Finished::Places { is_checkpoint_missing: true } => {
             warn!("the newest checkpoint was deleted; writing another, which a start needs");
         }
-        Finished::Segment(_)
+        Finished::History(Err(error)) => debug!(%error, "cannot save the history"),
+        Finished::History(Ok(()))
+        | Finished::Segment(_)
         | Finished::Places { .. }
         | Finished::Execution(_)
         | Finished::Hash

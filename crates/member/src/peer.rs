@@ -31,7 +31,7 @@
 //!   one after another. A frame costs a fraction of a gRPC message, and its format fits on one
 //!   page.
 //! - **A broken connection is a signal.** The kernel closes the connections of a process that dies,
-//!   so followers need not wait for the election timeout: see the module `accept`.
+//!   so followers need not wait for the election timeout: see the module `redial`.
 
 mod accept;
 mod announcement;
@@ -47,6 +47,7 @@ mod listen;
 mod net;
 mod outbox;
 mod questions;
+mod redial;
 mod reverse;
 mod snapshot;
 mod stock;
@@ -59,7 +60,7 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::Mutex;
 use raft::{Body, MemberId, Message};
-use replica::{Event, ForwardRefusal, Outgoing, PeerMessage, Published, SnapshotStore};
+use replica::{Event, ForwardRefusal, Outgoing, PeerMessage, Published, Reporting, SnapshotStore};
 use settings::Url;
 use store::MemberAttributes;
 use tokio::sync::{Notify, oneshot, watch};
@@ -105,23 +106,14 @@ pub struct Local {
     metrics: Arc<Metrics>,
     /// IDs of the removed members, for the tasks that serve their connections.
     removed_peers: watch::Sender<Arc<BTreeSet<u64>>>,
-    /// Why this member must stop, if a peer has said so.
-    dismissed: OnceLock<Dismissal>,
+    /// Whether a peer has said that this member was removed.
+    is_removed: AtomicBool,
     /// Wakes the links that wait to connect, because a peer has asked to be called.
     call_wanted: Notify,
     /// The links to the peers, for questions. The driver owns them.
     links: Mutex<HashMap<u64, Weak<Link>>>,
     /// Answers the questions of peers, once all parts of the member have started.
     answerer: OnceLock<Answerer>,
-}
-
-/// Why a peer permanently refuses messages from this member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Dismissal {
-    /// This member was removed from the cluster.
-    Removed,
-    /// This member ran before, and its data was lost.
-    DataLost,
 }
 
 impl Local {
@@ -147,7 +139,7 @@ impl Local {
             has_introduced: AtomicBool::new(false),
             metrics,
             removed_peers: watch::Sender::default(),
-            dismissed: OnceLock::new(),
+            is_removed: AtomicBool::new(false),
             call_wanted: Notify::new(),
             links: Mutex::default(),
             answerer: OnceLock::new(),
@@ -165,8 +157,11 @@ impl Local {
     ///
     /// See [`Unanswered`].
     pub async fn ask(&self, peer: u64, topic: u8) -> Result<PeerAnswer, Unanswered> {
-        let link = self.links.lock().get(&peer).and_then(Weak::upgrade);
-        link.ok_or(Unanswered::NotConnected)?.ask(topic).await
+        self.link(peer).ok_or(Unanswered::NotConnected)?.ask(topic).await
+    }
+
+    fn link(&self, peer: u64) -> Option<Arc<Link>> {
+        self.links.lock().get(&peer).and_then(Weak::upgrade)
     }
 
     /// Returns this member's greeting for a peer.
@@ -200,8 +195,14 @@ impl Local {
 
     /// Tells the replica that a connection with a peer has begun.
     fn on_connection(&self, peer: u64, level: Level) {
-        let sends_reports = level.supports(Capability::Reports);
-        self.shared.inbox.push(Event::Connected { peer: MemberId(peer), sends_reports });
+        let reporting = if level.supports(Capability::Stamps) {
+            Reporting::Stamps
+        } else if level.supports(Capability::Reports) {
+            Reporting::Marks
+        } else {
+            Reporting::Nothing
+        };
+        self.shared.inbox.push(Event::Connected { peer: MemberId(peer), reporting });
     }
 
     fn connected(&self, peer: u64) {
@@ -272,18 +273,24 @@ impl Local {
             || published.members.get(&member).is_some_and(has_served)
     }
 
-    /// Records that a peer says that this member must stop. Peers say so only if it follows from
-    /// something committed or durable.
-    fn dismiss(&self, by: MemberId, why: Dismissal) {
-        if self.dismissed.set(why).is_ok() {
-            error!(peer = format!("{:x}", by.0), ?why, "a peer permanently refuses this member");
+    /// Records that a peer has applied the removal of this member.
+    fn on_removed(&self, by: MemberId) {
+        if !self.is_removed.swap(true, Ordering::Relaxed) {
+            error!(peer = format!("{:x}", by.0), "a peer permanently refuses this member");
             self.shared.inbox.wake();
         }
     }
 
-    /// Returns why this member must stop, if a peer has said so.
-    pub(crate) fn dismissed(&self) -> Option<Dismissal> {
-        self.dismissed.get().copied()
+    /// Tells the replica that a peer has met another incarnation of this member.
+    fn on_disowned(&self, by: MemberId) {
+        if self.shared.peer_faults.record(by.0, "a peer knows this member with other data") {
+            error!(peer = format!("{:x}", by.0), "a peer permanently refuses this member");
+        }
+        self.shared.inbox.push(Event::Disowned(by));
+    }
+
+    pub(crate) fn is_removed(&self) -> bool {
+        self.is_removed.load(Ordering::Relaxed)
     }
 }
 

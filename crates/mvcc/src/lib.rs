@@ -149,6 +149,6 @@ pub use store::{CompactError, Footprint, Progress, Store, Transaction};
 pub use touch::{prefetch_bytes, touch_all};
 pub use usage::{Amount, Depth, RowKind, UsageRow};
 pub use version::{Resident, Version};
-pub use view::{CompactionHash, HashKv, Other, ReadError, Sizes, View};
+pub use view::{CompactionHash, ContentHashes, HashKv, Other, ReadError, Sizes, View};
 pub use warming::Warming;
 pub use watch::{Event, EventFilter, EventLimits, Events, Previous};

@@ -6,7 +6,7 @@ use std::fmt;
 
 use triomphe::Arc;
 
-pub use self::hash_kv::{CompactionHash, HashKv, Other};
+pub use self::hash_kv::{CompactionHash, ContentHashes, HashKv, Other};
 use crate::key_range::KeyRange;
 use crate::log::{Log, Side};
 use crate::meta::{Meta, Stored};

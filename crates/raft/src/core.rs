@@ -56,6 +56,10 @@ pub(crate) struct Core {
     tick_length: Option<Duration>,
     /// Whether the driver lets this member campaign.
     pub(crate) campaigns: bool,
+    /// The first entry of each term that this member leads; `None` for a no-op.
+    pub(crate) first_command: Option<bytes::Bytes>,
+    /// Whether a new commit index alone is a reason for the next write.
+    pub(crate) persists_commit: bool,
     /// Effects collected since the last flush.
     pub(crate) outbox: Effects,
 }
@@ -90,6 +94,8 @@ impl Core {
             guard_ticks,
             tick_length: None,
             campaigns: true,
+            first_command: None,
+            persists_commit: false,
             outbox: Effects::default(),
             config,
         }
@@ -330,7 +336,8 @@ impl Core {
         let commit = self.log.committed();
         let now = HardState { term: self.term, vote: self.vote, commit };
         let promised = (now.term, now.vote) != (self.written.term, self.written.vote);
-        if snapshot.is_none() && entries.is_empty() && !promised {
+        let is_wanted = std::mem::take(&mut self.persists_commit) && now != self.written;
+        if snapshot.is_none() && entries.is_empty() && !promised && !is_wanted {
             return None;
         }
         assert!(commit >= self.written.commit, "the commit index went backwards");

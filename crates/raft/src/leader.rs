@@ -101,7 +101,8 @@ impl Leader {
             is_backlog_full: false,
         };
         leader.follow_membership(core, last);
-        leader.append(core, Payload::Noop);
+        let first = core.first_command.clone().map_or(Payload::Noop, Payload::Command);
+        leader.append(core, first);
         leader
     }
 

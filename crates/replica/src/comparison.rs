@@ -26,7 +26,7 @@ pub struct CheckResult {
     pub version: u8,
     /// The revision of the keys.
     pub revision: Revision,
-    /// The digests, followed in a full check by the hash of the stored versions.
+    /// The digests, followed in a full check by the hashes of the stored versions.
     pub hashes: Vec<u64>,
     /// Whether the state came from a leader, and no check of this kind has confirmed it yet.
     pub is_copy: bool,
@@ -183,7 +183,7 @@ impl Check {
     fn judged(&self) -> Judged {
         let own = &self.own.hashes;
         let others = || self.hashes.iter().filter(|(_, hashes)| *hashes != own);
-        let parts = DIGEST_PARTS.into_iter().chain(["stored keys"]).enumerate();
+        let parts = DIGEST_PARTS.into_iter().chain(["stored keys", "index of keys"]).enumerate();
         let parts = parts.filter(|(at, _)| others().any(|(_, it)| it.get(*at) != own.get(*at)));
         Judged {
             verdict: self.verdict(),

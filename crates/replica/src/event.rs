@@ -12,6 +12,17 @@ use crate::message::PeerMessage;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
+/// What the [`PeerMessage::Report`] of a release contains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reporting {
+    /// It sends none.
+    Nothing,
+    /// Positions in the log.
+    Marks,
+    /// Also a [`crate::Testimony`].
+    Stamps,
+}
+
 /// Something that happened outside the replica.
 #[derive(Debug)]
 pub enum Event {
@@ -37,9 +48,15 @@ pub enum Event {
     Connected {
         /// The peer.
         peer: MemberId,
-        /// Whether its version exchanges [`PeerMessage::Report`].
-        sends_reports: bool,
+        /// What its release reports.
+        reporting: Reporting,
     },
+    /// The cluster with this ID has called this address for another member than this one. Only for
+    /// a member that its own flags have founded.
+    Claimed(u64),
+    /// This peer refuses this member, because it knows it with another disk. See
+    /// [`crate::Status::is_disowned`].
+    Disowned(MemberId),
     /// All connections to and from this peer broke. Messages in transit may be lost.
     Unreachable(MemberId),
     /// The leader is known to be gone: elect another as soon as possible. Ignored if this member

@@ -1,24 +1,31 @@
 //! Answers whether this member may serve, vote and lead, from what its peers tell about their
-//! disks and their data.
+//! disks and their data. The module `judgement` decides; the others collect its evidence.
 
 mod checks;
-mod isolation;
+mod histories;
+mod judgement;
 mod reports;
 
-use raft::{EntryId, Index, MemberId, Membership, Raft};
+use std::collections::BTreeMap;
+
+use mvcc::Revision;
+use raft::{DurableState, EntryId, MemberId, Membership, Raft, Term};
 use store::StateMachine;
 
 use self::checks::Checks;
-use self::isolation::Isolation;
+use self::histories::OwnHistory;
+use self::judgement::{Evidence, News, Witness, judge};
 pub use self::reports::CALL_WAIT_MILLIS;
 use self::reports::Reports;
 use crate::fault::Fault;
 use crate::journal::Journal;
-use crate::message::PeerMessage;
 use crate::options::{CheckOptions, Options};
 use crate::output::Outgoing;
 use crate::quarantine::Quarantine;
-use crate::rollback::Files;
+use crate::rollback::{Files, Service};
+
+/// How long evidence counts that is not repeated, in milliseconds.
+const EVIDENCE_MILLIS: u32 = 30_000;
 
 /// All evidence about this member's data, and what follows from it.
 #[derive(Debug)]
@@ -30,7 +37,19 @@ pub(crate) struct Integrity {
     now: u64,
     reports: Reports,
     checks: Checks,
-    isolation: Isolation,
+    files: Files,
+    own: OwnHistory,
+    peers: BTreeMap<MemberId, Witness>,
+    /// The cause of the quarantine, also if differences are only reported.
+    quarantine: Option<Quarantine>,
+    is_quarantine_unsaved: bool,
+    is_disowned: bool,
+    /// See [`crate::AddressFacts::may_campaign`].
+    is_at_its_address: bool,
+    /// The peer that last showed evidence of a second leader, and the tick at which it did.
+    rival: Option<(MemberId, u64)>,
+    /// The cluster that last called this lone founder as its member, and the tick of that call.
+    claim: Option<(u64, u64)>,
 }
 
 /// The other parts of the replica that [`Integrity`] works with.
@@ -60,41 +79,198 @@ impl Context<'_> {
     fn is_sole_voter(&self) -> bool {
         self.core.membership().voters().eq([self.core.id()])
     }
+
+    /// Returns whether it is certain that no client has stored anything.
+    fn is_unused(&self) -> bool {
+        self.applied == self.core.last()
+            && self.state.view_now().revision() == Revision::FIRST
+            && self.state.leases().is_empty()
+            && self.state.auth().is_new()
+            && self.state.members().len() == 1
+    }
 }
 
 impl Integrity {
-    /// Reads the files. `names` are all that the directory has, and the log ends at `last`.
+    /// Reads the files. `names` are all that the directory has, and `state` is the log's snapshot.
     pub(crate) fn read(
         files: Files,
         names: &[String],
         options: &Options,
-        last: Index,
+        log: &DurableState,
+        state: &StateMachine,
     ) -> Integrity {
-        let reports = Reports::read(files, names);
         Integrity {
             id: options.core.id,
             options: options.checks,
             tick_millis: options.tick_millis,
             now: 0,
-            checks: Checks::new(last, names),
-            isolation: Isolation::new(Quarantine::read(&reports.files, names)),
-            reports,
+            reports: Reports::read(&files, names),
+            checks: Checks::new(log.entries.last().map_or(log.base.index, |it| it.index), names),
+            own: OwnHistory::read(&files, names, log, state),
+            peers: BTreeMap::new(),
+            quarantine: Quarantine::read(&files, names),
+            is_quarantine_unsaved: false,
+            is_disowned: false,
+            is_at_its_address: true,
+            rival: None,
+            claim: None,
+            files,
         }
     }
 
-    pub(crate) fn count_tick(&mut self) {
+    // === Evidence ===
+
+    /// Counts a tick, and forgets old evidence.
+    pub(crate) fn on_tick(&mut self, cx: &mut Context<'_>) {
         self.now += 1;
+        let oldest = self.now.saturating_sub(self.ticks_of(EVIDENCE_MILLIS));
+        self.rival.take_if(|(_, at)| *at < oldest);
+        self.claim.take_if(|(_, at)| *at < oldest);
+        self.peers.retain(|peer, _| !cx.state.removed().contains(&peer.0));
+        for (peer, witness) in &mut self.peers {
+            witness.disowned_at.take_if(|at| *at < oldest);
+            if witness.heard_at < oldest && !cx.core.membership().contains(*peer) {
+                witness.testimony = None;
+                witness.fork = None;
+            }
+        }
+        self.save_quarantine();
+    }
+
+    /// Sets whether this member may campaign: see [`crate::AddressFacts::may_campaign`].
+    pub(crate) fn set_campaigning(&mut self, cx: &mut Context<'_>, campaigns: bool) {
+        self.is_at_its_address = campaigns;
+        self.decide(cx, News::Nothing);
+    }
+
+    /// Handles a peer that contradicts a committed entry, or is a second leader of the same term.
+    pub(crate) fn on_contradiction(&mut self, cx: &mut Context<'_>, peer: MemberId) {
+        self.decide(cx, News::Contradiction(peer));
+    }
+
+    /// See [`crate::Event::Claimed`].
+    pub(crate) fn on_claimed(&mut self, cx: &mut Context<'_>, cluster_id: u64) {
+        if cx.core.membership().members().into_iter().eq([self.id]) && cx.state.removed().is_empty()
+        {
+            self.claim = Some((cluster_id, self.now));
+            self.decide(cx, News::Nothing);
+        }
+    }
+
+    /// See [`crate::Event::Disowned`].
+    pub(crate) fn on_disowned(&mut self, cx: &mut Context<'_>, peer: MemberId) {
+        self.peers.entry(peer).or_default().disowned_at = Some(self.now);
+        self.decide(cx, News::Nothing);
+    }
+
+    /// Judges what had to wait for the core's effects. Returns whether the core may have new ones.
+    pub(crate) fn end_turn(&mut self, cx: &mut Context<'_>) -> bool {
+        if self.claim.is_some() {
+            self.decide(cx, News::Nothing);
+        }
+        self.recover_from_rollback(cx)
+    }
+
+    fn service(&self, cx: &Context<'_>) -> Service {
+        let has_leader = cx.core.leader().is_some_and(|leader| !self.shuns(leader));
+        if self.is_isolated() {
+            Service::Stopped
+        } else if has_leader && cx.applied.term == cx.core.term() {
+            Service::Serving
+        } else {
+            Service::Waiting
+        }
+    }
+
+    // === The judgement ===
+
+    /// Judges all evidence, and carries out the result.
+    fn decide(&mut self, cx: &mut Context<'_>, news: News) {
+        let evidence = Evidence {
+            id: self.id,
+            membership: cx.core.membership(),
+            last: cx.core.last(),
+            quarantine: self.quarantine,
+            stage: self.reports.rollback.stage,
+            service: self.service(cx),
+            has_committed: Term(1) < cx.applied.term,
+            is_at_its_address: self.is_at_its_address,
+            awaits_calls: self.awaits_calls(),
+            start_revision: self.reports.start_revision(cx),
+            claim: self.claim(),
+            is_unused: cx.is_unused(),
+            enforces_checks: self.options.enforces,
+            peers: &self.peers,
+        };
+        let judgement = judge(&evidence, news);
+        self.is_disowned |= judgement.is_disowned;
+        self.rival = judgement.rival.map(|peer| (peer, self.now)).or(self.rival);
+        if judgement.quarantine != self.quarantine {
+            self.set_quarantine(cx, judgement.quarantine);
+        }
+        cx.core.set_campaigning(judgement.may_lead);
+        if judgement.stage != self.reports.rollback.stage {
+            self.fall_behind(cx);
+        }
+    }
+
+    fn set_quarantine(&mut self, cx: &mut Context<'_>, quarantine: Option<Quarantine>) {
+        self.quarantine = quarantine;
+        self.is_quarantine_unsaved = true;
+        self.save_quarantine();
+        cx.changes.is_stale = true;
+        let Some(quarantine) = quarantine else { return };
+        cx.changes.has_stopped = true;
+        cx.core.resign();
+        match quarantine {
+            Quarantine::Diverged { at } => self.on_diverged(cx, at),
+            Quarantine::Forked { .. } | Quarantine::Claimed { .. } => {
+                // No leader will tell it, and its owner needs all writes that it has acknowledged.
+                cx.core.commit_own_log();
+                self.report_to_all(cx);
+            }
+        }
+    }
+
+    /// Saves a change. Each tick tries again: a member that stopped instead would forget it.
+    fn save_quarantine(&mut self) {
+        if self.is_quarantine_unsaved {
+            self.is_quarantine_unsaved = Quarantine::save(self.quarantine, &self.files).is_err();
+        }
+    }
+
+    // === Its results ===
+
+    /// Returns the quarantine that is in force.
+    pub(crate) fn quarantine(&self) -> Option<Quarantine> {
+        self.quarantine.filter(|it| it.is_final() || self.options.enforces)
+    }
+
+    /// Returns why this member's data is in doubt, even if it still serves.
+    pub(crate) fn doubt(&self) -> Option<Quarantine> {
+        self.quarantine
+    }
+
+    /// Returns whether this member exchanges only reports.
+    fn is_isolated(&self) -> bool {
+        self.is_disowned || self.quarantine.is_some_and(Quarantine::is_final)
+    }
+
+    pub(crate) fn is_disowned(&self) -> bool {
+        self.is_disowned
+    }
+
+    pub(crate) fn rival(&self) -> Option<MemberId> {
+        self.rival.map(|(peer, _)| peer)
+    }
+
+    pub(crate) fn claim(&self) -> Option<u64> {
+        self.claim.map(|(cluster_id, _)| cluster_id)
     }
 
     /// Returns what the comparison knows about the peers.
     pub(crate) fn checks(&self) -> &Checks {
         &self.checks
-    }
-
-    fn send(&self, cx: &mut Context<'_>, to: MemberId, message: PeerMessage) {
-        if !self.has_forked() {
-            cx.messages.push(Outgoing { to, message });
-        }
     }
 
     fn ticks_of(&self, millis: u32) -> u64 {

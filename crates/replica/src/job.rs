@@ -9,6 +9,7 @@ use raft::{EntryId, Index, MemberId};
 use store::{Applied, LargeCommand, RequestId, StateMachine};
 
 use crate::fault::Fault;
+use crate::rollback::SaveHistory;
 use crate::snapshot_file::{SnapshotJob, SnapshotOutcome, list};
 use crate::snapshot_store::SnapshotStore;
 
@@ -26,6 +27,8 @@ pub enum Job {
     Hash(CompactionHash),
     /// Hashes the stored versions for the full check at an entry.
     Check(EntryId, Box<View>),
+    /// Saves the terms of the log, which outlast its entries.
+    History(SaveHistory),
     /// Frees the memory of a state that is no longer needed.
     Discard(Box<dyn Debug + Send>),
     /// Deletes old files, which takes long if they are large.
@@ -52,7 +55,9 @@ pub enum Finished {
     /// A [`Job::Hash`] has ended.
     Hash,
     /// The result of a [`Job::Check`].
-    Check(EntryId, u32),
+    Check(EntryId, mvcc::ContentHashes),
+    /// The result of a [`Job::History`].
+    History(Result<(), disk::DiskError>),
     /// A [`Job::Discard`] has ended.
     Discard,
     /// The result of a [`Job::Removal`].
@@ -133,6 +138,7 @@ impl Job {
                 Finished::Hash
             }
             Job::Check(at, view) => Finished::Check(at, view.hash_resting(rest)),
+            Job::History(save) => Finished::History(save.run()),
             Job::Discard(state) => {
                 drop(state);
                 Finished::Discard

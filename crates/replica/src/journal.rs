@@ -277,6 +277,11 @@ impl Journal {
         self.wal.committed().last.index
     }
 
+    /// Returns the commit index that a restart would find.
+    pub(crate) fn commit(&self) -> Index {
+        self.wal.committed().hard_state.commit
+    }
+
     /// Makes everything durable, and marks the log as closed. Without space the mark is missing,
     /// and the next start treats the log as after a power failure.
     pub(crate) fn close(self) -> Result<(), Fault> {

@@ -78,6 +78,7 @@
 //! - The log reaches back to the oldest snapshot that is kept, unless the disk is full.
 //! - The revision never decreases, whatever snapshot arrives.
 //! - A member in [`Quarantine`] answers no request from its data, and does not lead.
+//! - A member takes no entry and no snapshot from a peer that has reported another history.
 //! - The same events lead to the same outputs.
 //!
 //! # Decisions
@@ -143,17 +144,21 @@ mod clients;
 mod comparison;
 mod event;
 mod fault;
+mod forcing;
 mod group_commit;
+mod history;
 mod integrity;
 mod job;
 mod journal;
 mod lease;
 mod message;
+mod moves;
 mod options;
 mod output;
 mod promise;
 mod proposals;
 mod quarantine;
+mod redial;
 mod replica;
 mod rollback;
 mod segment_files;
@@ -166,23 +171,27 @@ mod verify;
 
 pub use address::AddressFacts;
 pub use comparison::{CheckResult, CheckResults, Checked, Comparison, Judged, Verdict};
-pub use event::{Event, Ticket};
+pub use event::{Event, Reporting, Ticket};
 pub use fault::{DamagedSnapshot, Fault};
+pub use forcing::{FORCE_WAIT_SECONDS, ForceFacts, Forcing};
 pub use group_commit::GroupCommit;
+pub use history::Span;
 pub use integrity::CALL_WAIT_MILLIS;
 pub use job::{ExecutionJob, ExecutionOutcome, Finished, Job, RemovalJob};
 pub use journal::has_log;
 pub use message::{ForwardRefusal, LeaseRequestKind, LeaseTtl, MembershipRefusal, PeerMessage};
+pub use moves::{Move, save_moves};
 pub use options::{
     Bootstrap, CheckOptions, EXECUTED_KEYS_MAX, Options, StorageFormat, StorageOptions,
 };
 pub use output::{Outgoing, Output, Published, Reply, TransferRefusal, Unavailable};
 pub use quarantine::Quarantine;
+pub use redial::Redial;
 pub use replica::{Capture, Identity, Replica, SoleMember};
-pub use rollback::{Mark, Report, SaveMarks};
+pub use rollback::{Mark, Report, SaveHistory, SaveMarks, Service, Testimony};
 pub use snapshot_file::{SnapshotJob, SnapshotOutcome, SnapshotReader, Stock};
 pub use snapshot_store::{Loading, SnapshotReceiver, SnapshotStore};
-pub use status::{Behind, Full, Replaced, Resource, Shortage, Status, Unsynced};
+pub use status::{Behind, Full, OtherHistory, Replaced, Resource, Shortage, Status, Unsynced};
 pub use throttle::Credit;
 pub use verify::{VerifiedSnapshot, VerifyReport, verify};
 pub use wal::{UnitWrite, Written};

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! forked     the ID of the peer that showed it, and the last shared revision or 0
+//! claimed    the ID of the cluster that called
 //! diverged   the index of the check that showed it
 //! ```
 //!
@@ -14,18 +15,24 @@ use raft::{Index, MemberId};
 use crate::rollback::Files;
 
 const FORKED: &str = "forked";
+const CLAIMED: &str = "claimed";
 const DIVERGED: &str = "diverged";
 
 /// Why a member's data must not be served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Quarantine {
-    /// Its disk was put back, and it then committed entries that the cluster does not have. It
-    /// exchanges no more messages, so that its data stays as it is.
+    /// It has committed entries that the cluster does not have. It exchanges only reports, so that
+    /// its data stays as it is.
     Forked {
         /// The peer that showed it.
         peer: MemberId,
         /// The revision after which only this member has the writes, if that is known.
         shared: Option<Revision>,
+    },
+    /// It has founded an empty cluster, and another one calls it as its member.
+    Claimed {
+        /// The other cluster.
+        cluster_id: u64,
     },
     /// Its state differs from that of the majority. It still votes and stores entries, because its
     /// log is not in doubt.
@@ -36,9 +43,16 @@ pub enum Quarantine {
 }
 
 impl Quarantine {
+    /// Returns whether only an administrator can end it.
+    pub(crate) fn is_final(self) -> bool {
+        !matches!(self, Quarantine::Diverged { .. })
+    }
+
     /// Reads the files. `names` are all that the directory has.
     pub(crate) fn read(files: &Files, names: &[String]) -> Option<Quarantine> {
-        let name = [FORKED, DIVERGED].into_iter().find(|it| names.iter().any(|name| name == it))?;
+        let name = [FORKED, CLAIMED, DIVERGED]
+            .into_iter()
+            .find(|it| names.iter().any(|name| name == it))?;
         let number = |at: u64| {
             let (mut bytes, file) =
                 ([0; 8], files.disk.open(&files.dir.join(name), OpenMode::Read));
@@ -48,6 +62,8 @@ impl Quarantine {
         Some(if name == FORKED {
             let shared = Some(Revision(number(1))).filter(|revision| revision.0 > 0);
             Quarantine::Forked { peer: MemberId(number(0)), shared }
+        } else if name == CLAIMED {
+            Quarantine::Claimed { cluster_id: number(0) }
         } else {
             Quarantine::Diverged { at: Index(number(0)) }
         })
@@ -66,6 +82,7 @@ impl Quarantine {
                 (FORKED, vec![peer.0, shared.map_or(0, |revision| revision.0)])
             }
             Some(Quarantine::Diverged { at }) => (DIVERGED, vec![at.0]),
+            Some(Quarantine::Claimed { cluster_id }) => (CLAIMED, vec![cluster_id]),
             None => return files.set(DIVERGED, false),
         };
         let path = dir.join(name);

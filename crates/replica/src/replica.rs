@@ -47,10 +47,11 @@ use crate::clients::Clients;
 use crate::event::{Event, Ticket};
 use crate::fault::Fault;
 use crate::integrity::Integrity;
-use crate::job::BackgroundJob;
+use crate::job::{BackgroundJob, Job};
 use crate::journal::Journal;
 use crate::lease::LeaseRequests;
 use crate::message::{LeaseRequestKind, PeerMessage};
+use crate::moves::Moves;
 use crate::options::{Bootstrap, Options};
 use crate::output::{Outgoing, Output, Published, Reply, Unavailable};
 use crate::promise::EarlierPromises;
@@ -114,6 +115,8 @@ pub struct Replica {
     succession: Succession,
     earlier_promises: EarlierPromises,
     integrity: Integrity,
+    /// New addresses that the cluster has not recorded yet.
+    moves: Option<Moves>,
     background: Background,
     uncompacted: Uncompacted,
     publication: Publication,
@@ -209,13 +212,14 @@ impl Replica {
             Event::Paused => self.on_paused(),
             Event::CompactionAwaited => self.background.throttle.lift(),
             Event::TicksLate => self.core.feed(Input::Paused),
-            Event::Peer { .. } if self.integrity.has_forked() => {}
+            Event::Claimed(cluster) => self.with_integrity(|it, cx| it.on_claimed(cx, cluster)),
+            Event::Disowned(peer) => self.with_integrity(|it, cx| it.on_disowned(cx, peer)),
             Event::Peer { from, message } => self.on_peer(from, message),
             // A former leader also sends these notices, so they must not delay an election.
             Event::ArrivingAt(peer) if self.core.leader() == Some(peer) => {}
             Event::ArrivingFrom(peer) | Event::ArrivingAt(peer) => self.core.hear_from(peer),
-            Event::Connected { peer, sends_reports } => {
-                self.with_integrity(|it, cx| it.on_connected(cx, peer, sends_reports));
+            Event::Connected { peer, reporting } => {
+                self.with_integrity(|it, cx| it.on_connected(cx, peer, reporting));
             }
             Event::Unreachable(member) => self.on_unreachable(member),
             Event::LeaderGone => self.on_leader_gone(),
@@ -329,6 +333,12 @@ impl Replica {
         self.run_state.check()?;
         // A full disk must not fail the shutdown: see the module `rollback::files`.
         let _saved = self.integrity.unsaved_marks().map(SaveMarks::run);
+        let _saved = self.integrity.take_history_job().map(Job::run);
+        // Without it, this member would need a leader to show its last writes again.
+        self.core.persist_commit();
+        if let Some(persist) = self.core.flush().persist.filter(|it| it.snapshot.is_none()) {
+            self.journal.write(&persist, Vec::new())?;
+        }
         self.journal.close()
     }
 
@@ -424,7 +434,7 @@ impl Replica {
 
     fn send(&mut self, to: MemberId, message: PeerMessage) {
         assert!(to != self.id, "a message to this member itself");
-        if !self.integrity.has_forked() {
+        if !self.integrity.shuns(to) {
             self.out.messages.push(Outgoing { to, message });
         }
     }

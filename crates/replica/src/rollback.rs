@@ -29,9 +29,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raft::{AppendOutcome, Ballot, Body, EntryId, Index, MemberId, Message, Term};
 
-pub use self::files::SaveMarks;
 pub(crate) use self::files::{Files, Stored};
+pub use self::files::{SaveHistory, SaveMarks};
 pub(crate) use self::finding::{Finding, Own};
+use crate::history::Span;
 
 /// How far a member's disk has been, by its own word. A sound disk never has less.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -60,6 +61,36 @@ pub struct Report {
     pub is_behind: bool,
     /// The sender's mark of the receiver.
     pub mark: Mark,
+    /// Its history; `None` if one of the two has a release before 0.4.0.
+    pub testimony: Option<Testimony>,
+}
+
+/// What a member tells about its history.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Testimony {
+    /// The terms of its log, the oldest first. Only the last one if the receiver has that too.
+    pub spans: Vec<Span>,
+    /// Its commit index.
+    pub committed: Index,
+    /// Its term.
+    pub term: Term,
+    /// Its revision.
+    pub revision: mvcc::Revision,
+    /// The voters in its configuration.
+    pub voters: Vec<MemberId>,
+    /// What it does.
+    pub service: Service,
+}
+
+/// Whether a member's history goes on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Service {
+    /// It has no leader that has committed an entry.
+    Waiting,
+    /// It has one.
+    Serving,
+    /// It has stopped for good.
+    Stopped,
 }
 
 /// What a member that was put back may have promised.
@@ -135,6 +166,11 @@ impl Rollback {
         let is_behind = report.is_behind;
         let before = self.reports.insert(peer, Some(report)).flatten();
         is_behind && !before.is_some_and(|before| before.is_behind)
+    }
+
+    /// Drops the report of a peer whose log says nothing about this member's history.
+    pub(crate) fn exclude(&mut self, peer: MemberId) {
+        self.reports.insert(peer, None);
     }
 
     /// Returns whether the core may see a peer's message, and notes what it says about its disk.

@@ -83,6 +83,25 @@ pub struct Status {
     pub rival: Option<MemberId>,
     /// What the comparison with the other members says.
     pub comparison: Comparison,
+    /// The peers that have another history.
+    pub other_histories: Vec<OtherHistory>,
+    /// The cluster that has lately called this lone founder as its member.
+    pub claim: Option<u64>,
+    /// Whether this member has run before with data that is lost. The driver must end it.
+    pub is_disowned: bool,
+}
+
+/// A peer whose log contradicts this member's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OtherHistory {
+    /// The peer.
+    pub peer: MemberId,
+    /// The last revision that both have, if that is known.
+    pub shared: Option<mvcc::Revision>,
+    /// The peer's revision.
+    pub revision: mvcc::Revision,
+    /// What the peer does.
+    pub service: crate::rollback::Service,
 }
 
 /// A cause of the alarm about space.

@@ -132,7 +132,10 @@ fn old_entries_stay_in_memory_only_while_a_member_may_lack_them() {
     cluster.elect(1);
     for (member, peer) in [(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)] {
         let peer = raft::MemberId(peer);
-        cluster.feed(member, replica::Event::Connected { peer, sends_reports: true });
+        cluster.feed(
+            member,
+            replica::Event::Connected { peer, reporting: replica::Reporting::Stamps },
+        );
     }
     cluster.run(20);
     cluster.isolate(3);

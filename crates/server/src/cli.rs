@@ -12,6 +12,7 @@ mod import;
 mod kubeadm;
 mod man;
 mod member_flags;
+mod recover;
 mod restore;
 mod setup;
 mod snapshot;
@@ -48,6 +49,8 @@ enum Command {
     Snapshot(snapshot::Snapshot),
     /// Create a member from the data directories of stopped etcd members.
     Import(import::Import),
+    /// Continue with one stopped member after its majority is lost, or change all addresses.
+    Recover(recover::Recover),
     /// Watch and promote a cluster that follows another one.
     #[command(subcommand)]
     Follow(follow::Follow),
@@ -142,6 +145,7 @@ fn dispatch(words: &[OsString], environment: &Environment, out: &mut Printer<'_>
         Command::Backup(backup) => return backup.run(out),
         Command::Snapshot(snapshot) => return snapshot.run(out),
         Command::Import(import) => import.run(out)?,
+        Command::Recover(recover) => recover.run(out)?,
         Command::Follow(follow) => return follow.run(out),
         Command::Verify(verify) => return verify.run(out),
         Command::Completions(completions) => completions.run(command(), out)?,

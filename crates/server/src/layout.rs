@@ -18,6 +18,7 @@ use settings::{Config, ConfigError, LogOutput};
 pub(crate) mod foreign;
 pub(crate) mod joined;
 pub(crate) mod log_place;
+pub(crate) mod owner;
 pub(crate) mod restoring;
 
 /// Beginning of the names of directories with old data, beside that of the member.

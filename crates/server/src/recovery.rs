@@ -17,8 +17,10 @@
 //! approval. For `retire` the last two are `0` and `-`. If the new cluster begins with a backup,
 //! its revision is a sixth field.
 
+pub(crate) mod force_flag;
 pub(crate) mod force_new_cluster;
 mod log_directory;
+pub(crate) mod survivors;
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};

@@ -121,6 +121,10 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     layout::joined::mark(&config);
     let disk = state.disk.clone();
     let (handle, local, mut driver) = start(&config, state, &tls, metrics.member.clone())?;
+    // A recovery goes on alone on purpose.
+    if config.cluster.start == ClusterStart::New && !layout::has_earlier_data(&config.data_dir) {
+        host.set_founder();
+    }
     host.set(local.clone());
     let known = known_peers(&config, tls.peer_client().as_ref())?;
     tokio::spawn(peer::discover_members(local.clone(), known));
@@ -140,8 +144,7 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     let parts = Parts::start(&config, handle.clone())?;
     health.set(parts.clone());
     let (backup, counted) = (parts.backup.clone(), &metrics.services);
-    let inspector =
-        Inspector::start(local, &handle, backup, counted, &config.data_dir, tls.clone());
+    let inspector = Inspector::start(local, &handle, backup, counted, &config, tls.clone());
     let server = transport::serve(transport::Plan {
         listeners,
         shards,

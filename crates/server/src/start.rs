@@ -16,7 +16,7 @@ use backup::lost::LostBackups;
 use disk::{Disk, PinnedDisk, RealDisk};
 use etcd_api::holdfast::FormResponse;
 use etcd_api::holdfast::admission_server::AdmissionServer;
-use member::peer::{Host, Incarnations};
+use member::peer::{Dialer, Host, Incarnations};
 use member::{Address, random};
 use raft::ReadConfirmation;
 use replica::{CheckOptions, EXECUTED_KEYS_MAX, Options, Replica, StorageFormat, StorageOptions};
@@ -30,7 +30,7 @@ use transport::{Routes, Shards};
 
 use crate::budget::{self, guard::Guard};
 use crate::metrics_page::Metrics;
-use crate::recovery::{self, force_new_cluster};
+use crate::recovery::{self, force_flag, force_new_cluster};
 use crate::{admission, layout};
 use join::{NewMember, new_member};
 
@@ -70,8 +70,7 @@ pub(crate) async fn open(
         let identity = Replica::read_identity(&disk, &dir)?;
         let options = options(config, &dir, identity.member_id);
         if config.cluster.force_new {
-            let peer_urls = config.urls.advertise_peer.iter().map(Url::to_string).collect();
-            force_new_cluster::force(&dir, options.clone(), &config.name, peer_urls)?;
+            force_flag::apply(config, &Dialer::new(tls.peer_client()), options.clone()).await?;
         }
         let identity = Replica::read_identity(&disk, &dir)?;
         info!(
@@ -86,6 +85,7 @@ pub(crate) async fn open(
         let replica = contradictions::check(config, replica)?;
         layout::restoring::end(&dir)?;
         layout::log_place::claim(&dir);
+        force_flag::record(config)?;
         if let Some(damage) = replica.damage() {
             warn!(damage, "newest snapshot is damaged, recovered from an older one and the log");
         }
@@ -106,6 +106,7 @@ pub(crate) async fn open(
     let incarnations = Incarnations::begin(disk.clone(), &dir)?;
     let mut replica = Replica::create(disk.clone(), options(config, &dir, member_id), bootstrap)?;
     layout::log_place::claim(&dir);
+    force_flag::record(config)?;
     if let Some(order) = order {
         let cluster_id = replica.status().cluster_id;
         // The caller may be gone.

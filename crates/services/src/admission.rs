@@ -106,8 +106,21 @@ impl Admission {
         learner: Learner,
     ) -> Result<Arc<Published>, Status> {
         let published = self.admit_own(metadata, learner).await?;
-        self.check_data(&published)?;
+        self.check_write(&published, metadata)?;
         Ok(published)
+    }
+
+    /// Like [`Admission::check_data`], but makes etcd's Go client try another member even with a
+    /// write. Only that client tells its version.
+    pub(crate) fn check_write(
+        &self,
+        published: &Published,
+        metadata: &impl Metadata,
+    ) -> Result<(), Status> {
+        if published.quarantine.is_some() && metadata.as_ref().contains_key(&CLIENT_VERSION) {
+            return Err(Refusal::NoConnection.into());
+        }
+        self.check_data(published)
     }
 
     /// Refuses a call about keys, leases or users while this member's are in quarantine, or those

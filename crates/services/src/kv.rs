@@ -238,7 +238,7 @@ impl KvService {
     ) -> Result<Encoded, Status> {
         let sender = Sender::of(&request);
         let admitted = self.admission.admit_admin(&sender, request.metadata(), Learner::Refuses);
-        self.admission.check_data(&*admitted.await?)?;
+        self.admission.check_write(&*admitted.await?, request.metadata())?;
         if let Some(mirror) = self.admission.forwarder()
             && let Some(done) = forward::compact(mirror, request.get_ref()).await?
         {

@@ -53,6 +53,7 @@
 //! [`test_cluster`] and [`script`] control a cluster step by step, for readable tests. [`html`]
 //! renders the [`trace`] of a run or a script.
 
+pub mod accidents;
 mod checker;
 mod clock;
 mod cluster;

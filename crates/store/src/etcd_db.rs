@@ -49,6 +49,8 @@ const TERM: &[u8] = b"term";
 const FINISHED: &[u8] = b"finishedCompactRev";
 const SCHEDULED: &[u8] = b"scheduledCompactRev";
 const STORAGE_VERSION: &[u8] = b"storageVersion";
+/// The index at which the member's data differed from its peers'. etcd ignores and keeps it.
+const DIFFERS_AT: &[u8] = b"holdfastDiffersAt";
 
 const ENABLED: &[u8] = b"authEnabled";
 const REVISION: &[u8] = b"authRevision";

@@ -34,6 +34,18 @@ impl EtcdDatabase<'_> {
 impl EtcdFile {
     /// Plans the file of a snapshot. `index` and `term` are those of the last applied log entry.
     pub fn new(snapshot: &Snapshot, index: u64, term: u64) -> EtcdFile {
-        EtcdFile::plan(snapshot.view(), snapshot.leases(), snapshot.auth(), index, term)
+        EtcdFile::plan(snapshot.view(), snapshot.leases(), snapshot.auth(), index, term, None)
+    }
+
+    /// The same for a member whose data differs: see [`EtcdDatabase::is_marked`].
+    pub fn marked(snapshot: &Snapshot, index: u64, term: u64) -> EtcdFile {
+        EtcdFile::plan(
+            snapshot.view(),
+            snapshot.leases(),
+            snapshot.auth(),
+            index,
+            term,
+            Some(index),
+        )
     }
 }

@@ -60,6 +60,8 @@ pub enum Capability {
     OutsideSources,
     /// Telling a peer that its long message is still arriving.
     ArrivalNotices,
+    /// Reports with the stamps of the log's terms, and checks that cover the index of the keys.
+    Stamps,
 }
 
 impl Capability {
@@ -89,6 +91,7 @@ impl Capability {
             | Self::SelectiveReverts
             | Self::OutsideSources
             | Self::ArrivalNotices => (6, [0, 3, 0]),
+            Self::Stamps => (7, [0, 4, 0]),
         }
     }
 
@@ -116,7 +119,7 @@ pub struct Level(pub u8);
 
 impl Level {
     /// The level of this build.
-    pub const CURRENT: Level = Capability::Comparison.level();
+    pub const CURRENT: Level = Capability::Stamps.level();
 
     /// Returns whether a build of this level has a capability.
     pub fn supports(self, capability: Capability) -> bool {

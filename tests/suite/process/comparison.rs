@@ -68,7 +68,12 @@ pub(super) async fn check_quarantine(cluster: &Cluster, at: usize) -> Result<()>
         .args(["snapshot", "save", "--endpoints", &url])
         .arg(cluster.directory().join("odd.db"))
         .output()?;
-    ensure!(saved.status.success(), "{saved:?}");
+    let is_marked = String::from_utf8_lossy(&saved.stderr).contains("whose data differs");
+    ensure!(saved.status.success() && is_marked, "{saved:?}");
+    let mut of_go = tonic::Request::new(pb::PutRequest { key: "key".into(), ..Default::default() });
+    of_go.metadata_mut().insert("client-api-version", "3.6".parse()?);
+    let refusal = client.kv().put(of_go).await.err().context("it takes writes")?;
+    ensure!(refusal.message() == "there is no connection available", "Go gives up: {refusal}");
     Ok(())
 }
 
@@ -170,4 +175,71 @@ fn founder_that_has_not_started_may_have_another_name_at_each_member() {
         cluster.launch_with(1, &[&format!("--initial-cluster=m0={a},m1={b},other={c}")], &[])?;
         await_status(&[cluster.client_url(0)], "Data equal on 2 of 3")
     });
+}
+
+#[cfg(feature = "all-levels")]
+mod gate {
+    use super::*;
+
+    #[test]
+    fn bit_that_flips_in_a_saved_value_or_key_is_found_and_a_restart_mends_it() {
+        for text in ["the balance is 1000", "account of the shop"] {
+            run(async {
+                let flags = [EVERY_SECOND, "--memory-budget-bytes=67108864"];
+                let mut cluster = Cluster::start(Options::new(Server::Holdfast, 3).flags(&flags))?;
+                let client = cluster.client(0)?;
+                client.put("account of the shop", "the balance is 1000").await?;
+                for _ in 0..12 {
+                    client.put("bulk", &"x".repeat(1 << 20)).await?;
+                }
+                converge::metric(&[cluster.client_url(0)], "holdfast_segments", |it| it > 0.0)
+                    .await?;
+                tamper::flip_in_memory(cluster.process_mut(0)?.id(), text)?;
+                cluster.process_mut(0)?.wait_for(DIFFERS, PATIENCE)?;
+                cluster.kill(0);
+                cluster.launch(0)?;
+                await_verdict(&cluster, 0, "equal").await?;
+                let found = cluster.client(0)?.range("account of the shop").await?.kvs;
+                ensure!(found[0].value == "the balance is 1000", "{found:?}");
+                Ok(())
+            });
+        }
+    }
+
+    #[test]
+    fn plain_restore_has_the_data_of_the_majority_after_a_leader_has_diverged() {
+        run(async {
+            let repository = tempfile::tempdir()?;
+            let url = format!("file://{}", repository.path().display());
+            let flags = [&format!("--backup-url={url}"), "--backup-max-loss=1s"];
+            let mut cluster = Cluster::start(Options::new(Server::Holdfast, 3).flags(&flags))?;
+            let leader = cluster.leader().await?;
+            let client = cluster.client(leader)?;
+            client.put("key", "the right value").await?;
+            let back_up = |name, at| {
+                super::super::recover::holdfast(&["backup", "create", name, "--endpoints", at])
+            };
+            let urls = cluster.client_urls().join(",");
+            back_up("first", &urls)?;
+            await_equal(&cluster).await?;
+            tamper::flip_in_memory(cluster.process_mut(leader)?.id(), "the right value")?;
+            let again =
+                pb::PutRequest { key: "key".into(), ignore_value: true, ..Default::default() };
+            client.kv().put(again).await?;
+            cluster.process_mut(leader)?.wait_for(DIFFERS, PATIENCE)?;
+            wait::until("a later backup", PATIENCE, || back_up("second", &urls).ok())?;
+            drop(cluster);
+
+            let mut new = Cluster::prepare(Options::new(Server::Holdfast, 1))?;
+            super::super::recover::holdfast(&[
+                "backup",
+                "restore",
+                &url,
+                "--data-dir",
+                &new.data(0).to_string_lossy(),
+            ])?;
+            new.start_member(0)?;
+            check_value(&new, 0, "the right value").await
+        });
+    }
 }

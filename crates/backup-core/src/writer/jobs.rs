@@ -12,7 +12,7 @@ use super::marks::{Goal, Observation, Relation};
 use super::{Member, Settings};
 use crate::choice::Summary;
 use crate::clock::{Clock, Millis, SECOND, StoreTime};
-use crate::file::{Details, File, Kind, Position};
+use crate::file::{DIVERGED, Details, File, Kind, Position, SNAPSHOTS};
 use crate::history::{History, Range};
 use crate::listing::{Depth, Listing};
 use crate::pins::{self, Pin};
@@ -171,6 +171,15 @@ impl Context<'_> {
                 return Ok(found);
             }
             warn!(history = %id, "the backups hold changes that this cluster does not have");
+            let has_diverged = found.observation.capture.peer_diverged_at.0 > 0;
+            if has_diverged
+                && found.observation.mark.is_confirmed
+                && found.history.is_some_and(|it| !it.has_diverged)
+            {
+                let path = format!("{id}/{SNAPSHOTS}/{DIVERGED}");
+                let content = Box::new(iter::once(Ok(DIVERGED.into())));
+                self.store.put(&path, current_key(&found.keys), content).await?;
+            }
         }
         let waiting = || StoreError::new(Cause::Other, "waiting for a leader to begin a history");
         let id = HistoryId(self.member.random().max(1));
@@ -306,7 +315,9 @@ impl Context<'_> {
         }
         let lineage = listing.lineage(own);
         let is_other = |history: &&History| {
-            !history.is_blank() && !lineage.iter().any(|one| one.id == history.id)
+            !history.is_blank()
+                && !history.has_diverged
+                && !lineage.iter().any(|one| one.id == history.id)
         };
         Ok(Survey {
             ranges: listing.ranges(own),

@@ -12,22 +12,20 @@ use store::Command;
 use tokio::io::{AsyncRead, AsyncWriteExt};
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
-use tracing::{debug, info, warn};
+use tokio::time::{MissedTickBehavior, interval, timeout};
+use tracing::{debug, warn};
 use transport::pages::Pages;
 
 use super::frame::{PeerFrame, put_answer, put_introduction, put_pong, put_timed_pong, read_frame};
 use super::hello::{self, Hello, ListedMember, MemberList, Purpose, Verdict};
 use super::net::{Frames, HELLO_TIMEOUT, HelloError, Silence, Stream, read_hello};
 use super::outbox::Outbox;
+use super::redial::on_disconnected;
 use super::wire::put_frame;
-use super::{Dismissal, Local, announcement, questions, snapshot};
+use super::{Local, announcement, questions, snapshot};
 use crate::clocks::unix_millis;
 use crate::counters::PeerMetrics;
 use crate::{Capability, Handle};
-
-/// Time that a leader has to reconnect after its connections broke, before it is considered dead.
-const LEADER_GONE_AFTER: Duration = Duration::from_millis(25);
 
 /// How long a caller may be silent, in seconds. Callers send a ping every second. The limit
 /// tolerates a caller whose disk stalls for some seconds.
@@ -39,6 +37,7 @@ const SILENT_SECONDS_MAX: u32 = 10;
 pub struct Host {
     local: OnceLock<Arc<Local>>,
     is_new: AtomicBool,
+    is_founder: AtomicBool,
     question: Mutex<Option<Question>>,
     /// Answers HTTP requests at the peer addresses.
     pages: Option<Arc<Pages>>,
@@ -60,6 +59,12 @@ impl Host {
     /// Marks the member as one without data, which has met no other member.
     pub fn set_new(&self) {
         self.is_new.store(true, Ordering::Relaxed);
+    }
+
+    /// Marks the member as one that its own flags have founded. They would do so again after the
+    /// loss of its disk, so it matters who else calls its address.
+    pub fn set_founder(&self) {
+        self.is_founder.store(true, Ordering::Relaxed);
     }
 
     /// Sets the member once it has started. From then on it answers callers.
@@ -132,6 +137,11 @@ async fn open(host: &Host, stream: &mut Stream) -> Result<Option<Hello>, HelloEr
         | Verdict::NotYours => {
             let local = host.local.get().expect("only a started member refuses callers");
             local.report_refused(&hello, &verdict);
+            let is_for_another =
+                matches!(verdict, Verdict::OtherCluster { .. } | Verdict::OtherMember { .. });
+            if is_for_another && hello.to != 0 && host.is_founder.load(Ordering::Relaxed) {
+                local.shared.inbox.push(Event::Claimed(hello.cluster_id));
+            }
         }
     }
     stream.shutdown().await?;
@@ -409,8 +419,8 @@ impl Caller<'_> {
                         // The first report may have found no connection.
                         local.on_connection(self.from, self.outbox.level());
                     }
-                    Verdict::Removed => local.dismiss(from, Dismissal::Removed),
-                    Verdict::NotYours => local.dismiss(from, Dismissal::DataLost),
+                    Verdict::Removed => local.on_removed(from),
+                    Verdict::NotYours => local.on_disowned(from),
                     // The caller cannot decide now. The next connection brings a new verdict.
                     Verdict::NotReady => {}
                     Verdict::OtherCluster { .. }
@@ -450,23 +460,4 @@ pub(super) fn check_message(message: &PeerMessage, from: u64) -> anyhow::Result<
         "the peer announced a snapshot on the connection for messages"
     );
     Ok(())
-}
-
-/// Handles the end of a connection on which a peer sent messages.
-pub(super) fn on_disconnected(local: &Arc<Local>, from: u64) {
-    let left = local.disconnected(from);
-    if left == 0 && local.shared.published().leader == Some(MemberId(from)) {
-        tokio::spawn(campaign_if_leader_gone(local.clone(), from));
-    }
-}
-
-/// Starts an election soon if the leader's connections broke and it does not reconnect. This is how
-/// a killed process looks, so there is no need to wait for the election timeout.
-async fn campaign_if_leader_gone(local: Arc<Local>, leader: u64) {
-    sleep(LEADER_GONE_AFTER).await;
-    let is_followed = local.shared.published().leader == Some(MemberId(leader));
-    if is_followed && local.connections(leader) == 0 {
-        info!(leader = format!("{leader:x}"), "lost all connections of the leader");
-        local.shared.inbox.push(Event::LeaderGone);
-    }
 }

@@ -16,7 +16,7 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 use tracing::{info, warn};
 use versions::Capability;
 
-use super::accept::{answer, check_message, check_peer, on_disconnected};
+use super::accept::{answer, check_message, check_peer};
 use super::announcement::{self, Signal};
 use super::dial::Answer;
 use super::frame::{PeerFrame, put_ping, put_tokens, put_verdict, read_frame};
@@ -24,7 +24,8 @@ use super::hello::{Purpose, Verdict};
 use super::net::{Frames, Silence, Stream};
 use super::outbox::{Outbox, Posted};
 use super::questions::{self, PeerAnswer, Questions, Unanswered};
-use super::{Dismissal, Local, snapshot};
+use super::redial::on_disconnected;
+use super::{Local, snapshot};
 use crate::clocks::{SKEW_MILLIS_MIN, unix_millis};
 use crate::counters::PeerMetrics;
 use crate::random::jitter;
@@ -34,8 +35,7 @@ use crate::random::jitter;
 const PAUSES: (Duration, Duration) =
     (Duration::from_millis(10), Duration::from_millis(replica::CALL_WAIT_MILLIS as u64 * 2 / 5));
 
-/// Pause after a peer has refused the connection. A wrong cluster ID or member ID takes time to
-/// correct.
+/// Pause after a peer has refused this member for good.
 const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(2);
 
 /// Interval between two pings.
@@ -70,6 +70,8 @@ pub(crate) struct Link {
     gone: AtomicBool,
     metrics: Arc<PeerMetrics>,
     began: Instant,
+    /// When the last connection that this member made has ended.
+    lost_at: parking_lot::Mutex<Option<Instant>>,
 }
 
 impl Link {
@@ -83,6 +85,7 @@ impl Link {
             gone: AtomicBool::new(false),
             metrics: local.metrics.network.peer(id.0),
             began: Instant::now(),
+            lost_at: None.into(),
             local,
         });
         tokio::spawn(link.clone().keep_connected());
@@ -145,6 +148,12 @@ impl Link {
         self.outbox.is_connected()
     }
 
+    /// Returns whether there was such a connection within the last election timeout.
+    pub(super) fn was_just_connected(&self) -> bool {
+        let is_recent = |at: Instant| at.elapsed() < self.local.identity.election_timeout;
+        self.has_called() || self.lost_at.lock().is_some_and(is_recent)
+    }
+
     /// Returns whether the peer has announced a capability, on a connection of either side.
     pub(crate) fn supports(&self, capability: Capability) -> bool {
         self.outbox.level().supports(capability)
@@ -177,6 +186,9 @@ impl Link {
             if Duration::from_secs(1) < began.elapsed() {
                 // The connection lasted for some time, so the pauses start from the shortest again.
                 pause = PAUSES.0;
+            } else if self.lost_at.lock().is_some_and(|at| began <= at) {
+                // Resets in quick succession must not add up to an election timeout.
+                pause = pause.min(8 * PAUSES.0);
             }
             tokio::select! {
                 () = sleep(wait.unwrap_or(jitter(pause))) => {}
@@ -193,7 +205,7 @@ impl Link {
         let address = &self.local.shared.address;
         match self.local.dialer.call(known, &hello).await {
             Ok(Answer { verdict: Verdict::Removed, .. }) => {
-                self.local.dismiss(self.id, Dismissal::Removed);
+                self.local.on_removed(self.id);
             }
             Ok(Answer { verdict: Verdict::Welcome, .. }) => address.on_answered(),
             // 0.2.0 sends this and may not call back, so it counts only at an unlisted address.
@@ -229,11 +241,11 @@ impl Link {
                 None
             }
             Verdict::Removed => {
-                local.dismiss(self.id, Dismissal::Removed);
+                local.on_removed(self.id);
                 Some(PAUSE_AFTER_REFUSAL)
             }
             Verdict::NotYours => {
-                local.dismiss(self.id, Dismissal::DataLost);
+                local.on_disowned(self.id);
                 Some(PAUSE_AFTER_REFUSAL)
             }
             Verdict::Ask(question) => {
@@ -245,8 +257,9 @@ impl Link {
             | Verdict::OtherMember { .. }
             | Verdict::Members(_)
             | Verdict::Stranger => {
+                // A founder that starts there again must get a call while it waits for one.
                 self.report_refusal(&url, &verdict);
-                Some(PAUSE_AFTER_REFUSAL)
+                Some(jitter(PAUSES.1))
             }
         }
     }
@@ -300,6 +313,7 @@ impl Link {
             _ = urls.changed() => {}
         }
         self.questions.close();
+        *self.lost_at.lock() = Some(Instant::now());
         self.outbox.disconnect();
         self.metrics.connected.set(0);
         self.metrics.disconnected.increment();

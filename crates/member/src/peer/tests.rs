@@ -197,12 +197,14 @@ async fn peer_that_lost_its_data_is_not_heard_on_a_connection_that_it_did_not_ma
     // The caller has met another incarnation of the member that it calls.
     caller.local.incarnations.meet(1, 99).unwrap();
     let dismissed = async {
-        while called.local.dismissed().is_none() {
+        let mut events = Vec::new();
+        while !events.iter().any(|it| matches!(it, Event::Disowned(MemberId(2)))) {
+            events.clear();
             called.local.shared.inbox.filled().await;
+            called.local.shared.inbox.take(&mut events);
         }
     };
     timeout(Duration::from_secs(10), dismissed).await.expect("the peer reports the lost data");
-    assert_eq!(called.local.dismissed(), Some(Dismissal::DataLost));
     assert!(!called.peers.is_connected(MemberId(2)), "messages can still be sent to the peer");
 }
 

@@ -174,6 +174,7 @@ pub(crate) fn message(body: Bytes) -> Result<PeerMessage, WireError> {
         10 => PeerMessage::Records(from.list(|from| Ok((revision_and_sub(from)?, from.bytes()?)))?),
         11 => PeerMessage::ShortOfSpace,
         12 => PeerMessage::CheckResults(Box::new(check_results(&mut from)?)),
+        13 => PeerMessage::Report(Box::new(reports::report_with_testimony(&mut from)?)),
         found => return Err(unknown("a kind of message", found)),
     };
     from.finish()?;

@@ -31,7 +31,7 @@ use crate::version::Version;
 /// Number of compactions whose hashes are remembered, as in etcd.
 const REMEMBERED_MAX: usize = 10;
 
-/// Number of keys or changes between two rests of a hash in the background.
+/// Number of keys, changes or KiB of values between two rests of a hash in the background.
 const STEPS_PER_REST: usize = 1024;
 
 /// Hash of a store's contents, for comparing members.
@@ -43,6 +43,15 @@ pub struct HashKv {
     pub revision: Revision,
     /// The compacted revision, which affects what is included.
     pub compacted: Option<Revision>,
+}
+
+/// Hashes of what a store has in memory, for comparing members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ContentHashes {
+    /// As [`HashKv::hash`], but resident values count by their bytes, not by their saved CRCs.
+    pub records: u32,
+    /// The keys and their numbers, by which reads find and list versions.
+    pub index: u64,
 }
 
 /// The hash at a revision from before it was compacted. It is computed on first use, from the view
@@ -77,6 +86,8 @@ enum Reason {
     Request,
     /// A compaction. Tombstones at the revision itself then count as existing keys.
     Compaction,
+    /// A comparison of members, which must find a bit that has flipped in memory.
+    Check,
 }
 
 impl View {
@@ -98,8 +109,26 @@ impl View {
 
     /// Hashes the current contents, and calls `rest` every thousand keys and changes. It never uses
     /// the remembered hashes of compactions, so the result does not depend on restarts.
-    pub fn hash_resting(&self, rest: &dyn Fn()) -> u32 {
-        self.hash_at(self.revision, &self.itself(), Reason::Request, &now_and_then(rest)).hash
+    pub fn hash_resting(&self, rest: &dyn Fn()) -> ContentHashes {
+        let step = now_and_then(rest);
+        let records = self.hash_at(self.revision, &self.itself(), Reason::Check, &step).hash;
+        ContentHashes { records, index: self.hash_index(&step) }
+    }
+
+    /// Hashes the current keys as a search finds them, and the changes since the last compaction.
+    fn hash_index(&self, step: &dyn Fn()) -> u64 {
+        let end = self.log.end();
+        let first = self.compacted.map_or(self.log.start(), |compacted| self.end_of(compacted));
+        let slots = self.live.range(0..self.live.len());
+        let live = slots.map(|slot| (slot, self.meta(slot.key())));
+        let changed = self.log.rows(first..end).map(|row| (row.slot(), Some(row.own())));
+        let mut bytes = Vec::new();
+        live.chain(changed).fold(0, |sum, (slot, meta)| {
+            step();
+            bytes.clear();
+            meta.inspect(|meta| meta.fields(slot.key()).encode(&mut bytes));
+            crate::hash::hash(&bytes, sum)
+        })
     }
 
     /// Hashes the contents up to a revision as another store does, to compare this store with it.
@@ -151,7 +180,7 @@ impl View {
         let mut saved = self.segments.cursor();
         let newer = self.log.rows(first..self.end_of(revision)).map(move |row| {
             let version = || self.version(row.slot(), row.stored(Side::Own));
-            crc_of(&mut saved, row.own().change(), version)
+            crc_of(&mut saved, row.own().change(), version, reason, step)
         });
         let older = compacted.map(|compacted| self.older_at(revision, compacted, reason, step));
         let mut hash = crc32c::crc32c(b"key");
@@ -179,7 +208,7 @@ impl View {
         step: &dyn Fn(),
     ) -> impl Iterator<Item = (Change, RecordCrc)> {
         let is_empty = self.all_at(KeyRange::all(), revision).next().is_none()
-            && (reason == Reason::Request || !self.has_tombstone_at(revision));
+            && (reason != Reason::Compaction || !self.has_tombstone_at(revision));
         let at = if is_empty { compacted } else { revision };
         let (then, now) = (self.end_of(at), self.log.end());
         // A put that was current then is still current, or a later row has superseded it. Scanning
@@ -194,7 +223,13 @@ impl View {
         sort_in_steps(&mut sorted, step);
         let mut saved = self.segments.cursor();
         sorted.into_iter().map(move |(change, slot)| {
-            crc_of(&mut saved, change, || self.version(slot, self.log.find(slot, then).0))
+            crc_of(
+                &mut saved,
+                change,
+                || self.version(slot, self.log.find(slot, then).0),
+                reason,
+                step,
+            )
         })
     }
 
@@ -231,7 +266,18 @@ fn crc_of(
     saved: &mut Cursor<'_>,
     change: Change,
     version: impl FnOnce() -> Version,
+    reason: Reason,
+    step: &dyn Fn(),
 ) -> (Change, RecordCrc) {
+    if reason == Reason::Check {
+        let version = version();
+        // Damaged bytes may not be decodable.
+        let Some(bytes) = version.encoded().filter(|_| !version.is_tombstone()) else {
+            return (change, version.crc());
+        };
+        (0..bytes.len() >> 10).for_each(|_| step());
+        return (change, RecordCrc::of(change, Kind::Put, bytes));
+    }
     (change, saved.find(change).map_or_else(|| version().crc(), |entry| entry.crc()))
 }
 

@@ -7,20 +7,24 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use mvcc::View;
+use mvcc::{ContentHashes, View};
 use raft::{Entry, EntryId, Index, MemberId, Membership, Payload};
 use store::{AlarmAction, AlarmKind, Command, DIGESTS_VERSION, RequestId};
 
+use super::judgement::News;
 use super::reports::REPORT_MILLIS;
 use super::{Context, Integrity};
 use crate::comparison::{Check, CheckResult, CheckResults, Comparison, Series, Verdict};
 use crate::job::Job;
 use crate::message::PeerMessage;
+use crate::output::Outgoing;
 use crate::proposals::NO_CLIENT;
 use crate::quarantine::Quarantine;
 
 const QUICK: RequestId = RequestId { origin: 0, sequence: 1 };
 const FULL: RequestId = RequestId { origin: 0, sequence: 2 };
+/// A full check that also hashes the index of the keys. Releases before 0.4.0 do not take it.
+const FULL_WITH_INDEX: RequestId = RequestId { origin: 0, sequence: 3 };
 
 /// The empty file that a member has while it is a copy.
 const COPY: &str = "unconfirmed";
@@ -31,8 +35,10 @@ const ATTEMPTS_MAX: u8 = 3;
 /// The checks of this member.
 #[derive(Debug)]
 pub(crate) struct Checks {
-    /// The commands of the two kinds of check entries.
-    commands: (Bytes, Bytes),
+    /// The commands of the three kinds of check entries.
+    commands: [Bytes; 3],
+    /// Whether the running full check covers the index.
+    covers_index: bool,
     quick: Series,
     full: Series,
     /// The last message of each peer.
@@ -63,7 +69,8 @@ impl Checks {
     pub(super) fn new(replayed: Index, names: &[String]) -> Checks {
         let is_copy = names.iter().any(|name| name == COPY);
         Checks {
-            commands: (Command::Nothing.encode(QUICK), Command::Nothing.encode(FULL)),
+            commands: [QUICK, FULL, FULL_WITH_INDEX].map(|id| Command::Nothing.encode(id)),
+            covers_index: false,
             quick: Series::new(is_copy),
             full: Series::new(is_copy),
             peers: BTreeMap::new(),
@@ -94,6 +101,11 @@ impl Checks {
     pub(crate) fn differs(&self, peer: MemberId) -> bool {
         let names_it = |series: &Series| series.differing.contains(&peer);
         self.has_diverged(peer) || names_it(&self.quick) || names_it(&self.full)
+    }
+
+    /// Forgets the results of a peer that has another history.
+    pub(super) fn exclude(&mut self, peer: MemberId) {
+        self.peers.remove(&peer);
     }
 
     fn wants_full(&self) -> bool {
@@ -141,10 +153,12 @@ impl Integrity {
         let quick_pause = if checks.is_urgent { options.quick / 10 } else { options.quick };
         // Members must exchange their results before later ones replace them.
         let pause = pause.max(Duration::from_millis(REPORT_MILLIS.into()));
+        let [quick, full, full_with_index] = &checks.commands;
+        let is_mixed = self.peers.values().any(|peer| peer.testifies == Some(false));
         let command = if checks.last_full.is_none_or(|at| at.saturating_add(pause) <= now) {
-            &checks.commands.1
+            if is_mixed { full } else { full_with_index }
         } else if has_news && checks.last.1 + quick_pause <= now {
-            &checks.commands.0
+            quick
         } else {
             return;
         };
@@ -159,8 +173,10 @@ impl Integrity {
             self.checks.is_urgent = true;
             return;
         };
-        let is_full = *command == self.checks.commands.1;
-        if !is_full && *command != self.checks.commands.0 {
+        let [quick, full, full_with_index] = &self.checks.commands;
+        let covers_index = command == full_with_index;
+        let is_full = covers_index || command == full;
+        if !is_full && command != quick {
             return;
         }
         let (now, checks, membership) = (self.uptime(), &mut self.checks, cx.membership);
@@ -184,15 +200,17 @@ impl Integrity {
         if is_full && checks.hashing.is_none() {
             checks.hashing = Some((result.clone(), membership.clone()));
             checks.view = Some(cx.state.view());
+            checks.covers_index = covers_index;
         }
         checks.quick.push(Check::new(self.id, result, membership, now));
     }
 
     /// Completes a full check.
-    pub(crate) fn on_hashed(&mut self, at: EntryId, hash: u32) {
+    pub(crate) fn on_hashed(&mut self, at: EntryId, hashes: ContentHashes) {
         let (now, checks) = (self.uptime(), &mut self.checks);
         if let Some((mut result, membership)) = checks.hashing.take_if(|(it, _)| it.at == at) {
-            result.hashes.push(hash.into());
+            result.hashes.push(hashes.records.into());
+            result.hashes.extend(checks.covers_index.then_some(hashes.index));
             result.is_copy = checks.full.checked.is_copy;
             checks.full.push(Check::new(self.id, result, &membership, now));
             checks.wanted.1 = checks.wanted.1.saturating_sub(1);
@@ -203,7 +221,7 @@ impl Integrity {
     fn save_copy_state(&mut self) {
         let checks = &mut self.checks;
         let is_copy = checks.quick.checked.is_copy || checks.full.checked.is_copy;
-        if is_copy != checks.is_saved_as_copy && self.reports.files.set(COPY, is_copy).is_ok() {
+        if is_copy != checks.is_saved_as_copy && self.files.set(COPY, is_copy).is_ok() {
             checks.is_saved_as_copy = is_copy;
         }
     }
@@ -211,15 +229,28 @@ impl Integrity {
     pub(crate) fn send_check_results(&mut self, cx: &mut Context<'_>) {
         self.judge_checks(cx);
         self.save_copy_state();
+        self.tell_results(cx);
+    }
+
+    /// Tells the peers at once, so that the next leader knows whose backups it finds.
+    pub(super) fn on_diverged(&mut self, cx: &mut Context<'_>, at: Index) {
+        self.checks.wanted = (at, ATTEMPTS_MAX);
+        self.tell_results(cx);
+    }
+
+    fn tell_results(&self, cx: &mut Context<'_>) {
         let diverged_at = match self.quarantine() {
             Some(Quarantine::Diverged { at }) => at,
-            Some(Quarantine::Forked { .. }) | None => Index::ZERO,
+            Some(Quarantine::Forked { .. } | Quarantine::Claimed { .. }) | None => Index::ZERO,
         };
         let (quick, full) = (self.checks.quick.results(), self.checks.full.results());
         let results =
             CheckResults { quick, full, wants_full: self.checks.wants_full(), diverged_at };
-        for peer in self.reports.rollback.peers() {
-            self.send(cx, peer, PeerMessage::CheckResults(Box::new(results.clone())));
+        for to in self.reports.rollback.peers().into_iter().filter(|peer| !self.shuns(*peer)) {
+            cx.messages.push(Outgoing {
+                to,
+                message: PeerMessage::CheckResults(Box::new(results.clone())),
+            });
         }
     }
 
@@ -253,18 +284,8 @@ impl Integrity {
         let (quick, full) = (&checks.quick.checked.last, &checks.full.checked.last);
         let worst = if quick.verdict < full.verdict { full } else { quick };
         let (verdict, at) = (worst.verdict, worst.at);
-        match self.isolation.cause {
-            None if verdict == Verdict::Diverged && options.enforces => {
-                checks.wanted = (at, ATTEMPTS_MAX);
-                self.enter_quarantine(cx, Quarantine::Diverged { at });
-            }
-            Some(Quarantine::Diverged { at })
-                if verdict == Verdict::Equal && full.verdict == Verdict::Equal && at < full.at =>
-            {
-                self.set_quarantine(cx, None);
-            }
-            Some(_) | None => {}
-        }
+        let equal_at = (full.verdict == Verdict::Equal).then_some(full.at);
+        self.decide(cx, News::Checked { verdict, at, equal_at });
         self.raise_alarm(
             cx,
             verdict == Verdict::Disputed && options.enforces && options.raises_alarm,

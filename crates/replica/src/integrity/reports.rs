@@ -3,9 +3,11 @@
 use mvcc::Revision;
 use raft::{EntryId, Index, Input, MemberId, Membership, Message, Raft, RoleKind, Term};
 
+use super::judgement::News;
 use super::{Context, Integrity};
+use crate::event::Reporting;
 use crate::message::PeerMessage;
-use crate::quarantine::Quarantine;
+use crate::output::Outgoing;
 use crate::rollback::{Files, Finding, Own, Report, Rollback, SaveMarks, Stage};
 use crate::status::Behind;
 
@@ -18,23 +20,17 @@ const SAVE_MILLIS: u32 = 10_000;
 /// How long a sole voter waits for calls of peers after its start, in milliseconds.
 pub const CALL_WAIT_MILLIS: u32 = 1000;
 
-/// How long a second leader is reported after the last evidence, in milliseconds.
-const RIVAL_MILLIS: u32 = 30_000;
-
 /// What a replica keeps about rollbacks.
 #[derive(Debug)]
 pub(super) struct Reports {
     pub(super) rollback: Rollback,
-    pub(super) files: Files,
     /// The tick at which the marks were last taken to be saved.
     saved_at: u64,
     /// Where the log ended when this member abstained. A later entry is stored after that vote.
     abstained_at: Index,
-    /// Whether the driver lets this member campaign.
-    campaigns: bool,
+    /// The commit index at the last regular reports.
+    committed: Index,
     sole_start: Option<SoleStart>,
-    /// The peer that last showed evidence of a second leader, and the tick at which it did.
-    rival: Option<(MemberId, u64)>,
 }
 
 /// The state in which a sole voter has started.
@@ -50,17 +46,28 @@ struct SoleStart {
 
 impl Reports {
     /// Reads the files. `names` are all that the member's directory has.
-    pub(super) fn read(files: Files, names: &[String]) -> Reports {
+    pub(super) fn read(files: &Files, names: &[String]) -> Reports {
         let rollback = Rollback::new(files.read(names));
         Reports {
             rollback,
-            files,
             saved_at: 0,
             abstained_at: Index::ZERO,
-            campaigns: true,
+            committed: Index::ZERO,
             sole_start: None,
-            rival: None,
         }
+    }
+
+    /// Records that a term begins after the entry `before`, at this revision.
+    pub(super) fn on_new_term(&mut self, before: EntryId, revision: Revision) {
+        if let Some(start) = self.sole_start.as_mut().filter(|start| start.last == before) {
+            start.revision = Some(revision);
+        }
+    }
+
+    /// Returns the revision with which a sole voter has started, if that is known.
+    pub(super) fn start_revision(&self, cx: &Context<'_>) -> Option<Revision> {
+        let start = self.sole_start?;
+        start.revision.or((start.last == cx.applied).then(|| cx.state.view_now().revision()))
     }
 }
 
@@ -72,15 +79,9 @@ impl Integrity {
         }
     }
 
-    /// Records that the first entry of a term follows `before`, at this revision.
-    pub(crate) fn on_new_term(&mut self, before: EntryId, revision: Revision) {
-        if let Some(start) = self.reports.sole_start.as_mut().filter(|start| start.last == before) {
-            start.revision = Some(revision);
-        }
-    }
     /// Returns whether the core may see a peer's message.
     pub(crate) fn admit(&mut self, message: &Message) -> bool {
-        !self.has_forked() && self.reports.rollback.admit(message)
+        !self.shuns(message.from) && self.reports.rollback.admit(message)
     }
 
     /// Returns the last committed entry that a peer has said it has stored.
@@ -88,10 +89,8 @@ impl Integrity {
         self.reports.rollback.mark(peer).kept.index
     }
 
-    /// Sets whether this member may campaign: see [`crate::AddressFacts::may_campaign`].
-    pub(crate) fn set_campaigning(&mut self, cx: &mut Context<'_>, campaigns: bool) {
-        self.reports.campaigns = campaigns;
-        self.limit_campaigns(cx);
+    pub(super) fn awaits_calls(&self) -> bool {
+        self.reports.sole_start.is_some() && self.now < self.ticks_of(CALL_WAIT_MILLIS)
     }
 
     /// Makes a sole voter wait for calls of members that its disk has forgotten.
@@ -100,7 +99,7 @@ impl Integrity {
         let start = SoleStart { term, last, revision: None, has_led: false };
         let may_lead = self.reports.rollback.stage == Stage::InStep && cx.is_sole_voter();
         self.reports.sole_start = may_lead.then_some(start);
-        self.limit_campaigns(cx);
+        self.decide(cx, News::Nothing);
     }
 
     /// See [`crate::Published::is_starting`].
@@ -121,15 +120,19 @@ impl Integrity {
 
     pub(crate) fn unsaved_marks(&mut self) -> Option<SaveMarks> {
         let marks = self.reports.rollback.take_unsaved()?;
-        Some(SaveMarks { files: self.reports.files.clone(), marks })
+        Some(SaveMarks { files: self.files.clone(), marks })
     }
 
     pub(crate) fn on_connected(
         &mut self,
         cx: &mut Context<'_>,
         peer: MemberId,
-        sends_reports: bool,
+        reporting: Reporting,
     ) {
+        let witness = self.peers.entry(peer).or_default();
+        witness.testifies = Some(reporting == Reporting::Stamps);
+        witness.is_current = false;
+        let sends_reports = reporting != Reporting::Nothing;
         self.reports.rollback.on_connected(peer, sends_reports);
         self.checks.is_urgent = true;
         if sends_reports {
@@ -141,41 +144,40 @@ impl Integrity {
     pub(crate) fn send_reports(&mut self, cx: &mut Context<'_>) {
         if self.now.is_multiple_of(self.ticks_of(REPORT_MILLIS)) {
             self.reports.rollback.forget(cx.state.removed());
-            self.reports.rollback.peers().into_iter().for_each(|peer| self.report_to(cx, peer));
+            self.report_to_all(cx);
             self.send_check_results(cx);
+            // After a crash, only a stored commit index shows that the last entries must be kept.
+            let before = std::mem::replace(&mut self.reports.committed, cx.core.committed());
+            if before == cx.core.committed() && cx.journal.has_spare() {
+                cx.core.persist_commit();
+            }
         }
     }
 
     /// Lets a sole voter that awaits calls campaign as soon as it may.
     pub(crate) fn campaign_alone(&mut self, cx: &mut Context<'_>) {
         if self.reports.sole_start.is_some() && cx.core.role() == RoleKind::Follower {
-            self.limit_campaigns(cx);
+            self.decide(cx, News::Nothing);
             if cx.is_sole_voter() {
                 cx.core.feed(Input::Campaign);
             }
         }
     }
 
-    pub(crate) fn on_report(&mut self, cx: &mut Context<'_>, from: MemberId, report: Report) {
+    pub(crate) fn on_report(&mut self, cx: &mut Context<'_>, from: MemberId, mut report: Report) {
         let finding = self.judge_report(cx, from, &report);
-        if self.reports.rollback.on_report(from, report) {
+        let witness = self.peers.entry(from).or_default();
+        witness.testimony = report.testimony.take();
+        witness.heard_at = self.now;
+        witness.is_current = true;
+        self.compare_with(cx.core, from);
+        if self.shuns(from) {
+            // The fork explains its contradictions.
+            self.rival.take_if(|(peer, _)| *peer == from);
+        } else if self.reports.rollback.on_report(from, report) {
             cx.core.forget_progress(from);
         }
-        match finding {
-            Finding::Consistent => {}
-            Finding::Behind => self.fall_behind(cx),
-            Finding::ForkedAtStart => {
-                let (start, now) = (self.reports.sole_start, cx.state.view_now());
-                let is_unchanged = start.is_some_and(|start| start.last == cx.applied);
-                let shared = start.and_then(|start| start.revision);
-                let shared = shared.or(is_unchanged.then(|| now.revision()));
-                self.enter_quarantine(cx, Quarantine::Forked { peer: from, shared });
-            }
-            Finding::Forked => {
-                self.enter_quarantine(cx, Quarantine::Forked { peer: from, shared: None });
-            }
-            Finding::Conflict => self.on_rival(cx, from),
-        }
+        self.decide(cx, News::Report(from, finding));
     }
 
     fn judge_report(&self, cx: &mut Context<'_>, from: MemberId, report: &Report) -> Finding {
@@ -197,46 +199,28 @@ impl Integrity {
         own.judge(report)
     }
 
-    /// Handles a peer that contradicts a committed entry, or is a second leader of the same term.
-    pub(crate) fn on_rival(&mut self, cx: &mut Context<'_>, peer: MemberId) {
-        if self.reports.rollback.stage == Stage::InStep {
-            self.reports.rival = Some((peer, self.now));
-        } else {
-            self.enter_quarantine(cx, Quarantine::Forked { peer, shared: None });
-        }
-    }
-
-    /// Returns the peer that has lately shown evidence of a second leader.
-    pub(crate) fn rival(&self) -> Option<MemberId> {
-        let (peer, at) = self.reports.rival?;
-        (self.now < at + self.ticks_of(RIVAL_MILLIS)).then_some(peer)
-    }
-
     /// Returns whether a message of the core may be sent.
     pub(crate) fn may_send(&mut self, cx: &mut Context<'_>, message: &Message) -> bool {
         if self.reports.rollback.contradicts_mark(message) {
-            self.fall_behind(cx);
+            self.decide(cx, News::Forgotten);
         }
-        let is_too_early =
-            self.reports.sole_start.is_some() && !self.reports.rollback.has_heard(message.to);
+        // Until its report has come, the peer may have another history.
+        let expects_reports = self.reports.sole_start.is_some() || !self.peers.is_empty();
+        let is_too_early = expects_reports && !self.reports.rollback.has_heard(message.to);
         self.reports.rollback.stage != Stage::Silent && !is_too_early
     }
 
-    fn fall_behind(&mut self, cx: &mut Context<'_>) {
-        if self.reports.rollback.stage != Stage::InStep {
-            return;
-        }
+    pub(super) fn fall_behind(&mut self, cx: &mut Context<'_>) {
         self.reports.rollback.stage = Stage::Silent;
         // From now on, the floor protects it.
         self.reports.sole_start = None;
-        self.limit_campaigns(cx);
         self.set_behind(cx, true);
-        self.reports.rollback.peers().into_iter().for_each(|peer| self.report_to(cx, peer));
+        self.report_to_all(cx);
     }
 
     /// Continues the recovery from a rollback. The core must have no effects that wait for a flush.
     /// Returns whether it has reached another stage.
-    pub(crate) fn recover_from_rollback(&mut self, cx: &mut Context<'_>) -> bool {
+    pub(super) fn recover_from_rollback(&mut self, cx: &mut Context<'_>) -> bool {
         let before = self.reports.rollback.stage;
         match before {
             Stage::InStep => return false,
@@ -260,14 +244,14 @@ impl Integrity {
                 }
             }
         }
-        self.limit_campaigns(cx);
+        self.decide(cx, News::Nothing);
         self.reports.rollback.stage != before
     }
 
     /// Returns how far this member is in recovering from a rollback; `None` if there is none.
     pub(crate) fn behind(&self, core: &Raft, applied: &Membership) -> Option<Behind> {
         match self.reports.rollback.stage {
-            _ if self.has_forked() => None,
+            _ if self.is_isolated() => None,
             Stage::InStep => None,
             Stage::Silent
                 if self.reports.rollback.is_alone(self.id, &self.report(core, applied)) =>
@@ -281,35 +265,30 @@ impl Integrity {
         }
     }
 
-    pub(crate) fn limit_campaigns(&mut self, cx: &mut Context<'_>) {
-        let is_safe = match self.reports.rollback.stage {
-            Stage::InStep => true,
-            Stage::Silent => false,
-            Stage::Floor(floor) => cx.core.last().is_up_to_date_with(floor.last),
-        };
-        let awaits_calls =
-            self.reports.sole_start.is_some() && self.now < self.ticks_of(CALL_WAIT_MILLIS);
-        let is_held = awaits_calls || self.quarantine().is_some();
-        cx.core.set_campaigning(is_safe && self.reports.campaigns && !is_held);
-    }
-
     fn set_behind(&mut self, cx: &mut Context<'_>, is_behind: bool) {
         cx.changes.is_stale = true;
-        if let Err(error) = self.reports.files.set_behind(is_behind) {
+        if let Err(error) = self.files.set_behind(is_behind) {
             cx.changes.fault = Some(Box::new(error.into()));
         }
     }
 
-    fn report_to(&mut self, cx: &mut Context<'_>, peer: MemberId) {
-        let mut report = Report {
-            mark: self.reports.rollback.mark(peer),
-            ..self.report(cx.core, cx.membership)
-        };
+    pub(super) fn report_to_all(&self, cx: &mut Context<'_>) {
+        self.reports.rollback.peers().into_iter().for_each(|peer| self.report_to(cx, peer));
+    }
+
+    pub(super) fn report_to(&self, cx: &mut Context<'_>, peer: MemberId) {
+        let testimony = self.testimony_for(cx, peer);
+        // An earlier release would not know that this member has stopped, and might stop too.
+        if self.is_isolated() && testimony.is_none() {
+            return;
+        }
+        let mark = self.reports.rollback.mark(peer);
+        let mut report = Report { mark, testimony, ..self.report(cx.core, cx.membership) };
         if !self.reports.rollback.has_heard(peer) {
             // It would replace the peer's mark, which this member has not checked yet.
             report.kept = EntryId::ZERO;
         }
-        self.send(cx, peer, PeerMessage::Report(Box::new(report)));
+        cx.messages.push(Outgoing { to: peer, message: PeerMessage::Report(Box::new(report)) });
     }
 
     /// Returns the report of this member, without a mark.

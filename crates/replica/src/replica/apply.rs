@@ -143,7 +143,7 @@ impl Replica {
             // Called before the entry is executed: its own command was sent in its term, and is not
             // lost.
             self.proposals.on_term_applied(id.term);
-            self.integrity.on_new_term(before, self.state_machine.view_now().revision());
+            self.with_integrity(|it, cx| it.on_new_term(cx, id));
         }
         let wrong = |found: String| Fault::Entry { at: id, found };
         match &entry.payload {

@@ -73,11 +73,12 @@ impl Replica {
             Finished::Warming(rest) => storage.on_warmed(rest),
             Finished::Execution(outcome) => self.on_execution(outcome)?,
             Finished::Hash => self.hashing = BackgroundJob::READY,
-            Finished::Check(at, hash) => {
+            Finished::Check(at, hashes) => {
                 self.hashing = BackgroundJob::READY;
-                self.integrity.on_hashed(at, hash);
+                self.integrity.on_hashed(at, hashes);
             }
             Finished::Records(to, records) => self.on_records_read(to, records),
+            Finished::History(saved) => self.integrity.on_history_job(saved.is_ok()),
             Finished::Discard => {}
             Finished::Removal(removed) => removed?,
         }

@@ -82,18 +82,18 @@ impl Replica {
     /// committed yet, because its vote may be needed to commit it.
     pub(super) fn members_now(&self) -> Arc<BTreeMap<u64, MemberAttributes>> {
         let mut members = self.state_machine.members().clone();
-        if *self.core.membership() == self.applied_membership {
-            return members;
-        }
-        let entries = self.core.entries().filter(|entry| self.applied.index < entry.index);
-        for entry in entries {
-            if let Payload::Membership(change) = &entry.payload
-                && let Ok((_, context)) = decode_context(&change.context)
-                && let MembershipContext::Added { member, attributes } = context
-            {
-                let members = Arc::make_mut(&mut members);
-                members.entry(member).or_insert(attributes);
+        if *self.core.membership() != self.applied_membership {
+            for entry in self.core.entries().filter(|entry| self.applied.index < entry.index) {
+                if let Payload::Membership(change) = &entry.payload
+                    && let Ok((_, context)) = decode_context(&change.context)
+                    && let MembershipContext::Added { member, attributes } = context
+                {
+                    Arc::make_mut(&mut members).entry(member).or_insert(attributes);
+                }
             }
+        }
+        if let Some(moves) = &self.moves {
+            moves.apply(Arc::make_mut(&mut members));
         }
         members
     }

@@ -26,6 +26,8 @@ pub struct SoleMember {
     pub snapshot: Snapshot,
     /// Whether a rollback or a quarantine keeps the member from leading, even alone.
     pub is_stuck: bool,
+    /// Why its data is in doubt, if it is.
+    pub quarantine: Option<crate::quarantine::Quarantine>,
 }
 
 impl Replica {
@@ -53,7 +55,8 @@ impl Replica {
             members,
             history,
             is_stuck: self.integrity.behind(&self.core, &self.applied_membership).is_some()
-                || self.integrity.is_in_doubt(),
+                || self.integrity.doubt().is_some(),
+            quarantine: self.integrity.doubt(),
             snapshot: self.state_machine.snapshot(),
         })
     }

@@ -31,10 +31,12 @@ use super::turn::RunState;
 use super::{Identity, Replica};
 use crate::clients::Clients;
 use crate::fault::Fault;
+use crate::history::first_command;
 use crate::integrity::Integrity;
 use crate::job::BackgroundJob;
 use crate::journal::{Journal, WAL, has_log};
 use crate::lease::LeaseRequests;
+use crate::moves::Moves;
 use crate::options::{Bootstrap, Options, StorageFormat};
 use crate::output::Output;
 use crate::promise::EarlierPromises;
@@ -277,6 +279,10 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
     let Parts { disk, segments, options, identity, wal, state_machine, durable, stored } = parts;
     let SnapshotMeta { id: applied, membership } = durable.snapshot.clone();
     let base = durable.base;
+    let names = disk.list(&options.dir)?;
+    let files = Files { disk: disk.clone(), dir: options.dir.clone() };
+    let moves = Moves::read(&files, &names);
+    let integrity = Integrity::read(files, &names, &options, &durable, &state_machine);
     let core = Raft::restore(options.core.clone(), durable);
     let mut core = core.map_err(|error| Fault::Restore { error })?;
     let status = core.status();
@@ -285,10 +291,8 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         return Err(Fault::Incomplete { dir: options.dir, found });
     }
     assert!(status.role == RoleKind::Follower, "a member starts as a {}", status.role);
-    let names = disk.list(&options.dir)?;
+    core.set_first_command(first_command(spread(options.core.seed ^ spread(options.core.id.0))));
     let earlier_promises = EarlierPromises::read(disk.clone(), &options, &names)?;
-    let files = Files { disk: disk.clone(), dir: options.dir.clone() };
-    let integrity = Integrity::read(files, &names, &options, status.last.index);
     core.set_tick_length(Duration::from_millis(options.tick_millis.into()));
     core.refuse_votes(earlier_promises.ticks());
     let seed = options.core.seed;
@@ -331,6 +335,7 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         succession: super::Succession::default(),
         earlier_promises,
         integrity,
+        moves,
         uncompacted: super::Uncompacted::default(),
         damage: None,
         is_removal_reported: false,

@@ -44,6 +44,9 @@ impl Replica {
             retries: self.proposals.retries(),
             behind: self.integrity.behind(&self.core, &self.applied_membership),
             rival: self.integrity.rival(),
+            other_histories: self.integrity.other_histories(),
+            claim: self.integrity.claim(),
+            is_disowned: self.integrity.is_disowned(),
             comparison: self.integrity.comparison(),
         }
     }

@@ -15,7 +15,8 @@ use crate::storage::Layout;
 /// anyway for members that lag.
 const KEPT_LOG_FACTOR: u64 = 8;
 
-/// The number of applied entries that stay in memory although all members have them.
+/// The number of applied entries that stay in memory although all members have them, but at most
+/// one for each KiB that is kept for members that lag.
 const SPARE_ENTRIES: u64 = 5000;
 
 /// The snapshots that travel to and from this member.
@@ -50,7 +51,8 @@ impl Replica {
         if self.options.core.catch_up_entries == u64::MAX {
             let peers = self.core.membership().members().into_iter().filter(|it| *it != self.id);
             let stored = peers.map(|peer| self.integrity.kept_by(peer));
-            let old = Index(self.applied.index.0.saturating_sub(SPARE_ENTRIES));
+            let spare = SPARE_ENTRIES.min(self.options.core.catch_up_bytes as u64 >> 10);
+            let old = Index(self.applied.index.0.saturating_sub(spare));
             self.core.release_entries(stored.fold(old, Index::min));
         }
     }
@@ -115,6 +117,7 @@ impl Replica {
         match self.storage.files().take(&snapshot.data) {
             Some(received) => {
                 self.transfers.incoming.push(received);
+                self.integrity.compare_with(&self.core, message.from);
                 if self.integrity.admit(&message) {
                     self.core.feed(Input::Message(message));
                 }

@@ -69,7 +69,7 @@ impl Replica {
             self.try_changes();
             let effects = self.core.flush();
             self.follow_role();
-            if effects.is_empty() && !self.with_integrity(Integrity::recover_from_rollback) {
+            if effects.is_empty() && !self.with_integrity(Integrity::end_turn) {
                 break;
             }
             self.carry_out(effects)?;
@@ -94,6 +94,7 @@ impl Replica {
 
     /// Carries out the effects of the core. Data to persist is only queued here.
     fn carry_out(&mut self, effects: Effects) -> Result<(), Fault> {
+        self.with_integrity(|it, cx| it.follow_log(cx, effects.persist.as_ref()));
         for dropped in effects.dropped {
             self.on_dropped(dropped);
         }
@@ -144,7 +145,7 @@ impl Replica {
 
     pub(super) fn on_tick(&mut self) {
         self.now += 1;
-        self.integrity.count_tick();
+        self.with_integrity(Integrity::on_tick);
         self.refused_by = None;
         self.busy_leader = None;
         self.journal.on_tick();
@@ -175,7 +176,19 @@ impl Replica {
         if self.lead.is_some() && !self.is_out_of_space() {
             self.with_integrity(Integrity::propose_check);
         }
-        self.integrity.save_quarantine();
+        // Not at once, because its syncs would delay the first writes of a term.
+        self.out.jobs.extend(self.integrity.take_history_job());
+        if let Some(moves) = &mut self.moves {
+            self.publication.is_stale = true;
+            if moves.on_tick(
+                &mut self.core,
+                &self.state_machine,
+                self.applied,
+                self.journal.commit(),
+            ) {
+                self.moves = None;
+            }
+        }
         self.watch_damage();
         let (storage, mut cx) = self.storage();
         if let Err(fault) = storage.on_tick(&mut cx).and_then(|()| self.retry_blocked()) {
@@ -243,6 +256,9 @@ impl Replica {
     }
 
     pub(super) fn on_peer(&mut self, from: MemberId, message: PeerMessage) {
+        if self.integrity.shuns(from) && !matches!(message, PeerMessage::Report(_)) {
+            return;
+        }
         self.unreachable.remove(&from);
         match message {
             PeerMessage::Raft(message) => self.on_raft(from, message),
@@ -311,7 +327,7 @@ impl Replica {
 
     fn on_dropped(&mut self, Dropped { from, reason }: Dropped) {
         if matches!(reason, DropReason::SecondLeader | DropReason::ContradictsCommitted) {
-            self.with_integrity(|it, cx| it.on_rival(cx, from));
+            self.with_integrity(|it, cx| it.on_contradiction(cx, from));
         }
         if reason.is_violation() {
             self.violations += 1;

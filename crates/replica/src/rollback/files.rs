@@ -1,12 +1,14 @@
 //! The files in which the knowledge about rollbacks outlasts a restart.
 //!
 //! ```text
-//! marks    for each peer: ID, term, accepted index, term and index of the kept entry (each u64);
-//!          then the CRC-32C of all that (u32). Little-endian.
+//! marks    for each peer: ID, term, accepted index, term and index of the kept entry
+//! history  for each term: its number, first and last index, stamp, and the revision before it
 //! behind   empty; exists from when a rollback is noticed until the member has caught up
 //! ```
 //!
-//! Marks only help to notice a rollback. So they are saved late, and a damaged file counts as none.
+//! Numbers are u64, little-endian, and followed by the CRC-32C of all (u32). Marks and history only
+//! help to notice an accident. So they are saved late, and a damaged file counts as none. Earlier
+//! releases ignore the history; they would refuse a checkpoint that contained it.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,13 +18,11 @@ use disk::{Cause, Disk, DiskError, OpenMode};
 use raft::{EntryId, Index, MemberId, Term};
 
 use super::Mark;
+use crate::history::{History, Span};
 
 const MARKS: &str = "marks";
-const UNFINISHED: &str = "marks.new";
+const HISTORY: &str = "history";
 const BEHIND: &str = "behind";
-
-/// Size of one mark in the file, in bytes.
-const MARK_BYTES: usize = 40;
 
 /// Maximum size of the file, in bytes.
 const FILE_BYTES_MAX: usize = 1 << 20;
@@ -48,20 +48,67 @@ pub struct SaveMarks {
     pub(crate) marks: BTreeMap<MemberId, Mark>,
 }
 
+/// A history that waits to be saved, on any thread.
+#[derive(Debug)]
+pub struct SaveHistory {
+    pub(crate) files: Files,
+    pub(crate) history: History,
+}
+
 impl Files {
     /// Reads the files. `names` are all that the directory has.
     pub(crate) fn read(&self, names: &[String]) -> Stored {
-        let has = |file: &str| names.iter().any(|name| name == file);
-        let marks = has(MARKS).then(|| decode(&self.read_marks()?)).flatten();
-        Stored { marks: marks.unwrap_or_default(), is_behind: has(BEHIND) }
+        let mark = |[peer, term, accepted, kept_term, kept]: [u64; 5]| {
+            let kept = EntryId::new(Index(kept), Term(kept_term));
+            (MemberId(peer), Mark { term: Term(term), accepted: Index(accepted), kept })
+        };
+        let marks = self.read_rows(MARKS, names).into_iter().map(mark).collect();
+        Stored { marks, is_behind: names.iter().any(|name| name == BEHIND) }
     }
 
-    fn read_marks(&self) -> Option<Vec<u8>> {
-        let file = self.disk.open(&self.dir.join(MARKS), OpenMode::Read).ok()?;
+    pub(crate) fn read_history(&self, names: &[String]) -> Vec<Span> {
+        self.read_rows(HISTORY, names).into_iter().map(Span::of_numbers).collect()
+    }
+
+    fn read_rows(&self, name: &str, names: &[String]) -> Vec<[u64; 5]> {
+        let bytes = self.read_checked(name, names).unwrap_or_default();
+        let rows = bytes.as_chunks().0.as_chunks().0;
+        rows.iter().map(|row| row.map(u64::from_le_bytes)).collect()
+    }
+
+    fn write_rows(
+        &self,
+        name: &str,
+        rows: impl Iterator<Item = [u64; 5]>,
+    ) -> Result<(), DiskError> {
+        self.write_checked(name, rows.flatten().flat_map(u64::to_le_bytes).collect())
+    }
+
+    /// Reads a file without its checksum; `None` if it is not among `names`, or is damaged.
+    pub(crate) fn read_checked(&self, name: &str, names: &[String]) -> Option<Vec<u8>> {
+        let name = names.iter().find(|it| *it == name)?;
+        let file = self.disk.open(&self.dir.join(name), OpenMode::Read).ok()?;
         let len = usize::try_from(file.size().ok()?).ok().filter(|len| *len <= FILE_BYTES_MAX)?;
         let mut bytes = vec![0; len];
         file.read_exact_at(0, &mut bytes).ok()?;
-        Some(bytes)
+        let (content, sum) = bytes.split_last_chunk()?;
+        (crc32c::crc32c(content) == u32::from_le_bytes(*sum)).then(|| content.to_vec())
+    }
+
+    /// Replaces a file by these bytes and their checksum.
+    pub(crate) fn write_checked(&self, name: &str, mut bytes: Vec<u8>) -> Result<(), DiskError> {
+        let Files { disk, dir } = self;
+        let unfinished = dir.join(format!("{name}.new"));
+        match disk.remove(&unfinished) {
+            Err(error) if !matches!(error.cause(), Cause::NotFound) => return Err(error),
+            Ok(()) | Err(_) => {}
+        }
+        bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
+        let file = disk.open(&unfinished, OpenMode::CreateNew)?;
+        file.write_all_at(0, &bytes)?;
+        file.sync_all()?;
+        disk.rename(&unfinished, &dir.join(name))?;
+        disk.sync_dir(dir)
     }
 
     /// Records whether this member is behind.
@@ -88,39 +135,17 @@ impl SaveMarks {
     ///
     /// If the disk fails. The member can continue.
     pub fn run(self) -> Result<(), DiskError> {
-        let Files { disk, dir } = &self.files;
-        let unfinished = dir.join(UNFINISHED);
-        match disk.remove(&unfinished) {
-            Err(error) if !matches!(error.cause(), Cause::NotFound) => return Err(error),
-            Ok(()) | Err(_) => {}
-        }
-        let file = disk.open(&unfinished, OpenMode::CreateNew)?;
-        file.write_all_at(0, &encode(&self.marks))?;
-        file.sync_all()?;
-        disk.rename(&unfinished, &dir.join(MARKS))?;
-        disk.sync_dir(dir)
+        let rows = self.marks.iter().map(|(peer, Mark { term, accepted, kept })| {
+            [peer.0, term.0, accepted.0, kept.term.0, kept.index.0]
+        });
+        self.files.write_rows(MARKS, rows)
     }
 }
 
-fn encode(marks: &BTreeMap<MemberId, Mark>) -> Vec<u8> {
-    let numbers = marks.iter().flat_map(|(peer, Mark { term, accepted, kept })| {
-        [peer.0, term.0, accepted.0, kept.term.0, kept.index.0]
-    });
-    let mut bytes: Vec<u8> = numbers.flat_map(u64::to_le_bytes).collect();
-    bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
-    bytes
-}
-
-fn decode(bytes: &[u8]) -> Option<BTreeMap<MemberId, Mark>> {
-    let (marks, sum) = bytes.split_last_chunk()?;
-    let (records, rest) = marks.as_chunks::<MARK_BYTES>();
-    let mark = |record: &[u8; MARK_BYTES]| {
-        let number = |at: usize| u64::from_le_bytes(record.as_chunks().0[at]);
-        let kept = EntryId::new(Index(number(4)), Term(number(3)));
-        (MemberId(number(0)), Mark { term: Term(number(1)), accepted: Index(number(2)), kept })
-    };
-    let is_sound = rest.is_empty() && crc32c::crc32c(marks) == u32::from_le_bytes(*sum);
-    is_sound.then(|| records.iter().map(mark).collect())
+impl SaveHistory {
+    pub(crate) fn run(self) -> Result<(), DiskError> {
+        self.files.write_rows(HISTORY, self.history.spans().iter().map(Span::numbers))
+    }
 }
 
 #[cfg(test)]
@@ -130,13 +155,21 @@ mod tests {
     #[test]
     fn marks_are_read_back_unless_they_are_damaged() {
         let kept = EntryId::new(Index(4), Term(5));
-        let marks = [(MemberId(1), Mark { term: Term(2), accepted: Index(3), kept })].into();
-        let sound = encode(&marks);
-        assert_eq!(decode(&sound), Some(marks));
+        let marks =
+            BTreeMap::from([(MemberId(1), Mark { term: Term(2), accepted: Index(3), kept })]);
+        let disk = disk::SimDisk::new(1);
+        let files = Files { disk: Arc::new(disk.clone()), dir: "/".into() };
+        SaveMarks { files: files.clone(), marks: marks.clone() }.run().unwrap();
+        let sound = disk.contents("/marks".as_ref()).unwrap();
+        let read = |bytes: &[u8]| {
+            disk.put("/marks".as_ref(), bytes);
+            files.read(&[MARKS.to_owned()]).marks
+        };
+        assert_eq!(read(&sound), marks);
         for at in 0..sound.len() {
             let mut damaged = sound.clone();
             damaged[at] ^= 1;
-            assert_eq!((decode(&damaged), decode(&sound[..at])), (None, None), "byte {at}");
+            assert!(read(&damaged).is_empty() && read(&sound[..at]).is_empty(), "byte {at}");
         }
     }
 }

@@ -35,6 +35,17 @@ pub(crate) fn restored_cluster_id(founded: u64, snapshot_hash: &[u8; 32]) -> u64
     hash(&[&founded.to_le_bytes(), snapshot_hash])
 }
 
+/// Returns the `snapshot_hash` for a file with this hash. Other flags than the default ones give
+/// another state, and so another cluster.
+#[must_use]
+pub(crate) fn hash_with_flags(file: [u8; 32], passed_over: u64, history: History) -> [u8; 32] {
+    let is_kept = history == History::Kept;
+    if passed_over == super::REVISIONS_SKIPPED_MIN && !is_kept {
+        return file;
+    }
+    Sha256::digest([&file[..], &passed_over.to_le_bytes(), &[is_kept.into()]].concat()).into()
+}
+
 /// Returns the `snapshot_hash` for a state from backups. Members agree on it only if they begin
 /// with the same state, whichever files they have read.
 #[must_use]

@@ -50,7 +50,8 @@ pub(super) fn with_flag(command: Command) -> Command {
         .value_hint(ValueHint::FilePath)
         .hide_short_help(!has(&command, "endpoints") || has(&command, "url"))
         .help("Directory of `holdfast setup`, or a member's settings. Default: $HOLDFAST_SETTINGS");
-    let is_useful = ["endpoints", "url", "initial_cluster"].iter().any(|id| has(&command, id));
+    let is_useful =
+        ["endpoints", "url", "initial_advertise_peer_urls"].iter().any(|id| has(&command, id));
     command.args(is_useful.then_some(flag))
 }
 
@@ -103,7 +104,7 @@ impl Line {
         }
         line.warn_of_contradictions(root, &file, typed.is_some());
         let mut variables = connection(&file);
-        if has(command, "initial_cluster") {
+        if has(command, "initial_advertise_peer_urls") {
             ensure!(
                 file.is_of_member() || line.has("name") || line.has("data-dir"),
                 "{origin} names no member: give the settings of a machine, or --data-dir"

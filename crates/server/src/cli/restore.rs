@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use settings::{InitialCluster, Url, escaped_path};
 use store::History;
 
-use crate::bootstrap::Founders;
+use crate::bootstrap::{Founders, hash_with_flags};
 use crate::import::{HashCheck, read_snapshot};
 use crate::start::restoration::{Restoration, Restored};
 
@@ -90,7 +90,7 @@ fn format(text: &str) -> Result<StorageFormat, &'static str> {
     }
 }
 
-fn urls(text: &str) -> Result<Box<[Url]>, String> {
+pub(super) fn urls(text: &str) -> Result<Box<[Url]>, String> {
     let urls = if text.is_empty() { Ok(Vec::new()) } else { Url::parse_list(text) };
     urls.map(Into::into).map_err(|error| format!("expected {}", error.expected()))
 }
@@ -125,7 +125,9 @@ impl Restore {
         let begun = restoration.begin()?;
         let remedy = "a snapshot of this format needs twice its size on the volume of --data-dir";
         let spill = TemporaryFiles::beside(&restoration.data_dir, remedy).spill();
-        let restored = restoration.carry_out(begun, read_snapshot(&self.file, check, spill)?)?;
+        let mut snapshot = read_snapshot(&self.file, check, spill)?;
+        snapshot.hash = hash_with_flags(snapshot.hash, self.bump_revision, self.past.history());
+        let restored = restoration.carry_out(begun, snapshot)?;
         print(&restoration, &restored, (String::new(), json!({})), out)
     }
 }

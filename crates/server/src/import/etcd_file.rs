@@ -55,6 +55,12 @@ pub(super) fn read(path: &Path, file: &File, bytes: u64, check: HashCheck) -> Re
             HashCheck::Done | HashCheck::IfPresent => database.check_meta()?,
             HashCheck::Skipped => {}
         }
+        if database.is_marked() {
+            ctl::failure::note(
+                "warning: this snapshot is from a member whose data differs from that of other \
+                 members: use it only to read what that member had, or if it has the right data",
+            );
+        }
         database.leaving_values_in(values).import()
     });
     let Imported { state_machine, detached, .. } = imported.with_context(|| {

@@ -29,26 +29,20 @@ use crate::layout::OLD;
 /// Name of the directory in which the new data is written, beside that of the member.
 pub(crate) const NEW: &str = "member.new";
 
-/// Turns the member in `dir` into a new cluster with the data it has and with these peer URLs. Does
-/// nothing if it is already the only member and may lead, so that the flag may stay set.
+/// Turns a member into a new cluster with the data it has and with these peer URLs.
 ///
 /// # Errors
 ///
-/// If the old data cannot be read, or the new data cannot be written.
+/// If the new data cannot be written.
 pub(crate) fn force(
-    dir: &Path,
+    sole_member: &SoleMember,
     options: Options,
     name: &str,
     peer_urls: Vec<String>,
 ) -> Result<()> {
-    let (sole_member, options) = read(options)?;
+    let dir = &options.dir.clone();
     let member_id = sole_member.identity.member_id;
-    let is_alone = sole_member.membership == Membership::of_voters([MemberId(member_id)]);
-    if is_alone && !sole_member.is_stuck {
-        tracing::info!("--force-new-cluster has no effect: this is already the only member");
-        return Ok(());
-    }
-    let cluster_id = new_cluster_id(&sole_member);
+    let cluster_id = new_cluster_id(sole_member);
     let attributes =
         MemberAttributes { name: name.to_owned(), peer_urls, ..MemberAttributes::default() };
     let snapshot = sole_member.snapshot.clone();
@@ -78,7 +72,8 @@ pub(crate) fn read(mut options: Options) -> Result<(SoleMember, Options)> {
 
 /// Turns a member into the only one of a new cluster with this state. `ids` are those of
 /// the new cluster and of the member. Unlike [`force`], this skips revisions and forgets the
-/// history, because clients may have seen revisions that only the lost members had.
+/// history, because clients may have seen revisions that only the lost members had. Returns where
+/// the old data is kept.
 ///
 /// # Errors
 ///
@@ -89,7 +84,7 @@ pub(crate) fn recover_alone(
     attributes: MemberAttributes,
     mut state_machine: StateMachine,
     skip_revisions: u64,
-) -> Result<()> {
+) -> Result<PathBuf> {
     let revision = state_machine.view().revision().0;
     state_machine.reset_for_new_cluster(skip_revisions, History::Forgotten);
     let dir = options.dir.clone();
@@ -99,9 +94,8 @@ pub(crate) fn recover_alone(
         cluster = format!("{:x}", ids.0),
         revision,
         kept = %old.display(),
-        "recovered: created a new cluster with only this member"
-    );
-    Ok(())
+        "recovered: created a new cluster with only this member");
+    Ok(old)
 }
 
 /// Replaces the member in `dir` by one with this snapshot, which is the only one of a new cluster.
@@ -293,7 +287,8 @@ mod tests {
     }
 
     fn force_again(dir: &Path) {
-        force(dir, options(dir), "a", vec!["http://a:1".to_owned()]).unwrap();
+        let (own, options) = read(options(dir)).unwrap();
+        force(&own, options, "a", vec!["http://a:1".to_owned()]).unwrap();
     }
 
     /// Checks that the member in `dir` is the only one of a new cluster, and has kept its data.
@@ -331,8 +326,8 @@ mod tests {
         let [member, old] = names(temporary.path()).try_into().unwrap();
         assert_eq!(member, "member");
         assert_eq!(open(&temporary.path().join(old)).identity().cluster_id, 7);
-        force_again(&dir);
-        assert_eq!(check(&dir), cluster_id, "the only member stays as it is");
+        let facts = crate::recovery::survivors::facts(&read(options(&dir)).unwrap().0);
+        assert_eq!((facts.decide(), check(&dir)), (replica::Forcing::Needless, cluster_id));
     }
 
     #[test]

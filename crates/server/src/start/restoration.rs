@@ -141,8 +141,7 @@ impl Restoration {
         };
         // The new member gets a copy of the index, and needs the memory of this one.
         drop((view, snapshot));
-        let mut options = options(&begun.dir, founding.member_id, self.format);
-        options.follow_plan(&memory::Plan::new(crate::budget::process_inputs()));
+        let options = offline_options(&begun.dir, founding.member_id, Some(self.format));
         Replica::create(Arc::new(disk), options, bootstrap).and_then(Replica::close)?;
         restoring::end(&begun.dir)?;
         begun.cleanup.keep();
@@ -176,15 +175,19 @@ impl Restoration {
     }
 }
 
-/// Returns options for a replica that is created and never runs. Only `dir` and `format` matter.
-fn options(dir: &Path, member_id: u64, format: StorageFormat) -> replica::Options {
-    replica::Options {
+/// Returns options for a replica that a command creates or reads, and that never runs.
+pub(crate) fn offline_options(
+    dir: &Path,
+    member_id: u64,
+    format: Option<StorageFormat>,
+) -> replica::Options {
+    let mut options = replica::Options {
         dir: dir.to_owned(),
         core: raft::Config::new(MemberId(member_id), random::random()),
         tick_millis: 100,
         segment_bytes: wal::Options::SEGMENT_BYTES,
         snapshot_log_bytes_min: u64::MAX,
-        storage: replica::StorageOptions::new(Some(format), usize::MAX, 100),
+        storage: replica::StorageOptions::new(format, usize::MAX, 100),
         request_ticks_max: 1,
         executed_keys_max: replica::EXECUTED_KEYS_MAX,
         command_bytes_max: 0,
@@ -192,7 +195,9 @@ fn options(dir: &Path, member_id: u64, format: StorageFormat) -> replica::Option
         strict_reconfiguration: true,
         learners_max: 1,
         checks: replica::CheckOptions::default(),
-    }
+    };
+    options.follow_plan(&memory::Plan::new(crate::budget::process_inputs()));
+    options
 }
 
 /// Refuses a directory with contents, except for an unfinished restore, whose files

@@ -1,6 +1,5 @@
 //! Answers questions about this member, and asks all members the same.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::time::{Instant, SystemTime};
 
@@ -43,6 +42,7 @@ struct Parts {
     backup: Option<Arc<Backup>>,
     metrics: Arc<Metrics>,
     volume: Volume,
+    has_force_flag: bool,
     tls: TlsFactory,
 }
 
@@ -58,11 +58,18 @@ impl Inspector {
         handle: &Handle,
         backup: Option<Arc<Backup>>,
         metrics: &Arc<Metrics>,
-        data_dir: &Path,
+        config: &settings::Config,
         tls: TlsFactory,
     ) -> Inspector {
         let (handle, metrics) = (handle.clone(), Arc::clone(metrics));
-        let parts = Arc::new(Parts { handle, backup, metrics, volume: Volume::new(data_dir), tls });
+        let parts = Arc::new(Parts {
+            handle,
+            backup,
+            metrics,
+            volume: Volume::new(&config.data_dir),
+            has_force_flag: config.cluster.force_new,
+            tls,
+        });
         let answering = Arc::clone(&parts);
         local.set_answerer(Arc::new(move |topic| answering.answer(topic)));
         Inspector { local, parts }
@@ -210,6 +217,7 @@ impl Parts {
                 .as_ref()
                 .map_or(0, |it| xxh64(it.url().trim_end_matches('/').as_bytes(), 0)),
             has_backups_of_namesake: backup.others.iter().any(|it| it.cluster_id == cluster_id),
+            has_force_flag: self.has_force_flag,
             backup_fault: backup.fault.map(|fault| fault.text).unwrap_or_default(),
         }
     }

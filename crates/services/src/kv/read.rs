@@ -61,7 +61,8 @@ impl KvService {
         request: api::RangeRequest,
     ) -> Result<Reply, Status> {
         let learner = if request.serializable { Learner::Serves } else { Learner::Refuses };
-        let published = self.admission.admit(metadata, learner).await?;
+        let published = self.admission.admit_own(metadata, learner).await?;
+        self.admission.check_data(&published)?;
         let consistency = Consistency::of(request.serializable);
         let range = convert::range(request)?;
         let bytes = listed_len(&published.view, &range) * store::listed_bytes(&published.view);

@@ -11,7 +11,7 @@ use member::refused;
 use mvcc::Unreadable;
 use raft::EntryId;
 use sha2::{Digest, Sha256};
-use store::{EtcdFile, Snapshot};
+use store::EtcdFile;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
@@ -54,13 +54,15 @@ impl MaintenanceService {
         let version = storage_version(&published);
         let EntryId { index, term } = published.applied;
         let snapshot = self.admission.handle().snapshot().await.map_err(refused)?;
+        let differs = admission.handle().consistency().message().differs();
+        let file = if differs { EtcdFile::marked } else { EtcdFile::new };
         let (sender, parts) = mpsc::channel(PARTS_AT_ONCE + 1);
         // Without room for an error, a snapshot that is cut short would end like a whole one.
         let end = sender.clone().try_reserve_owned().expect("the channel is empty");
         let (metrics, outgrown) = (Arc::clone(&self.metrics), outgrown(admission.handle()));
         tokio::spawn(async move {
             let begun = Instant::now();
-            let plan = move || SnapshotParts::new(&snapshot, index.0, term.0, version);
+            let plan = move || SnapshotParts::new(file(&snapshot, index.0, term.0), version);
             let mut snapshot = WORKERS.run(plan).await.ok();
             let check = || admission.check_admin(&admission.handle().published(), &client);
             let sent = tokio::select! {
@@ -133,8 +135,7 @@ enum Stage {
 }
 
 impl SnapshotParts {
-    fn new(snapshot: &Snapshot, index: u64, term: u64, version: String) -> SnapshotParts {
-        let pages = EtcdFile::new(snapshot, index, term);
+    fn new(pages: EtcdFile, version: String) -> SnapshotParts {
         SnapshotParts {
             left: pages.len_bytes(),
             pages,

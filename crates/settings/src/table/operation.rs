@@ -301,7 +301,9 @@ pub(super) const MAINTENANCE: &[Flag] = &[
 pub(super) const UNSAFE: &[Flag] = &[
     switch(
         "force-new-cluster",
-        "Start as the only member of a new cluster, with the data of the old one.",
+        "Start as the only member of a new cluster, with the data of the old one. Prefer \
+         `holdfast recover`. If the last start had this flag too, it is ignored when a majority \
+         answers within 20 s.",
     ),
     switch(
         "unsafe-no-fsync",

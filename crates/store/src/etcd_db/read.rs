@@ -9,8 +9,8 @@ use mvcc::{Change, Records, Revision, SegmentFile, Store};
 use super::message::{Field, fields};
 use super::pages::{DatabaseError, Reached, ReadAt, Tree};
 use super::{
-    AUTH, ENABLED, FINISHED, INDEX, KEY, LEASE, META, REVISION, ROLES, SCHEDULED, SECRET,
-    STORAGE_VERSION, TERM, USERS,
+    AUTH, DIFFERS_AT, ENABLED, FINISHED, INDEX, KEY, LEASE, META, REVISION, ROLES, SCHEDULED,
+    SECRET, STORAGE_VERSION, TERM, USERS,
 };
 use crate::auth::Auth;
 use crate::command::{Permission, PermissionKind};
@@ -37,6 +37,7 @@ pub struct EtcdDatabase<'f> {
 struct Meta {
     index: u64,
     term: u64,
+    differs_at: Option<u64>,
     compacted: Option<u64>,
 }
 
@@ -64,6 +65,7 @@ impl<'f> EtcdDatabase<'f> {
             let invalid = |what: &str| invalid(META, what);
             match name {
                 INDEX => meta.index = read_number(value).ok_or_else(|| invalid("index"))?,
+                DIFFERS_AT => meta.differs_at = read_number(value),
                 TERM => meta.term = read_number(value).ok_or_else(|| invalid("term"))?,
                 // A compaction may have been interrupted. It counts from the moment when it was
                 // accepted.
@@ -93,6 +95,11 @@ impl<'f> EtcdDatabase<'f> {
     /// Returns the index of the last log entry in the database. Later entries are only in the log.
     pub fn index(&self) -> u64 {
         self.meta.index
+    }
+
+    /// Returns whether this is the snapshot of a member whose data differed from its peers'.
+    pub fn is_marked(&self) -> bool {
+        self.meta.differs_at == Some(self.meta.index)
     }
 
     /// Returns the term of the last log entry in the database; 0 if it is unknown.

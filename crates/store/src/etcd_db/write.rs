@@ -9,8 +9,8 @@ use super::pages::{
     META, PAGE_BYTES, PAGE_HEAD_BYTES, VERSION as PAGES_VERSION, checksum,
 };
 use super::{
-    AUTH, ENABLED, FINISHED, INDEX, KEY, LEASE, META as META_BUCKET, REVISION, ROLES, SCHEDULED,
-    STORAGE_VERSION, TERM, USERS, VERSION,
+    AUTH, DIFFERS_AT, ENABLED, FINISHED, INDEX, KEY, LEASE, META as META_BUCKET, REVISION, ROLES,
+    SCHEDULED, STORAGE_VERSION, TERM, USERS, VERSION,
 };
 use crate::auth::Auth;
 use crate::codec::permission_kind;
@@ -78,6 +78,7 @@ impl EtcdFile {
         auth: &Auth,
         index: u64,
         term: u64,
+        differs_at: Option<u64>,
     ) -> EtcdFile {
         let compacted = view.compacted().map(first_key);
         let changes = Changes::of(view.clone());
@@ -93,6 +94,8 @@ impl EtcdFile {
         }
         meta.push((STORAGE_VERSION.to_vec(), VERSION.to_vec()));
         meta.push((TERM.to_vec(), number(term).to_vec()));
+        meta.extend(differs_at.map(|index| (DIFFERS_AT.to_vec(), number(index).to_vec())));
+        meta.sort();
         let contents = [
             (&b"alarm"[..], Content::Records(Vec::new())),
             (AUTH, Content::Records(auth_records(auth))),

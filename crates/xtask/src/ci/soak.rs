@@ -24,7 +24,7 @@ use crate::workspace::Workspace;
 use crate::{sample, simulator};
 
 /// The simulations of the program `sim`.
-const SIMULATIONS: [&str; 5] = ["cores", "whole", "backups", "disks", "follower"];
+const SIMULATIONS: [&str; 6] = ["cores", "whole", "backups", "disks", "follower", "accidents"];
 
 /// Flags of rustc that give libFuzzer its coverage.
 const FUZZ_FLAGS: &str = "--cfg fuzzing -Cpasses=sancov-module \

@@ -56,6 +56,8 @@ pub(crate) enum Hunter {
     Backups,
     /// The same, in runs with clones, rollbacks and members that differ.
     Disks,
+    /// The simulation of accidents that give a cluster two histories.
+    Accidents,
     /// The same, in runs in which a cluster follows another one.
     Follower,
 }
@@ -191,10 +193,11 @@ fn hunter(field: &Field) -> Result<Hunter> {
         "whole" => Ok(Hunter::Whole),
         "backups" => Ok(Hunter::Backups),
         "disks" => Ok(Hunter::Disks),
+        "accidents" => Ok(Hunter::Accidents),
         "follower" => Ok(Hunter::Follower),
         other => {
             bail!(
-                "line {}: unknown hunter `{other}`; use core, whole, backups, disks or \
+                "line {}: unknown hunter `{other}`; use core, whole, backups, disks, accidents or \
                  follower",
                 field.line
             )

@@ -142,6 +142,7 @@ impl Hunt {
             Hunter::Whole => &["whole", "hunt"],
             Hunter::Backups => &["backups", "hunt"],
             Hunter::Disks => &["disks", "hunt"],
+            Hunter::Accidents => &["accidents", "hunt"],
             Hunter::Follower => &["follower", "hunt"],
         };
         let log = self.log.join(format!("{}-{number}-from-{from}.txt", command.join("-")));

@@ -114,6 +114,18 @@ fn messages() -> Vec<PeerMessage> {
             diverged_at: Index(7),
         })),
         PeerMessage::Report(Box::new(replica::Report {
+            testimony: Some(replica::Testimony {
+                spans: [[1, 2, 3, 4, 5], [6, 7, 8, 0, 0]].map(replica::Span::of_numbers).into(),
+                committed: Index(9),
+                term: Term(10),
+                revision: mvcc::Revision(11),
+                voters: vec![MemberId(12)],
+                service: replica::Service::Stopped,
+            }),
+            ..Default::default()
+        })),
+        PeerMessage::Report(Box::new(replica::Report {
+            testimony: None,
             term: Term(1),
             last: EntryId::new(Index(2), Term(3)),
             kept: EntryId::new(Index(4), Term(5)),

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use sim::probe::Probes;
 use sim::replica::limits::Place;
 use sim::replica::run::Tally;
 
@@ -22,8 +21,8 @@ pub(crate) struct Coverage {
 }
 
 impl Coverage {
-    pub(crate) fn of_cores(probes: &Probes) -> Coverage {
-        Coverage { probes: runs("cores", probes.occurred()), ..Coverage::default() }
+    pub(crate) fn of(group: &str, occurred: Vec<(&str, bool)>) -> Coverage {
+        Coverage { probes: runs(group, occurred), ..Coverage::default() }
     }
 
     pub(crate) fn of_whole(tally: &Tally) -> Coverage {

@@ -39,6 +39,11 @@ pub(crate) fn whole(seed: u64, subset: Subset, mut args: Args) -> Result<ExitCod
     Ok(conclude(seed, traced(args, || replica::run::run(&options, Record::Trace))?.as_ref()))
 }
 
+/// Runs a seed of accidents.
+pub(crate) fn accidents(seed: u64, args: Args) -> Result<ExitCode> {
+    Ok(conclude(seed, traced(args, || sim::accidents::run(seed, Record::Trace))?.as_ref()))
+}
+
 /// Takes the faults of `--without`.
 fn without<F: Copy>(args: &mut Args, all: &[F], word_of: fn(F) -> &'static str) -> Result<Vec<F>> {
     let known: Vec<&str> = all.iter().copied().map(word_of).collect();

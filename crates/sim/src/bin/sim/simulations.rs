@@ -12,7 +12,7 @@ use crate::counts::Run;
 use crate::coverage::Coverage;
 use crate::{one, report};
 
-/// The simulation of cores, or a subset of that of whole members.
+/// The simulation of cores or of accidents, or a subset of that of whole members.
 pub(crate) struct Simulation {
     /// Its word on the command line.
     pub(crate) name: &'static str,
@@ -40,7 +40,7 @@ macro_rules! whole {
 }
 
 /// All simulations. The first is the default.
-pub(crate) const ALL: [Simulation; 5] = [
+pub(crate) const ALL: [Simulation; 6] = [
     Simulation {
         shrink: Some(|seed, oracle| report::smaller(&sim::options::Options::draw(seed), oracle)),
         needs_all_probes: true,
@@ -50,6 +50,7 @@ pub(crate) const ALL: [Simulation; 5] = [
     whole!("backups", 200, Subset::Backups),
     whole!("disks", 200, Subset::Disks),
     whole!("follower", 100, Subset::Follower),
+    row("accidents", 600, accidents, one::accidents),
 ];
 
 const fn row(
@@ -72,8 +73,14 @@ const fn row(
 fn cores(seed: u64) -> Run {
     let options = sim::options::Options::draw(seed);
     let outcome = sim::run::run(&options, Record::Counts);
-    let coverage = Coverage::of_cores(&outcome.probes);
+    let coverage = Coverage::of("cores", outcome.probes.occurred());
     Run::new(options.faults(), outcome.probes.hits(), coverage, outcome)
+}
+
+fn accidents(seed: u64) -> Run {
+    let outcome = sim::accidents::run(seed, Record::Counts);
+    let coverage = Coverage::of("accidents", outcome.probes.occurred());
+    Run::new(outcome.struck.keys().cloned().collect(), outcome.probes.hits(), coverage, outcome)
 }
 
 pub(crate) fn whole(seed: u64, subset: Subset) -> Run {

@@ -44,7 +44,10 @@ impl Cluster {
         let process = self.members[at].process();
         process.facts.is_called = true;
         if process.connected.insert(peer) {
-            process.inbox.push(Event::Connected { peer: MemberId(peer), sends_reports: true });
+            process.inbox.push(Event::Connected {
+                peer: MemberId(peer),
+                reporting: replica::Reporting::Stamps,
+            });
         }
     }
 

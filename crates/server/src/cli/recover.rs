@@ -1,0 +1,284 @@
+//! `holdfast recover`: continues with one stopped member, or gives the members new addresses.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::Args;
+use ctl::arguments::number;
+use ctl::failure::note;
+use ctl::question::ask;
+use ctl::{Printer, block_on};
+use disk::{Disk, RealDisk};
+use member::peer::Dialer;
+use raft::MemberId;
+use replica::{ForceFacts, Move, Options, Quarantine, Replica, SoleMember};
+use serde_json::json;
+use settings::{InitialCluster, Url, escaped, escaped_path};
+use store::MemberAttributes;
+
+use super::restore::urls;
+use crate::bootstrap::recovered_cluster_id;
+use crate::layout::{self, owner};
+use crate::recovery::force_new_cluster;
+use crate::recovery::survivors::{self, overlap, urls_of};
+use crate::start::restoration::offline_options;
+
+#[derive(Args)]
+pub(super) struct Recover {
+    /// The member's data directory. Default: NAME.etcd.
+    #[arg(long, value_name = "DIR")]
+    data_dir: Option<PathBuf>,
+    /// The member's --name.
+    #[arg(long, hide_short_help = true)]
+    name: Option<String>,
+    /// The directory of its log, if that was moved or copied.
+    #[arg(long, value_name = "DIR", hide_short_help = true)]
+    wal_dir: Option<PathBuf>,
+    /// URLs at which new members will reach this one. Default: those that it has.
+    #[arg(long, value_name = "URLS", value_parser = urls)]
+    initial_advertise_peer_urls: Option<Box<[Url]>>,
+    /// Number to add to the revision. It must exceed the number of writes that this member lacks.
+    #[arg(long, value_name = "N", value_parser = number, default_value = "1000000000")]
+    #[arg(hide_short_help = true)]
+    bump_revision: u64,
+    /// This is a copy of a member's data: make a separate cluster, although the original runs.
+    #[arg(long)]
+    copy: bool,
+    /// Change only the peer URLs, as name=url,name=url. Run it on each member of a stopped cluster.
+    #[arg(long, value_name = "MEMBERS", conflicts_with_all = ["copy", "bump_revision"])]
+    addresses: Option<String>,
+    /// Only say what would happen.
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask.
+    #[arg(long, short)]
+    yes: bool,
+}
+
+fn name_of(own: &SoleMember, member: u64) -> String {
+    let name = own.members.get(&member).map(|it| &it.name).filter(|name| !name.is_empty());
+    name.map_or_else(|| format!("{member:x}"), |name| escaped(name).to_string())
+}
+
+fn names_of(own: &SoleMember, members: &BTreeSet<MemberId>) -> String {
+    Vec::from_iter(members.iter().map(|member| name_of(own, member.0))).join(", ")
+}
+
+fn answering(
+    own: &SoleMember,
+    members: impl Iterator<Item = MemberId>,
+) -> Result<BTreeSet<MemberId>> {
+    block_on(async { Ok(survivors::answering(own, &Dialer::new(None), members).await) })
+}
+
+impl Recover {
+    pub(super) fn run(self, out: &mut Printer<'_>) -> Result<()> {
+        crate::budget::tuning::configure_command();
+        let default = || format!("{}.etcd", self.name.as_deref().unwrap_or("default")).into();
+        let data_dir = self.data_dir.clone().unwrap_or_else(default);
+        let dir = layout::member_dir(&data_dir);
+        let disk = RealDisk::new();
+        force_new_cluster::recover(&dir)?;
+        ensure!(
+            dir.try_exists()? && Replica::exists(&disk, &dir)?,
+            "{} holds no member: give the member's --data-dir, or its --settings",
+            escaped_path(&data_dir)
+        );
+        let (own, options) = owner::keeping(&dir, || self.read(&dir))?;
+        // A service manager must not start the member in the meantime.
+        let _lock = disk.lock(&dir.join("wal"))?;
+        ensure!(!own.members.is_empty(), "this member has not got its data yet: use another one");
+        if let Some(addresses) = &self.addresses {
+            return self.change_addresses(&own, &dir, addresses, out);
+        }
+        ensure!(
+            own.last.index.0 > 1 || !layout::has_earlier_data(&data_dir) || self.copy,
+            "this member is recovered already: start it"
+        );
+        self.continue_alone(own, options, out)
+    }
+
+    fn read(&self, dir: &Path) -> Result<(SoleMember, Options)> {
+        layout::log_place::find(dir, self.wal_dir.as_deref())?;
+        let identity = Replica::read_identity(&RealDisk::new(), dir)?;
+        force_new_cluster::read(offline_options(dir, identity.member_id, None))
+            .context("cannot read the member's data; it must be stopped")
+    }
+
+    /// Shows a plan, and asks. Returns false for a dry run.
+    fn approves(
+        &self,
+        plan: &str,
+        json: &serde_json::Value,
+        out: &mut Printer<'_>,
+    ) -> Result<bool> {
+        if self.dry_run {
+            out.either(format!("{plan}\nNothing was changed."), json.clone())?;
+            return Ok(false);
+        }
+        if self.yes {
+            note(plan);
+            return Ok(true);
+        }
+        let Some(answer) = ask(&format!("{plan}\nContinue? [y/N]"))? else {
+            note(plan);
+            bail!("nothing was changed, because there is no terminal to ask on: add --yes");
+        };
+        ensure!(["y", "yes"].contains(&&*answer.to_lowercase()), "nothing was changed");
+        Ok(true)
+    }
+
+    fn continue_alone(
+        &self,
+        own: SoleMember,
+        options: Options,
+        out: &mut Printer<'_>,
+    ) -> Result<()> {
+        let replica::Identity { cluster_id: lost, member_id } = own.identity;
+        if !self.copy {
+            check_lost(&own)?;
+        }
+        let revision = own.snapshot.view().revision().0;
+        let next = revision.checked_add(self.bump_revision).filter(|it| i64::try_from(*it).is_ok());
+        let next =
+            next.with_context(|| format!("--bump-revision is too large for revision {revision}"))?;
+        let given = self.initial_advertise_peer_urls.as_deref().map(<[Url]>::to_vec);
+        let urls = given.unwrap_or_else(|| urls_of(&own, member_id));
+        ensure!(!urls.is_empty(), "this member has no address: give --initial-advertise-peer-urls");
+        let address = settings::joined(&urls);
+        // Two survivors, or two states of one, must never become one cluster.
+        let approval =
+            format!("{member_id} {} {} {next} {address}", own.last, own.snapshot.digest());
+        let cluster_id = recovered_cluster_id(lost, &approval);
+        let keys = own.snapshot.view().sizes().keys;
+        let mut json = json!({
+            "changed": false, "member": format!("{member_id:x}"), "keys": keys,
+            "term": own.last.term.0, "index": own.last.index.0, "revision": revision,
+            "newCluster": format!("{cluster_id:x}"), "newRevision": next,
+        });
+        if !self.approves(&describe(&own, &address, next), &json, out)? {
+            return Ok(());
+        }
+        let name = self.name.clone().or_else(|| Some(own.members.get(&member_id)?.name.clone()));
+        let attributes = MemberAttributes {
+            name: name.unwrap_or_default(),
+            peer_urls: urls.iter().map(Url::to_string).collect(),
+            ..MemberAttributes::default()
+        };
+        let state = own.snapshot.into_state_machine();
+        let old = owner::keeping(&options.dir.clone(), || {
+            force_new_cluster::recover_alone(
+                options,
+                (cluster_id, member_id),
+                attributes,
+                state,
+                self.bump_revision,
+            )
+        })?;
+        json["changed"] = json!(true);
+        json["oldData"] = json!(old.to_string_lossy());
+        let text = format!(
+            "This is now the only member of cluster {cluster_id:x}. Its old data is in {}.\n\
+             Start it as before. Then add members with empty data directories.",
+            escaped_path(&old)
+        );
+        Ok(out.either(text, json)?)
+    }
+
+    fn change_addresses(
+        &self,
+        own: &SoleMember,
+        dir: &Path,
+        addresses: &str,
+        out: &mut Printer<'_>,
+    ) -> Result<()> {
+        let moves = moves(own, &InitialCluster::parse(addresses).context("--addresses")?)?;
+        let lines = moves.iter().map(|Move { member, from, to }| {
+            let name = name_of(own, *member);
+            format!("{name}: {} becomes {}\n", escaped(&from.join(",")), to.join(","))
+        });
+        let plan = String::from_iter(lines) + "The cluster keeps its ID, members and revisions.";
+        let mut json = json!({ "changed": false, "addresses": addresses });
+        if !self.approves(&plan, &json, out)? {
+            return Ok(());
+        }
+        let disk = Arc::new(RealDisk::new());
+        owner::keeping(dir, || Ok(replica::save_moves(disk, dir, own.last, &moves)?))?;
+        json["changed"] = json!(true);
+        let text = "This member has the new addresses. Run the same command on the others,\n\
+                    and start all with their new addresses in their settings.";
+        Ok(out.either(text, json)?)
+    }
+}
+
+/// Refuses to leave a cluster that has its majority, or would have it with this member.
+fn check_lost(own: &SoleMember) -> Result<()> {
+    let answering = answering(own, own.membership.voters())?;
+    let facts = ForceFacts { answering, ..survivors::facts(own) };
+    ensure!(
+        facts.answering.is_empty() || !facts.has_majority(),
+        "the cluster has not lost its majority, because these members answer: {}. A recovery \
+         would make a second cluster. Start this member, or replace it. If the others have lost \
+         their data or have the wrong data, stop them first. If this is a copy, add --copy",
+        names_of(own, &facts.answering)
+    );
+    Ok(())
+}
+
+/// Says what a recovery keeps and gives up.
+fn describe(own: &SoleMember, address: &str, next: u64) -> String {
+    let view = own.snapshot.view();
+    let mut others = own.membership.members();
+    others.remove(&MemberId(own.identity.member_id));
+    let mut text = format!(
+        "{} becomes the only member of a new cluster, at {address}.\n\
+         It keeps {} keys at revision {} (term {}, index {}), and all leases and users.\n\
+         The revision jumps to {next}, and the history ends, so that watchers read again.",
+        name_of(own, own.identity.member_id),
+        view.sizes().keys,
+        view.revision(),
+        own.last.term.0,
+        own.last.index.0,
+    );
+    if !others.is_empty() {
+        text += &format!("\nIt lacks any writes that only these have: {}.", names_of(own, &others));
+    }
+    if let Some(Quarantine::Diverged { .. } | Quarantine::Forked { .. }) = own.quarantine {
+        text += "\nWarning: its data differs from that of other members.";
+    }
+    text
+}
+
+/// Finds the named members, and checks that they can move.
+fn moves(own: &SoleMember, wanted: &InitialCluster) -> Result<Vec<Move>> {
+    let mut moves = Vec::new();
+    for (name, urls) in wanted.members() {
+        let named =
+            own.members.iter().filter(|(id, it)| it.name == name || format!("{id:x}") == name);
+        let [(member, known)] = Vec::from_iter(named)[..] else {
+            bail!(
+                "--addresses: {name:?} is not the name or ID of one member; this one knows {}",
+                names_of(own, &own.membership.members())
+            );
+        };
+        let to = urls.iter().map(Url::to_string).collect();
+        moves.push(Move { member: *member, from: known.peer_urls.clone(), to });
+    }
+    let staying = own.members.keys().filter(|id| moves.iter().all(|it| it.member != **id));
+    let mut after = Vec::from_iter(staying.flat_map(|member| urls_of(own, *member)));
+    for (name, urls) in wanted.members() {
+        ensure!(!overlap(&after, urls), "--addresses gives {name:?} the URL of another member");
+        after.extend_from_slice(urls);
+    }
+    let leaving = moves.iter().filter(|it| !overlap(&urls_of(own, it.member), &after));
+    let running = answering(own, leaving.map(|it| MemberId(it.member)))?;
+    ensure!(
+        running.is_empty(),
+        "these members answer at their old addresses: {}. Stop them first, or move them one at a \
+         time with `holdfast member update`. If this is a copy, use --copy instead",
+        names_of(own, &running)
+    );
+    Ok(moves)
+}

@@ -1,0 +1,339 @@
+//! The accidents.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use raft::membership::Change;
+use raft::{MemberId, Membership};
+use replica::{Bootstrap, Event, ForceFacts, Forcing, Move, Ticket};
+use store::{Command, MemberAttributes, MembershipContext, Put, RequestId, StateMachine};
+
+use super::Probe;
+use super::machine::attributes;
+use super::world::{SECOND, World, failed};
+use crate::checker::{Verdict, Violation};
+
+type Story = fn(&mut World) -> Verdict;
+
+/// Each accident with its weight and its word.
+pub(super) const ALL: [(u32, (&str, Story)); 7] = [
+    (8, ("snapshots-of-machines", snapshots_of_machines)),
+    (4, ("sole-voter-put-back", sole_voter_put_back)),
+    (2, ("restores", restores)),
+    (1, ("founder-without-disk", founder_without_disk)),
+    (1, ("leftover-flag", leftover_flag)),
+    (1, ("new-addresses", new_addresses)),
+    (1, ("resets", resets)),
+];
+
+/// Machines return to snapshots from different moments, and boot in any order.
+fn snapshots_of_machines(world: &mut World) -> Verdict {
+    let len = world.random.weighted(&[(2, 3), (1, 5)]);
+    world.found(1, len)?;
+    let all = Vec::from_iter(0..len);
+    let mut images = Vec::new();
+    for at in world.shuffled(len) {
+        world.live(&all, 8)?;
+        images.push((at, world.data(at).image()));
+    }
+    world.live(&all, 6)?;
+    images.truncate(1 + world.random.index(2 * len));
+    let mut order = Vec::from_iter(images.iter().map(|(at, _)| *at));
+    if order.len() < len || world.random.chance(500) {
+        order = world.shuffled(len);
+    }
+    world.cut_off.extend(0..len);
+    for at in 0..len {
+        // Some keep running, and are only cut off.
+        if world.random.chance(700) { world.kill(at) } else { world.reset(at) }
+    }
+    images.into_iter().for_each(|(at, image)| world.replace_disk(at, image));
+    world.pass(3 * SECOND)?;
+    let before = world.last_key;
+    let mut majority = BTreeSet::new();
+    for (booted, &at) in order.iter().enumerate() {
+        if majority.len() <= len / 2 {
+            majority = world.having_keys_after(before);
+        }
+        world.cut_off.remove(&at);
+        world.start(at)?;
+        world.live(&order[..=booted], 10)?;
+    }
+    let serving = world.one_cluster()?;
+    // A member that knows of its rollback waits for all voters.
+    if world.running().any(|(_, it)| it.replica.status().behind.is_some()) {
+        let has_fork =
+            world.running().any(|(_, it)| !it.replica.status().other_histories.is_empty());
+        return world.require("majority", has_fork, "a member waits without a reason");
+    }
+    let goes_on = majority.len() <= len / 2 || majority.is_subset(&serving);
+    world.require("majority", goes_on && len / 2 < serving.len(), "it has stopped")?;
+    let is_settled = (0..len).all(|at| serving.contains(&at) || world.is_stopped(at));
+    world.probes.hit(if serving.len() < len {
+        Probe::MinorityStopped
+    } else {
+        Probe::RollbackHealed
+    });
+    world.require("minority", is_settled, "it has not stopped")
+}
+
+/// A sole voter is put back while the others are down, and may restart before they return.
+fn sole_voter_put_back(world: &mut World) -> Verdict {
+    world.found(1, 1)?;
+    let mut image = world.data(0).image();
+    let has_voters = world.random.chance(300);
+    let len = if has_voters { 3 } else { 2 };
+    (1..len).try_for_each(|at| world.add(at, has_voters))?;
+    let all = Vec::from_iter(0..len);
+    if !has_voters && world.random.chance(700) {
+        world.live(&all, 10)?;
+        image = world.data(0).image();
+    }
+    world.live(&all, 10)?;
+    world.require_all(len)?;
+    // The commit index is stored within two seconds of the last write.
+    let chance = std::mem::take(&mut world.write_chance);
+    world.pass(SECOND)?;
+    world.write_chance = chance;
+    for at in 1..len {
+        world.machines[at].owed = world.process(at).map(|it| it.keys.clone()).unwrap_or_default();
+        world.kill(at);
+    }
+    world.replace_disk(0, image);
+    world.start(0)?;
+    world.live(&[0], 40)?;
+    (1..len).try_for_each(|at| world.start(at))?;
+    let serving = world.one_cluster()?;
+    if world.is_stopped(0) {
+        world.probes.hit(Probe::SoleVoterStopped);
+    }
+    let is_right =
+        if has_voters { serving.is_superset(&[1, 2].into()) } else { serving.is_empty() };
+    world.require("sole voter", is_right, "the wrong members serve")
+}
+
+/// Members with one cluster ID are restored from different states, or a majority twice.
+fn restores(world: &mut World) -> Verdict {
+    world.last_key = 2;
+    let is_repeated = world.random.chance(500);
+    for at in 0..3 {
+        world.restore(at, if at == 2 && !is_repeated { 2 } else { 1 })?;
+    }
+    if is_repeated {
+        world.require_all(3)?;
+        world.stop(2)?;
+        world.kill(1);
+        (0..2).try_for_each(|at| world.restore(at, 1))?;
+        world.require_all(2)?;
+        world.start(2)?;
+    }
+    world.live(&[0, 1, 2], 10)?;
+    world.probes.hit(if is_repeated { Probe::RestoreRepeated } else { Probe::StatesKeptApart });
+    world.require_all(2)
+}
+
+/// The first member, whose flags name only itself, gets a new disk.
+fn founder_without_disk(world: &mut World) -> Verdict {
+    world.found(1, 1)?;
+    (1..3).try_for_each(|at| world.add(at, true))?;
+    world.require_all(3)?;
+    // Without calls, it becomes a cluster with data of its own.
+    let is_unrelated = world.random.chance(300);
+    world.cut_off.extend(is_unrelated.then_some(0));
+    world.found(2, 1)?;
+    world.cut_off.clear();
+    world.live(&[0, 1, 2], 10)?;
+    world.probes.hit(if is_unrelated { Probe::StrangerIgnored } else { Probe::FounderClaimed });
+    let is_right = world.serving()? == (usize::from(!is_unrelated)..3).collect();
+    world.require("founder", is_right, "the wrong members serve")
+}
+
+/// A survivor keeps `--force-new-cluster` while its cluster grows again.
+fn leftover_flag(world: &mut World) -> Verdict {
+    world.found(1, 3)?;
+    for is_repeated in [false, true] {
+        (1..3).for_each(|at| world.kill(at));
+        world.restart_forced(is_repeated)?;
+        world.require_all(1)?;
+        (1..3).try_for_each(|at| world.add(at, true))?;
+        world.require_all(3)?;
+        let down = world.random.index(3);
+        world.kill(down);
+        world.restart_forced(true)?;
+        world.start(down)?;
+        world.require_all(3)?;
+    }
+    Ok(())
+}
+
+/// All members move to other machines, also to those of each other.
+fn new_addresses(world: &mut World) -> Verdict {
+    world.found(1, 3)?;
+    world.live(&[0, 1, 2], 10)?;
+    (0..3).try_for_each(|at| world.stop(at))?;
+    let places = world.shuffled(5);
+    let moves = [0, 1, 2].map(|at| Move {
+        member: world.id(at).0,
+        from: attributes(at).peer_urls,
+        to: attributes(places[at]).peer_urls,
+    });
+    for at in 0..3 {
+        let last = world.open(at)?.status().core.last;
+        let disk = Arc::new(world.data(at).disk.clone());
+        replica::save_moves(disk, "/member".as_ref(), last, &moves).expect("it has no faults");
+    }
+    for (machine, to) in std::mem::take(&mut world.machines).into_iter().zip(&places) {
+        world.machines[*to] = machine;
+    }
+    for _ in 0..2 {
+        places[..3].iter().try_for_each(|at| world.start(*at))?;
+        world.live(&places[..3], 10)?;
+        let serving = world.one_cluster()?;
+        let has_file =
+            |at: &usize| world.data(*at).disk.contents("/member/moves".as_ref()).is_some();
+        world.require(
+            "addresses",
+            serving.len() == 3 && !serving.iter().any(has_file),
+            "the move has not ended",
+        )?;
+        serving.into_iter().for_each(|at| world.kill(at));
+    }
+    world.probes.hit(Probe::AddressesChanged);
+    Ok(())
+}
+
+/// Connections are reset again and again, and then the leader dies.
+fn resets(world: &mut World) -> Verdict {
+    world.found(1, 3)?;
+    let term = |world: &World| world.running().map(|(_, it)| it.published().term).max();
+    let before = term(world);
+    for _ in 0..20 {
+        (world.random.index(3)..3).for_each(|at| world.reset(at));
+        let pause = world.random.between(SECOND * 3 / 4, 2 * SECOND);
+        world.pass(pause)?;
+    }
+    world.require("resets", term(world) == before, "there was an election")?;
+    world.kill(world.leader()?);
+    world.pass(SECOND * 3 / 4)?;
+    world.require("resets", before < term(world), "the followers wait for their timeout")
+}
+
+fn voters(len: usize) -> (Membership, std::collections::BTreeMap<u64, MemberAttributes>) {
+    let members = (0..len).map(|at| (at as u64 + 1, attributes(at)));
+    (Membership::of_voters(members.clone().map(|(id, _)| MemberId(id))), members.collect())
+}
+
+impl World {
+    fn shuffled(&mut self, len: usize) -> Vec<usize> {
+        let mut order = Vec::from_iter(0..len);
+        self.random.shuffle(&mut order);
+        order
+    }
+
+    fn is_stopped(&self, at: usize) -> bool {
+        self.process(at).is_some_and(|it| it.published().quarantine.is_some())
+    }
+
+    fn leader(&self) -> Result<usize, Violation> {
+        let leader = self.running().find(|(_, it)| it.leads()).map(|(at, _)| at);
+        self.require("majority", leader.is_some(), "nobody leads").map(|()| leader.unwrap_or(0))
+    }
+
+    /// Requires that exactly the first machines serve.
+    fn require_all(&mut self, len: usize) -> Verdict {
+        let serving = self.one_cluster()?;
+        self.require("majority", serving.into_iter().eq(0..len), "the wrong members serve")
+    }
+
+    /// Lets up to so many seconds pass, with restarts and resets of these machines.
+    fn live(&mut self, machines: &[usize], seconds_max: u64) -> Verdict {
+        let end = self.now + self.random.below(seconds_max * SECOND);
+        while self.now < end {
+            let at = machines[self.random.index(machines.len())];
+            match self.random.below(12) {
+                0 => self.kill(at),
+                1 => self.stop(at)?,
+                2 => self.reset(at),
+                _ => {}
+            }
+            let pause = self.random.between(1, 3 * SECOND).min(end - self.now);
+            self.pass(pause)?;
+            self.start(at)?;
+        }
+        Ok(())
+    }
+
+    /// Founds a cluster on the first machines, and offers it a write.
+    fn found(&mut self, cluster_id: u64, len: usize) -> Verdict {
+        for at in 0..len {
+            let (membership, members) = voters(len);
+            self.create(
+                at,
+                MemberId(at as u64 + 1),
+                Bootstrap::NewCluster { cluster_id, membership, members },
+            )?;
+            self.start(at)?;
+        }
+        self.serving().map(drop)
+    }
+
+    /// Restores one of three members from a state with this key.
+    fn restore(&mut self, at: usize, key: u64) -> Verdict {
+        let mut state = StateMachine::new();
+        let put = Command::Put(Put { key: key.to_le_bytes().to_vec().into(), ..Put::default() });
+        state
+            .apply_encoded(&put.encode(RequestId { origin: 0, sequence: 0 }))
+            .expect("it is a command");
+        let (membership, members) = voters(3);
+        let snapshot = state.snapshot();
+        self.create(
+            at,
+            MemberId(at as u64 + 1),
+            Bootstrap::Restored { cluster_id: 1, membership, members, snapshot },
+        )?;
+        self.start(at)
+    }
+
+    fn add(&mut self, at: usize, becomes_voter: bool) -> Verdict {
+        let leader = self.leader()?;
+        let member = self.now;
+        let attributes = MemberAttributes { becomes_voter, ..attributes(at) };
+        let change = Event::ChangeMembership {
+            ticket: Ticket(u64::MAX - member),
+            changes: vec![Change::AddLearner(MemberId(member))],
+            context: MembershipContext::Added { member, attributes },
+        };
+        self.feed(leader, change);
+        let cluster_id = self.data(leader).identity.cluster_id;
+        self.create(at, MemberId(member), Bootstrap::Joining { cluster_id })?;
+        self.start(at)?;
+        self.pass(3 * SECOND)
+    }
+
+    /// Restarts the first machine with `--force-new-cluster`.
+    fn restart_forced(&mut self, is_repeated: bool) -> Verdict {
+        self.kill(0);
+        let own = self.open(0)?.into_sole_member().map_err(failed)?;
+        let facts = ForceFacts {
+            id: self.id(0),
+            membership: own.membership,
+            is_stuck: own.is_stuck,
+            is_repeated,
+            is_listed: true,
+            answering: self.running().map(|(at, _)| self.id(at)).collect(),
+        };
+        match facts.decide() {
+            Forcing::Needless | Forcing::Ignored => self.probes.hit(Probe::FlagIgnored),
+            Forcing::Delayed | Forcing::Forced => {
+                let (membership, members) = voters(1);
+                let snapshot = own.snapshot;
+                self.create(
+                    0,
+                    facts.id,
+                    Bootstrap::Restored { cluster_id: self.now, membership, members, snapshot },
+                )?;
+            }
+        }
+        self.start(0)
+    }
+}
