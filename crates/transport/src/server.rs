@@ -201,7 +201,7 @@ impl Acceptor {
         self.shards.run(id, async move {
             let account = Arc::clone(charge.account());
             let serving = pin!(connection::serve(socket, remote, charge, &common));
-            match account.enter(sliced(serving)).await {
+            match Arc::clone(&account).enter(sliced(serving, &account.is_queued)).await {
                 Err(error) if error.is_refusal() => {
                     common.refusals.warn(&common.at, remote, &error.to_string());
                 }

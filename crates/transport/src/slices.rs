@@ -7,6 +7,7 @@ use std::cell::Cell;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::ready;
 use std::time::{Duration, Instant};
 
@@ -27,13 +28,18 @@ thread_local! {
     static LONG_TURNS: Arc<Mutex<()>> = Arc::default();
 }
 
-/// Runs a connection within the slices of this thread.
-pub(crate) fn sliced<F: Future>(mut work: Pin<&mut F>) -> impl Future<Output = F::Output> {
+/// Runs a connection within the slices of this thread. `is_queued` is set while it waits for one.
+pub(crate) fn sliced<F: Future>(
+    mut work: Pin<&mut F>,
+    is_queued: &AtomicBool,
+) -> impl Future<Output = F::Output> {
     let mut waiting = None;
     poll_fn(move |cx| {
         if waiting.is_some() || SLICE <= SPENT.get().1 {
+            is_queued.store(true, Ordering::Relaxed);
             ready!(waiting.get_or_insert_with(|| Box::pin(next_slice())).as_mut().poll(cx));
             waiting = None;
+            is_queued.store(false, Ordering::Relaxed);
         }
         let begun = Instant::now();
         let polled = work.as_mut().poll(cx);
@@ -64,7 +70,7 @@ pub(crate) async fn give_way() {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicUsize, Ordering};
+    use std::sync::atomic::AtomicUsize;
 
     use super::*;
 
@@ -76,7 +82,7 @@ mod tests {
                 std::thread::sleep(SLICE);
                 turns.fetch_add(1, Ordering::Relaxed)
             };
-            connections.spawn(async { sliced(std::pin::pin!(turn)).await });
+            connections.spawn(async { sliced(std::pin::pin!(turn), &AtomicBool::default()).await });
         }
         let before = tokio::spawn(async move { turns.load(Ordering::Relaxed) }).await.unwrap();
         assert!(before < 4, "it has waited for {before} connections");

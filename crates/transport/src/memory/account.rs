@@ -1,7 +1,7 @@
 //! Counts the memory of one connection, and decides whether it may take more.
 
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
 
 use ::memory::Plan;
@@ -44,6 +44,8 @@ pub struct Account {
     share: Queue,
     /// Number of bytes that the socket has taken.
     pub(super) sent: AtomicU64,
+    /// Whether the connection has work, and waits for its thread.
+    pub(crate) is_queued: AtomicBool,
     /// How often its pace was doubled.
     doublings: AtomicU32,
     /// The reservations that wait, by [`Use`].
@@ -87,6 +89,7 @@ impl Memory {
             held: Default::default(),
             share: self.queue.share(),
             sent: AtomicU64::new(0),
+            is_queued: AtomicBool::new(false),
             doublings: AtomicU32::new(0),
             lines: OnceLock::new(),
             is_paced: Notify::new(),

@@ -82,10 +82,12 @@ impl Watched {
             _ => (Activity::Stalled, READ_BYTES_MIN),
         };
         self.seen.take_if(|it| it.0 != seeming || it.1 < began || progress <= sent - it.2);
-        let (_, since, _) = *self.seen.get_or_insert((seeming, now, sent));
         let own = account.in_calls() + account.held(Use::Connection);
         let shared = account.held(Use::Shared);
         let is_light = account.held(Use::Watch) == 0 && own + shared <= SPARED_BYTES;
+        // In a burst, it may be the member that has not read the request, or not sent the answer.
+        self.seen.take_if(|_| is_light && account.is_queued.load(Relaxed));
+        let (_, since, _) = *self.seen.get_or_insert((seeming, now, sent));
         let activity = match seeming {
             Activity::Idle | Activity::Stalled if QUIET_TIME <= now - since => seeming,
             _ if is_light => Activity::Passing,

@@ -150,6 +150,20 @@ async fn idle_connections_keep_out_no_watch_but_other_watches_do() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn connection_that_waits_for_its_thread_is_not_idle() {
+    let memory = memory(ROOM);
+    let _watches = hold(&memory, Use::Watch, 60 * MIB);
+    let [.., idle, queued] =
+        [1, 1, 1, 1, 2, 2].map(|it| hold(&memory, Use::Connection, it * MIB / 4));
+    queued.is_queued.store(true, Relaxed);
+    for _ in 0..30 {
+        memory.resize(memory.shares(), ROOM);
+        sleep(Duration::from_millis(100)).await;
+    }
+    assert_eq!([idle, queued].map(|it| verdict(&it)), [Some(Limit::IdleConnection), None]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn client_whose_answers_pin_many_values_is_refused_and_then_closed_as_memory_runs_out() {
     let memory = memory(ROOM);
     let [slow, modest] = [(); 2].map(|()| hold(&memory, Use::Call, 4096));
