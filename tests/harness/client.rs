@@ -49,6 +49,15 @@ impl Client {
         Ok(Client { channel: endpoint(url)?.connect_lazy() })
     }
 
+    /// Like [`Client::new`], but without time limits of its own, for a member that is overloaded.
+    ///
+    /// # Errors
+    ///
+    /// If `url` is invalid.
+    pub fn patient(url: &str) -> Result<Client> {
+        Ok(Client { channel: Endpoint::from_shared(url.to_owned())?.connect_lazy() })
+    }
+
     /// Creates a client with a certificate. `directory` contains `ca.crt`, `tls.crt` and `tls.key`,
     /// like a Secret. The files are read only once.
     ///

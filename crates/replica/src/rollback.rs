@@ -80,6 +80,8 @@ pub struct Testimony {
     pub voters: Vec<MemberId>,
     /// What it does.
     pub service: Service,
+    /// The memory that its store cannot evict, in bytes. A member that it feeds needs as much.
+    pub pinned_bytes: u64,
 }
 
 /// Whether a member's history goes on.

@@ -6,6 +6,7 @@ use store::StateMachine;
 use super::{Context, Integrity};
 use crate::history::{History, Outline, Span};
 use crate::job::{BackgroundJob, Job};
+use crate::options::StorageFormat;
 use crate::proposals::spread;
 use crate::rollback::{Files, SaveHistory, Service, Testimony};
 use crate::status::OtherHistory;
@@ -135,6 +136,11 @@ impl Integrity {
         {
             spans = &spans[spans.len() - 1..];
         }
+        let footprint = cx.state.footprint();
+        let values = match StorageFormat::of(cx.state.store()) {
+            StorageFormat::Segments => 0,
+            StorageFormat::Snapshots => footprint.value_bytes,
+        };
         Some(Testimony {
             spans: spans.to_vec(),
             committed,
@@ -142,7 +148,14 @@ impl Integrity {
             revision: cx.state.view_now().revision(),
             voters: cx.core.membership().voters().collect(),
             service: self.service(cx),
+            pinned_bytes: (footprint.index_bytes + values) as u64,
         })
+    }
+
+    /// Returns the most memory that a peer's store cannot evict, in bytes, if the peers tell that.
+    pub(crate) fn pinned_by_peers(&self) -> Option<usize> {
+        let told = self.peers.values().map(|peer| Some(peer.testimony.as_ref()?.pinned_bytes));
+        told.map(|bytes| bytes.unwrap_or(u64::MAX)).max()?.try_into().ok()
     }
 
     /// Returns the peers that have another history.

@@ -90,8 +90,10 @@ impl Replica {
     pub fn memory_usage(&self) -> Usage {
         let (footprint, pinned) = (self.state_machine.footprint(), self.pinned());
         let own = footprint.index_bytes + footprint.value_bytes;
-        // The size of a snapshot's index is known only when it has arrived.
-        let arriving = if self.storage.files().is_receiving() { pinned.max } else { 0 };
+        // Releases before 0.4.0 do not tell the size of their index.
+        let told = self.integrity.pinned_by_peers();
+        let expected = told.map_or(pinned.max, |it| it.saturating_add(it / 4).min(pinned.max));
+        let arriving = if self.storage.files().is_receiving() { expected } else { 0 };
         let unsaved = usize::try_from(footprint.unsaved_bytes).unwrap_or(usize::MAX);
         Usage {
             store: own + arriving,

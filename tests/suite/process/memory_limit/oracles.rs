@@ -46,7 +46,7 @@ impl Judged {
     /// Connects, writes, lists and asks for a health page. Only an election is a reason to repeat.
     pub(super) async fn serve_modest(&self) -> Result<()> {
         let rounds = async {
-            while let Err(status) = modest_round(&Client::new(&self.url)?).await {
+            while let Err(status) = modest_round(&Client::patient(&self.url)?).await {
                 let is_election = status.code() == Code::Unavailable
                     && status.message().starts_with("etcdserver: ");
                 ensure!(is_election, "the modest client is refused: {status:?}");

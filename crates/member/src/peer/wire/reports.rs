@@ -18,7 +18,9 @@ pub(super) fn put_report(out: &mut Vec<u8>, report: &Report) {
     put_u64(out, mark.term.0);
     put_u64(out, mark.accepted.0);
     put_id(out, mark.kept);
-    let Some(Testimony { spans, committed, term, revision, voters, service }) = testimony else {
+    let Some(Testimony { spans, committed, term, revision, voters, service, pinned_bytes }) =
+        testimony
+    else {
         return;
     };
     put_list(out, spans.iter(), |out, span| span.numbers().iter().for_each(|it| put_u64(out, *it)));
@@ -32,6 +34,7 @@ pub(super) fn put_report(out: &mut Vec<u8>, report: &Report) {
         Service::Stopped => 2,
     };
     put_u8(out, service);
+    put_u64(out, *pinned_bytes);
 }
 
 pub(super) fn report_with_testimony(from: &mut Reader) -> Result<Report, WireError> {
@@ -51,6 +54,7 @@ pub(super) fn report_with_testimony(from: &mut Reader) -> Result<Report, WireErr
             2 => Service::Stopped,
             found => return Err(unknown("the state of a member", found)),
         },
+        pinned_bytes: from.u64()?,
     };
     Ok(Report { testimony: Some(testimony), ..report })
 }

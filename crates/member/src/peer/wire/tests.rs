@@ -121,6 +121,7 @@ fn messages() -> Vec<PeerMessage> {
                 revision: mvcc::Revision(11),
                 voters: vec![MemberId(12)],
                 service: replica::Service::Stopped,
+                pinned_bytes: 13,
             }),
             ..Default::default()
         })),
