@@ -504,6 +504,8 @@ known_seeds! {
     damaged_founder_gets_a_remedy_without_a_status = 43048,
     unchecked_volume_that_is_being_deleted_keeps_its_pod = 43185,
     member_without_a_node_beside_a_deleted_claim_gets_a_remedy = 50496,
+    survivor_that_refuses_its_list_of_members_restarts = 70288,
+    founder_that_fails_without_a_cause_gets_a_remedy = 70670,
     late_volumes_get_no_second_cluster = 1088,
     small_quota_reaches_no_pod = 1022,
     refused_budget_holds_up_nothing = 1045,

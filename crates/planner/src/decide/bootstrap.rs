@@ -51,6 +51,14 @@ pub(super) fn form(view: &View<'_>) -> Next {
             Some(_) if view.fault(*ordinal) == Some(StorageFault::Damaged) => {
                 Next::Suggest(giving_up(view, *ordinal))
             }
+            // Releases before 0.3.0 do not say that their data is damaged.
+            Some(pod)
+                if view.is_overdue()
+                    && !pod.state.is_running()
+                    && !pod.state.is_misconfigured() =>
+            {
+                Next::Suggest(giving_up(view, *ordinal))
+            }
             Some(_) | None => Next::WaitFor(view.awaited(*ordinal)),
         },
     }

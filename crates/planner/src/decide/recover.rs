@@ -65,6 +65,12 @@ impl Obstacle {
     }
 }
 
+/// Returns whether a survivor's log has a voter whose pod only its list of members could tell.
+pub(super) fn has_unplaced_voter(view: &View<'_>) -> bool {
+    let mut voters = view.newest_log().into_iter().flat_map(|log| &log.voters);
+    view.observed.recover.listed.is_empty() && voters.any(|id| ordinal_of(view, *id).is_none())
+}
+
 /// A lost cluster, as the survivor that is to continue knows it.
 struct LostCluster<'a> {
     chosen: Survivor,

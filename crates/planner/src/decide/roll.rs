@@ -114,17 +114,20 @@ pub(super) fn refused_pod(view: &View<'_>) -> Next {
     Next::Step(Step::DeletePod(ordinal, pod.uid.clone()))
 }
 
-/// Restarts a survivor that refuses the steps of a recovery, to give it the operator's token.
+/// Restarts a survivor that refuses what a recovery needs, to give it the operator's token.
 pub(super) fn refusing_survivor(view: &View<'_>) -> Next {
     let has_failed =
         matches!(recover::step(view), Next::Step(step) if view.error_of(&step).is_some());
+    let lacks_list = recover::has_unplaced_voter(view)
+        && has_waited(view)
+        && !view.observed.pods.values().any(ObservedPod::is_ready);
     let refusing = view.outdated().filter(|(ordinal, pod)| {
         view.observed.auth.distrusting.contains(ordinal)
             && !pod.is_deleting
             && keeps_volume(view, *ordinal)
     });
     match first_restart(view, refusing) {
-        Some((_, step)) if has_failed => Next::Step(step),
+        Some((_, step)) if has_failed || lacks_list => Next::Step(step),
         Some(_) | None => Next::Nothing,
     }
 }
