@@ -126,7 +126,10 @@ fn quorum(cluster: &Cluster<'_>, topic: &mut Topic) {
     for member in &cluster.0.members {
         let (name, severity) = (name(member), if member.is_learner { Warning } else { Failed });
         let lag = followers.iter().find(|it| it.id == member.id).map_or(0, |it| it.lag_entries);
-        if !member.has_started {
+        // A member of another history has not started in this one, and must not simply be removed.
+        let has_fork =
+            || cluster.states().flat_map(|(_, it)| &it.comparison).any(|it| !it.warning.is_empty());
+        if !member.has_started && !has_fork() {
             let remedy = format!("start it, or run `holdfast member remove {:x}`", member.id);
             let urls = member.peer_urls.join(",");
             topic.add(severity, format!("{name} at {urls} has never started"), &remedy);

@@ -19,8 +19,8 @@
 //! - No message is delivered twice: each is given to one connection, once.
 //! - Messages are accepted only from a caller that belongs to this cluster, connects to the right
 //!   member, was not removed, and speaks only for itself.
-//! - Nothing is accepted from a peer that has lost its data and returns under its old ID: see the
-//!   module `incarnations`.
+//! - Of a peer that has lost its data and returns under its old ID, only the history is read: see
+//!   the module `incarnations`.
 //! - A process sends no message before it is known to be the member: see [`replica::AddressFacts`].
 //! - A snapshot does not delay messages.
 //! - A long message delays heartbeats, so its arriving parts count as signs of life at both ends.
@@ -95,6 +95,8 @@ pub struct Local {
     inbound: Mutex<HashMap<u64, usize>>,
     /// Connections made by peers on which this member can send messages.
     reverse: ReverseConnections,
+    /// The same of peers that know another incarnation of this member. They take only reports.
+    refusing: ReverseConnections,
     /// Snapshot transfers that wait for the peer to connect and fetch them.
     fetches: Mutex<HashMap<u64, oneshot::Sender<Stream>>>,
     /// Callers that were refused, so that each is logged rarely.
@@ -133,6 +135,7 @@ impl Local {
             incarnations,
             inbound: Mutex::default(),
             reverse: ReverseConnections::default(),
+            refusing: ReverseConnections::default(),
             fetches: Mutex::default(),
             refused_callers: PeerFaults::default(),
             introduced: Mutex::default(),

@@ -57,6 +57,8 @@ pub enum Event {
     /// This peer refuses this member, because it knows it with another disk. See
     /// [`crate::Status::is_disowned`].
     Disowned(MemberId),
+    /// A peer has reported that this member refuses for that reason.
+    RefusedReport(MemberId, Box<crate::rollback::Report>),
     /// All connections to and from this peer broke. Messages in transit may be lost.
     Unreachable(MemberId),
     /// The leader is known to be gone: elect another as soon as possible. Ignored if this member

@@ -213,6 +213,9 @@ impl Replica {
             Event::CompactionAwaited => self.background.throttle.lift(),
             Event::TicksLate => self.core.feed(Input::Paused),
             Event::Claimed(cluster) => self.with_integrity(|it, cx| it.on_claimed(cx, cluster)),
+            Event::RefusedReport(from, report) => {
+                self.with_integrity(|it, cx| it.on_refused_report(cx, from, *report));
+            }
             Event::Disowned(peer) => self.with_integrity(|it, cx| it.on_disowned(cx, peer)),
             Event::Peer { from, message } => self.on_peer(from, message),
             // A former leader also sends these notices, so they must not delay an election.

@@ -39,6 +39,7 @@ use crate::budget::{self, guard, log_format};
 use crate::health::MemberHealth;
 use crate::metrics_page::Metrics;
 use crate::parts::Parts;
+use crate::recovery::force_new_cluster;
 use crate::start::{CLOSE_TIMEOUT, Opened, known_peers, open, own_address};
 use crate::{layout, log, lost_log, systemd, termination};
 
@@ -121,8 +122,8 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     layout::joined::mark(&config);
     let disk = state.disk.clone();
     let (handle, local, mut driver) = start(&config, state, &tls, metrics.member.clone())?;
-    // A recovery goes on alone on purpose.
-    if config.cluster.start == ClusterStart::New && !layout::has_earlier_data(&config.data_dir) {
+    let is_recovered = force_new_cluster::has_made(&layout::member_dir(&config.data_dir));
+    if config.cluster.start == ClusterStart::New && !is_recovered {
         host.set_founder();
     }
     host.set(local.clone());

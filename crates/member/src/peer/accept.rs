@@ -139,7 +139,8 @@ async fn open(host: &Host, stream: &mut Stream) -> Result<Option<Hello>, HelloEr
             local.report_refused(&hello, &verdict);
             let is_for_another =
                 matches!(verdict, Verdict::OtherCluster { .. } | Verdict::OtherMember { .. });
-            if is_for_another && hello.to != 0 && host.is_founder.load(Ordering::Relaxed) {
+            // Commands, and members that have not started yet, have no incarnation.
+            if is_for_another && hello.incarnation != 0 && host.is_founder.load(Ordering::Relaxed) {
                 local.shared.inbox.push(Event::Claimed(hello.cluster_id));
             }
         }
@@ -306,6 +307,7 @@ async fn messages(local: &Arc<Local>, stream: Stream, hello: &Hello) -> anyhow::
     if local.reverse.close(from, &outbox) {
         local.shared.inbox.push(Event::Unreachable(MemberId(from)));
     }
+    local.refusing.close(from, &outbox);
     on_disconnected(local, from);
     outcome
 }
@@ -420,7 +422,10 @@ impl Caller<'_> {
                         local.on_connection(self.from, self.outbox.level());
                     }
                     Verdict::Removed => local.on_removed(from),
-                    Verdict::NotYours => local.on_disowned(from),
+                    Verdict::NotYours => {
+                        local.refusing.open(self.from, self.outbox.clone());
+                        local.on_disowned(from);
+                    }
                     // The caller cannot decide now. The next connection brings a new verdict.
                     Verdict::NotReady => {}
                     Verdict::OtherCluster { .. }

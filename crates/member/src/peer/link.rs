@@ -119,6 +119,9 @@ impl Link {
         let mut posted = self.outbox.post(message);
         if posted == Posted::Dropped && !self.outbox.is_connected() {
             posted = self.local.reverse.post(self.id.0, message);
+            if matches!(message, PeerMessage::Report(report) if report.testimony.is_some()) {
+                _ = self.local.refusing.post(self.id.0, message);
+            }
         }
         let is_regular = matches!(message, PeerMessage::Report(_) | PeerMessage::CheckResults(_));
         if posted == Posted::Dropped && !is_regular {
@@ -393,6 +396,9 @@ impl Link {
                     check_message(&message, peer)?;
                     self.metrics.received_bytes.add(len);
                     events.push(Event::Peer { from: self.id, message });
+                }
+                PeerFrame::Message(PeerMessage::Report(report)) => {
+                    events.push(Event::RefusedReport(self.id, report));
                 }
                 PeerFrame::SnapshotWaits if session.is_introduced => {
                     snapshot::fetch(local, self.urls(), self.id)

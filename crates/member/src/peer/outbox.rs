@@ -145,7 +145,8 @@ impl Outbox {
 /// Returns what a peer must support for a message. Peers close the connection after an unknown one.
 fn needed_for(message: &PeerMessage) -> Option<Capability> {
     match message {
-        PeerMessage::CheckResults(_) => Some(Capability::Comparison), PeerMessage::Report(report) if report.testimony.is_some() => Some(Capability::Stamps),
+        PeerMessage::CheckResults(_) => Some(Capability::Comparison),
+        PeerMessage::Report(report) if report.testimony.is_some() => Some(Capability::Stamps),
         PeerMessage::Report(_) | PeerMessage::RecordsWanted(_) | PeerMessage::ShortOfSpace => {
             Some(Capability::Reports)
         }

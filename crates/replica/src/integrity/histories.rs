@@ -8,7 +8,7 @@ use crate::history::{History, Outline, Span};
 use crate::job::{BackgroundJob, Job};
 use crate::options::StorageFormat;
 use crate::proposals::spread;
-use crate::rollback::{Files, SaveHistory, Service, Testimony};
+use crate::rollback::{Files, Mark, Report, SaveHistory, Service, Testimony};
 use crate::status::OtherHistory;
 
 /// Pause after the history could not be saved, in milliseconds.
@@ -54,6 +54,7 @@ impl OwnHistory {
 
 /// Hashes the keys, leases and users with which a cluster begins.
 fn first_stamp(state: &StateMachine) -> u64 {
+    const { assert!(store::DIGESTS_VERSION == 1, "all releases must compute the same stamp") };
     let [keys, leases, _, users, _] = state.digests();
     spread(keys ^ spread(leases ^ spread(users))).max(1)
 }
@@ -104,6 +105,20 @@ impl Integrity {
             // A snapshot has no entries, so its terms come from here.
             let shared = told.committed.min(self.own.committed);
             self.own.is_unsaved |= self.own.history.learn(&told.spans, shared);
+        }
+    }
+
+    /// Takes the report of a peer that this member knows with another disk. That disk has made no
+    /// promises here, so the report counts only if it shows a fork.
+    pub(crate) fn on_refused_report(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: MemberId,
+        report: Report,
+    ) {
+        let own = self.own.outline(cx.core);
+        if report.testimony.as_ref().is_some_and(|told| own.fork(&told.outline()).is_some()) {
+            self.on_report(cx, from, Report { mark: Mark::default(), ..report });
         }
     }
 

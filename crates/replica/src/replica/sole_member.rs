@@ -20,6 +20,8 @@ pub struct SoleMember {
     pub membership: Membership,
     /// The members of the old cluster, with their names and addresses.
     pub members: BTreeMap<u64, MemberAttributes>,
+    /// The same with the addresses of [`crate::save_moves`], which the log may not have yet.
+    pub current: BTreeMap<u64, MemberAttributes>,
     /// The history of the old cluster, if it has an ID.
     pub history: Option<HistoryId>,
     /// The state after that entry, without members.
@@ -46,6 +48,10 @@ impl Replica {
                 .map_err(|found| Fault::Entry { at: entry.id(), found })?;
         }
         let members = (**self.state_machine.members()).clone();
+        let mut current = members.clone();
+        if let Some(moves) = &self.moves {
+            moves.apply(&mut current);
+        }
         let history = self.state_machine.lineage().id;
         self.state_machine.reset_for_new_cluster(0, History::Kept);
         Ok(SoleMember {
@@ -53,6 +59,7 @@ impl Replica {
             last: self.core.last(),
             membership: self.applied_membership.clone(),
             members,
+            current,
             history,
             is_stuck: self.integrity.behind(&self.core, &self.applied_membership).is_some()
                 || self.integrity.doubt().is_some(),

@@ -91,10 +91,15 @@ impl Recover {
         let _lock = disk.lock(&dir.join("wal"))?;
         ensure!(!own.members.is_empty(), "this member has not got its data yet: use another one");
         if let Some(addresses) = &self.addresses {
+            // The new addresses replace those of an earlier run.
+            let own = SoleMember { current: own.members.clone(), ..own };
             return self.change_addresses(&own, &dir, addresses, out);
         }
+        let listed = urls_of(&own, own.identity.member_id);
+        let moves =
+            self.initial_advertise_peer_urls.as_ref().is_some_and(|it| !overlap(it, &listed));
         ensure!(
-            own.last.index.0 > 1 || !layout::has_earlier_data(&data_dir) || self.copy,
+            own.last.index.0 > 1 || !force_new_cluster::has_made(&dir) || moves,
             "this member is recovered already: start it"
         );
         self.continue_alone(own, options, out)
@@ -119,11 +124,11 @@ impl Recover {
             return Ok(false);
         }
         if self.yes {
-            note(plan);
+            plan.lines().for_each(note);
             return Ok(true);
         }
         let Some(answer) = ask(&format!("{plan}\nContinue? [y/N]"))? else {
-            note(plan);
+            plan.lines().for_each(note);
             bail!("nothing was changed, because there is no terminal to ask on: add --yes");
         };
         ensure!(["y", "yes"].contains(&&*answer.to_lowercase()), "nothing was changed");
@@ -158,7 +163,7 @@ impl Recover {
             "term": own.last.term.0, "index": own.last.index.0, "revision": revision,
             "newCluster": format!("{cluster_id:x}"), "newRevision": next,
         });
-        if !self.approves(&describe(&own, &address, next), &json, out)? {
+        if !self.approves(&describe(&own, &address, next, self.copy), &json, out)? {
             return Ok(());
         }
         let name = self.name.clone().or_else(|| Some(own.members.get(&member_id)?.name.clone()));
@@ -228,7 +233,7 @@ fn check_lost(own: &SoleMember) -> Result<()> {
 }
 
 /// Says what a recovery keeps and gives up.
-fn describe(own: &SoleMember, address: &str, next: u64) -> String {
+fn describe(own: &SoleMember, address: &str, next: u64, is_copy: bool) -> String {
     let view = own.snapshot.view();
     let mut others = own.membership.members();
     others.remove(&MemberId(own.identity.member_id));
@@ -244,6 +249,9 @@ fn describe(own: &SoleMember, address: &str, next: u64) -> String {
     );
     if !others.is_empty() {
         text += &format!("\nIt lacks any writes that only these have: {}.", names_of(own, &others));
+        if !is_copy {
+            text += "\nDo not start them with their old data: they could form a second cluster.";
+        }
     }
     if let Some(Quarantine::Diverged { .. } | Quarantine::Forked { .. }) = own.quarantine {
         text += "\nWarning: its data differs from that of other members.";

@@ -17,8 +17,11 @@ pub(crate) fn keeping<T>(member: &Path, work: impl FnOnce() -> Result<T>) -> Res
     }
     let given = give(member, &owner, |_| true).and_then(|()| {
         // The link to the log may lead anywhere.
-        let is_ours =
-            |path: &Path| path.extension().is_some_and(|it| it == "wal") || path.ends_with("owner");
+        let is_ours = |path: &Path| {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            name.ends_with(".wal")
+                || ["owner", "LOCK", "spare-", super::OLD].iter().any(|it| name.starts_with(it))
+        };
         give(&member.join("wal"), &owner, is_ours)
     });
     result.and_then(|value| given.with_context(failure).map(|()| value))

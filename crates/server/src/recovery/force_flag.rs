@@ -71,8 +71,8 @@ pub(crate) async fn apply(config: &Config, dialer: &Dialer, options: Options) ->
             info!("--force-new-cluster has no effect: this is already the only member")
         }
         Forcing::Ignored => warn!(
-            "--force-new-cluster is ignored, because it is repeated and the cluster has its \
-             majority: remove the flag. To leave the cluster, run `holdfast recover`"
+            "--force-new-cluster is ignored, because the last start had it too: remove the flag. \
+             To leave the cluster, run `holdfast recover`"
         ),
         Forcing::Delayed | Forcing::Forced => {
             let peer_urls = config.urls.advertise_peer.iter().map(Url::to_string).collect();

@@ -29,6 +29,14 @@ use crate::layout::OLD;
 /// Name of the directory in which the new data is written, beside that of the member.
 pub(crate) const NEW: &str = "member.new";
 
+/// Name of the empty file in the directory of a member that has gone on alone on purpose.
+const RECOVERED: &str = "recovered";
+
+/// Returns whether a recovery has made the member in `dir`.
+pub(crate) fn has_made(dir: &Path) -> bool {
+    dir.join(RECOVERED).exists()
+}
+
 /// Turns a member into a new cluster with the data it has and with these peer URLs.
 ///
 /// # Errors
@@ -120,6 +128,7 @@ fn begin_alone(
     };
     let disk = Arc::new(RealDisk::new());
     Replica::create(disk, Options { dir: new.clone(), ..options }, bootstrap)?.close()?;
+    File::create(new.join(RECOVERED))?;
     sync(&new)?;
     let old = kept(dir);
     replace(dir, &new, &old)

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 /// Returns the URLs that the member list has for a member.
 pub(crate) fn urls_of(own: &SoleMember, member: u64) -> Vec<Url> {
-    let texts = own.members.get(&member).into_iter().flat_map(|known| &known.peer_urls);
+    let texts = own.current.get(&member).into_iter().flat_map(|known| &known.peer_urls);
     texts.filter_map(|text| Url::parse(text).ok()).collect()
 }
 

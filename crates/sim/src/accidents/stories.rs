@@ -129,7 +129,8 @@ fn restores(world: &mut World) -> Verdict {
     }
     world.live(&[0, 1, 2], 10)?;
     world.probes.hit(if is_repeated { Probe::RestoreRepeated } else { Probe::StatesKeptApart });
-    world.require_all(2)
+    world.require_all(2)?;
+    world.require("minority", world.is_stopped(2), "it has not stopped")
 }
 
 /// The first member, whose flags name only itself, gets a new disk.

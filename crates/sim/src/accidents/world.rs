@@ -354,6 +354,12 @@ impl World {
                     .entry(ends)
                     .or_default()
                     .push_back((self.now + self.delay, message));
+            } else if let PeerMessage::Report(report) = message
+                && let Some(&(caller, _)) =
+                    self.connections.keys().find(|it| it.1 == at && self.id(it.0) == to)
+            {
+                // It travels on the connection of a peer that has not accepted this member.
+                self.feed(caller, Event::RefusedReport(self.id(at), report));
             }
         }
         let has_changed = before.leader != after.leader || before.quarantine != after.quarantine;
