@@ -506,6 +506,8 @@ known_seeds! {
     member_without_a_node_beside_a_deleted_claim_gets_a_remedy = 50496,
     survivor_that_refuses_its_list_of_members_restarts = 70288,
     founder_that_fails_without_a_cause_gets_a_remedy = 70670,
+    single_member_that_is_full_and_not_ready_gets_its_token = 71617,
+    founder_that_serves_and_refuses_the_operator_is_not_bootstrapping = 72026,
     late_volumes_get_no_second_cluster = 1088,
     small_quota_reaches_no_pod = 1022,
     refused_budget_holds_up_nothing = 1045,

@@ -96,7 +96,7 @@ pub(super) fn refused_pod(view: &View<'_>) -> Next {
     let is_stuck = has_waited(view) && is_template_sound(view);
     if stable < voters && !(is_stuck && quorum(voters) + usize::from(is_fit(pod)) <= stable) {
         let is_suspect = view.observed.pods.keys().any(|at| change::symptom(view, *at).is_some());
-        if (is_stuck || has_waited(view) && !is_suspect) && is_stable(view, pod) {
+        if (is_stuck || has_waited(view) && !is_suspect) && (is_stable(view, pod) || voters == 1) {
             let cause = "the members refuse the operator until they restart, and one is not ready";
             return with_downtime(view, ordinal, cause);
         }

@@ -21,10 +21,16 @@ pub(super) fn condition(view: &View<'_>, decision: &Decision) -> State {
     if view.spec.replicas == 0 {
         return no(Reason::Hibernated, "spec.replicas is 0: the cluster hibernates");
     }
-    if view.identity == Identity::NotFormed || is_first_alone(view) {
+    let is_new = view.identity == Identity::NotFormed || is_first_alone(view);
+    let may_serve = view
+        .observed
+        .pods
+        .iter()
+        .any(|(at, pod)| pod.is_ready() && decide::auth::refuses(view, *at));
+    if is_new && !may_serve {
         return no(Reason::Bootstrapping, "waiting for the first member to bootstrap the cluster");
     }
-    if decide::auth::is_denied(view) {
+    if is_new || decide::auth::is_denied(view) {
         return State(ConditionStatus::Unknown, Reason::OperatorDenied, decide::auth::denial(view));
     }
     let voters = view.last_voters_len().max(1);
