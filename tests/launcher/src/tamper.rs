@@ -1,6 +1,7 @@
 //! Gives a member other data than its peers, with valid checksums, as a bug could.
 
 use std::fs;
+use std::io::BufRead;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
@@ -37,11 +38,14 @@ pub fn flip_in_memory(process: u32, text: &str) -> Result<()> {
             }
             let mut bytes = vec![0; page_bytes + text.len()];
             let len = memory.read_at(&mut bytes, address).unwrap_or(0);
-            for (at, _) in
-                bytes[..len].windows(text.len()).enumerate().filter(|it| it.1 == text.as_bytes())
-            {
-                memory.write_all_at(&[bytes[at] ^ 1], address + at as u64)?;
-                is_found = true;
+            let mut rest = &bytes[..len];
+            // Unlike a loop over the bytes, this is fast without optimisation.
+            while rest.skip_until(text.as_bytes()[0])? > 0 {
+                if rest.starts_with(&text.as_bytes()[1..]) {
+                    let at = len - rest.len();
+                    memory.write_all_at(&[bytes[at] ^ 1], address + at as u64)?;
+                    is_found = true;
+                }
             }
         }
     }

@@ -211,7 +211,7 @@ mod gate {
         run(async {
             let repository = tempfile::tempdir()?;
             let url = format!("file://{}", repository.path().display());
-            let flags = [&format!("--backup-url={url}"), "--backup-max-loss=1s"];
+            let flags = [&format!("--backup-url={url}"), "--backup-max-loss=2s"];
             let mut cluster = Cluster::start(Options::new(Server::Holdfast, 3).flags(&flags))?;
             let leader = cluster.leader().await?;
             let client = cluster.client(leader)?;

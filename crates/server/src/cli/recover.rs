@@ -63,7 +63,9 @@ fn name_of(own: &SoleMember, member: u64) -> String {
 }
 
 fn names_of(own: &SoleMember, members: &BTreeSet<MemberId>) -> String {
-    Vec::from_iter(members.iter().map(|member| name_of(own, member.0))).join(", ")
+    let mut names = Vec::from_iter(members.iter().map(|member| name_of(own, member.0)));
+    names.sort();
+    names.join(", ")
 }
 
 fn answering(

@@ -54,7 +54,7 @@ async fn runs(dialer: &Dialer, urls: &[Url], hello: Hello) -> bool {
         // Without a valid certificate, any process that listens there must count.
         Ok(Verdict::Welcome | Verdict::Removed)
         | Err(CallError::Tls { .. } | CallError::Refused { .. }) => true,
-        // It is starting, has no data, or has an early release. Only one without data is a stranger.
+        // It is starting, has no data, or has an early release. One without data is a stranger.
         Ok(Verdict::NotReady) | Err(CallError::Connection { .. }) => {
             let hello = Hello { purpose: Purpose::Founding, to: 0, ..hello };
             let verdict = dialer.call(urls, &hello).await.map(|answer| answer.verdict);

@@ -22,11 +22,8 @@ pub(super) fn condition(view: &View<'_>, decision: &Decision) -> State {
         return no(Reason::Hibernated, "spec.replicas is 0: the cluster hibernates");
     }
     let is_new = view.identity == Identity::NotFormed || is_first_alone(view);
-    let may_serve = view
-        .observed
-        .pods
-        .iter()
-        .any(|(at, pod)| pod.is_ready() && decide::auth::refuses(view, *at));
+    let may_serve =
+        view.observed.pods.iter().any(|(at, it)| it.is_ready() && decide::auth::refuses(view, *at));
     if is_new && !may_serve {
         return no(Reason::Bootstrapping, "waiting for the first member to bootstrap the cluster");
     }
