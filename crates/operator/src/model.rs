@@ -16,6 +16,7 @@ mod members;
 mod nodes;
 mod oracles;
 mod rpc;
+mod seeds;
 mod store;
 mod user;
 mod world;
@@ -372,9 +373,12 @@ impl Run {
     async fn heal(&mut self) {
         self.world.lock().correct();
         self.settle().await;
+        let needs_correction = self.world.lock().is_token_held_back();
         {
             let mut world = self.world.lock();
-            world.judge_users();
+            if !needs_correction {
+                world.judge_users();
+            }
             let waits = world.cluster()["status"]["clusterID"].is_string()
                 && world.cluster()["status"]["summary"] != "Mismatch"
                 && ORDINALS.into_iter().any(|at| world.is_growing(at));
@@ -383,6 +387,9 @@ impl Run {
             world.faults = Faults::default();
         }
         self.take_advice(40).await;
+        if needs_correction {
+            self.world.lock().judge_users();
+        }
         let is_healthy = self.is_healthy();
         let world = self.world.lock();
         let spec = &world.cluster()["spec"];

@@ -125,7 +125,9 @@ impl Executor<'_> {
         }
         let is_beyond = self.cluster.spec.replicas <= ordinal.0;
         let pod = self.view.observed.pods.get(&ordinal);
+        let former = &self.view.observed.cluster.status.former_cluster_ids;
         let holds_removed = claim.member_id.is_some()
+            || claim.cluster_id.is_some_and(|id| former.contains(&id.to_string()))
             || pod.is_some_and(|pod| pod.membership.cluster_id().is_some());
         if !is_beyond && !holds_removed {
             self.ensure_lost(ordinal).await.with_context(|| format!("{name} is kept"))?;

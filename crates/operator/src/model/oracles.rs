@@ -258,6 +258,14 @@ impl World {
         }
     }
 
+    /// Returns whether no member has the operator's token, and the pods that would bring it wait
+    /// for a correction of the specification.
+    pub(super) fn is_token_held_back(&self) -> bool {
+        let token = self.secret("demo-operator-token", "token");
+        self.cluster()["status"]["summary"] == "InvalidSpec"
+            && self.tokens.values().all(|it| *it != token)
+    }
+
     /// Asserts what must hold after the operator has had all the time that it needs.
     pub(super) fn judge_users(&self) {
         let spec = &self.cluster()["spec"];

@@ -11,7 +11,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::refuse::{self, Refusal};
-use super::{format, harm};
+use super::{auth, format, harm};
 use crate::crd::{
     ConditionStatus, ConditionType, HeldChange, HoldReason, Remedy, RemedyAction, Symptom,
     TrialStatus,
@@ -114,7 +114,10 @@ fn failure(view: &View<'_>) -> Option<HeldChange> {
     let ordinal = Ordinal(trial.ordinal);
     let deadline = view.spec.progress_deadline_seconds;
     // An autoscaler takes minutes. Only a cluster that has lost its quorum cannot wait for it.
+    let serves_unseen =
+        view.observed.pods.iter().any(|(at, pod)| pod.is_ready() && auth::refuses(view, *at));
     let has_lost_quorum = view.leader_report().is_none()
+        && !serves_unseen
         && view.outdated().any(|(_, pod)| pod.membership.cluster_id().is_some());
     let patience = match trial.symptom {
         Symptom::Refused | Symptom::Crashing => FAILURE_SECONDS.min(deadline),

@@ -5,7 +5,7 @@
 
 use super::{format, last_copy, relocate, scale};
 use crate::crd::{Remedy, RemedyAction};
-use crate::observed::{Loss, Ordinal, Requirement, View};
+use crate::observed::{Loss, ObservedPod, Ordinal, Requirement, View};
 use crate::step::{Step, StorageStep};
 
 /// Returns why a step must wait for the user.
@@ -49,12 +49,7 @@ pub(super) fn remedy(view: &View<'_>, requirement: Requirement, cause: &str) -> 
                 format!("{cause}: correct that, or add such a node; to move the member, {scale}")
             })
         }
-        // Nobody could take the place of this member.
-        Requirement::Reach(_)
-            if view.voters().count() == 1 && view.members().any(|it| scale::is_stuck(view, it)) =>
-        {
-            correction(view, cause)
-        }
+        Requirement::Reach(ordinal) if is_irreplaceable(view, ordinal) => correction(view, cause),
         Requirement::Reach(ordinal) => {
             view.advise(RemedyAction::ReplaceMember, &[ordinal], |replace| {
                 format!(
@@ -70,6 +65,16 @@ pub(super) fn remedy(view: &View<'_>, requirement: Requirement, cause: &str) -> 
         | Requirement::ReachNow(_)
         | Requirement::Volume(_) => correction(view, cause),
     }
+}
+
+/// Returns whether nobody could take the place of a member.
+fn is_irreplaceable(view: &View<'_>, ordinal: Ordinal) -> bool {
+    if view.voters().count() == 1 {
+        return view.members().any(|it| scale::is_stuck(view, it));
+    }
+    // With its fault, it cannot stand in for the repair of another member either.
+    view.fault(ordinal).is_some()
+        && view.member(ordinal).is_some_and(|(id, _)| !view.can_spare_member(id))
 }
 
 pub(super) fn correction(view: &View<'_>, cause: &str) -> Remedy {
@@ -140,7 +145,11 @@ fn for_restart(view: &View<'_>, ordinal: Ordinal) -> Vec<Requirement> {
         needed.push(Requirement::RoomForThree);
     }
     // An autoscaler adds a node only for a pod that waits. That needs a quorum without the pod.
-    if matches!(view.voters().count(), 1 | 2) {
+    let voters = match view.leader_report() {
+        None if view.pod(ordinal).is_some_and(ObservedPod::is_ready) => view.last_voters_len(),
+        Some(_) | None => view.voters().count(),
+    };
+    if matches!(voters, 1 | 2) {
         needed.push(Requirement::ReachNow(ordinal));
     }
     needed
