@@ -53,6 +53,10 @@ pub(super) fn failed(fault: Fault) -> Violation {
     Violation { oracle: "fault", text: fault.with_causes() }
 }
 
+fn is_snapshot(message: &PeerMessage) -> bool {
+    matches!(message, PeerMessage::Raft(Message { body: Body::InstallSnapshot { .. }, .. }))
+}
+
 impl World {
     pub(super) fn new(seed: u64, record: Record) -> World {
         let mut random = Random::of(seed, "accidents");
@@ -178,7 +182,10 @@ impl World {
     /// Breaks all connections of a machine.
     pub(super) fn reset(&mut self, at: usize) {
         let broken = self.connections.extract_if(.., |(from, to), _| *from == at || *to == at);
-        for (from, to) in Vec::from_iter(broken.map(|(ends, _)| ends)) {
+        for ((from, to), messages) in Vec::from_iter(broken) {
+            if messages.iter().any(|(_, message)| is_snapshot(message)) {
+                self.feed(from, Event::SnapshotFailed(self.id(to)));
+            }
             self.feed(from, Event::Unreachable(self.id(to)));
             // The handshakes of TCP and TLS, and the greeting.
             self.attempts.insert((from, to), self.now + 1 + 6 * self.delay);
@@ -354,6 +361,8 @@ impl World {
                     .entry(ends)
                     .or_default()
                     .push_back((self.now + self.delay, message));
+            } else if is_snapshot(&message) {
+                self.feed(at, Event::SnapshotFailed(to));
             } else if let PeerMessage::Report(report) = message
                 && let Some(&(caller, _)) =
                     self.connections.keys().find(|it| it.1 == at && self.id(it.0) == to)
