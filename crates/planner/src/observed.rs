@@ -54,6 +54,7 @@ pub use volume::{
 
 pub(crate) use certificate::first_to_expire;
 pub(crate) use identity::Identity;
+pub use identity::is_former;
 pub(crate) use recover::recovery_due_at;
 pub(crate) use view::{Hold, Loss, View, has_former_data, quorum};
 

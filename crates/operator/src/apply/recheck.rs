@@ -125,9 +125,9 @@ impl Executor<'_> {
         }
         let is_beyond = self.cluster.spec.replicas <= ordinal.0;
         let pod = self.view.observed.pods.get(&ordinal);
-        let former = &self.view.observed.cluster.status.former_cluster_ids;
+        let status = &self.view.observed.cluster.status;
         let holds_removed = claim.member_id.is_some()
-            || claim.cluster_id.is_some_and(|id| former.contains(&id.to_string()))
+            || claim.cluster_id.is_some_and(|id| planner::observed::is_former(status, id))
             || pod.is_some_and(|pod| pod.membership.cluster_id().is_some());
         if !is_beyond && !holds_removed {
             self.ensure_lost(ordinal).await.with_context(|| format!("{name} is kept"))?;

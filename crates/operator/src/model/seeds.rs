@@ -47,6 +47,7 @@ known_seeds! {
     user_is_deleted_after_the_correction_that_the_token_needs = 73710,
     sole_voter_that_refuses_the_operator_keeps_its_node = 73752,
     cluster_that_refuses_the_operator_waits_for_the_autoscaler = 74787,
+    full_member_that_refuses_the_operator_makes_no_quorum = 75225,
     volume_of_a_lost_cluster_goes_without_a_member_id = 75562,
     late_volumes_get_no_second_cluster = 1088,
     small_quota_reaches_no_pod = 1022,

@@ -15,7 +15,7 @@
 
 use super::follow;
 use crate::crd::{ConditionStatus, ConditionType, Remedy, RemedyAction};
-use crate::observed::{AppliedPassword, AuthReport, Ordinal, Password, RootUser, View};
+use crate::observed::{AppliedPassword, AuthReport, Ordinal, Password, RootUser, View, quorum};
 use crate::step::{AuthStep, Next, Step};
 
 /// What the operator cannot do without rights, for the status.
@@ -177,6 +177,27 @@ pub(super) fn is_refused(view: &View<'_>, step: &Step) -> bool {
 /// Returns whether a member refuses requests that only administrators may make.
 pub(crate) fn refuses(view: &View<'_>, ordinal: Ordinal) -> bool {
     is_denied(view) || view.observed.auth.distrusting.contains(&ordinal)
+}
+
+/// Returns whether a member may serve clients although it refuses the operator.
+pub(crate) fn may_serve_clients(view: &View<'_>) -> bool {
+    view.observed.pods.iter().any(|(at, pod)| pod.is_ready() && refuses(view, *at))
+}
+
+/// Returns whether the quorum depends on a voter that refuses the operator and is not ready.
+/// Nothing shows whether it stores entries.
+pub(crate) fn hides_quorum(view: &View<'_>) -> bool {
+    let storing = view.voters().filter(|(_, member)| view.stores(member)).count();
+    let mut silent = view.voters().filter(|(_, member)| !member.health.is_serving());
+    storing < quorum(view.voters().count())
+        && silent.any(|(_, it)| {
+            it.ordinal.is_some_and(|at| view.observed.auth.distrusting.contains(&at))
+        })
+}
+
+/// Returns whether no member can be replaced before pods have restarted with the token.
+pub(super) fn blocks_repairs(view: &View<'_>) -> bool {
+    is_denied(view) || hides_quorum(view)
 }
 
 /// Describes why the operator has no rights, and what to do.

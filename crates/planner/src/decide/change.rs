@@ -114,10 +114,8 @@ fn failure(view: &View<'_>) -> Option<HeldChange> {
     let ordinal = Ordinal(trial.ordinal);
     let deadline = view.spec.progress_deadline_seconds;
     // An autoscaler takes minutes. Only a cluster that has lost its quorum cannot wait for it.
-    let serves_unseen =
-        view.observed.pods.iter().any(|(at, pod)| pod.is_ready() && auth::refuses(view, *at));
     let has_lost_quorum = view.leader_report().is_none()
-        && !serves_unseen
+        && !auth::may_serve_clients(view)
         && view.outdated().any(|(_, pod)| pod.membership.cluster_id().is_some());
     let patience = match trial.symptom {
         Symptom::Refused | Symptom::Crashing => FAILURE_SECONDS.min(deadline),

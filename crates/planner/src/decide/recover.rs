@@ -65,7 +65,7 @@ impl Obstacle {
     }
 }
 
-/// Returns whether a survivor's log has a voter whose pod only its list of members could tell.
+/// Returns whether the pod of a voter is unknown, because no survivor has listed the members.
 pub(super) fn has_unplaced_voter(view: &View<'_>) -> bool {
     let mut voters = view.newest_log().into_iter().flat_map(|log| &log.voters);
     view.observed.recover.listed.is_empty() && voters.any(|id| ordinal_of(view, *id).is_none())

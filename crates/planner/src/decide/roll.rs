@@ -218,7 +218,7 @@ fn without_quorum(view: &View<'_>, ordinal: Ordinal, pod: &ObservedPod) -> Next 
         && view.wanted().any(lacks_room);
     if makes_room && !is_supervised(view) {
         Next::Step(Step::DeletePod(ordinal, pod.uid.clone()))
-    } else if makes_room || ((is_pair || auth::is_denied(view)) && is_template_sound(view)) {
+    } else if makes_room || ((is_pair || auth::blocks_repairs(view)) && is_template_sound(view)) {
         with_downtime(view, ordinal, &wait)
     } else {
         Next::WaitFor(wait)
@@ -367,7 +367,7 @@ pub(super) fn keeps_volume(view: &View<'_>, ordinal: Ordinal) -> bool {
 fn unsettled(view: &View<'_>) -> Option<String> {
     // The restart may be what a learner needs: rights for the operator, space on a disk, or a way
     // to the leader.
-    let cannot_join = auth::is_denied(view)
+    let cannot_join = auth::blocks_repairs(view)
         || !view.can_commit()
         || view.members().any(|it| scale::is_stuck(view, it));
     if view.learners().next().is_some() && !cannot_join {
@@ -383,7 +383,7 @@ fn unsettled(view: &View<'_>) -> Option<String> {
         // Only voters become ready.
         let votes = member.is_some_and(|(_, member)| !member.is_learner);
         // Without rights, the operator cannot replace a lost member before this restart.
-        let is_lost = auth::is_denied(view) && view.loss(ordinal).is_some();
+        let is_lost = auth::blocks_repairs(view) && view.loss(ordinal).is_some();
         if (member.is_none() && !runs) || (!votes && cannot_join) || is_lost {
             continue;
         }

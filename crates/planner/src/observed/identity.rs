@@ -71,6 +71,7 @@ fn drop_former(observed: &Observed, ids: &mut BTreeSet<ClusterId>) {
 }
 
 /// Returns whether an ID is that of a lost cluster.
-pub(super) fn is_former(status: &RaftClusterStatus, id: ClusterId) -> bool {
+#[must_use]
+pub fn is_former(status: &RaftClusterStatus, id: ClusterId) -> bool {
     status.former_cluster_ids.contains(&id.to_string())
 }

@@ -11,7 +11,11 @@ use crate::status::alarm;
 
 pub(super) fn condition(view: &View<'_>, decision: &Decision) -> State {
     if view.can_commit() && !view.is_out_of_space() {
-        return with_quorum(view, decision);
+        return if decide::auth::hides_quorum(view) {
+            denied(view)
+        } else {
+            with_quorum(view, decision)
+        };
     }
     if view.leader_report().is_some() {
         let text =
@@ -22,13 +26,11 @@ pub(super) fn condition(view: &View<'_>, decision: &Decision) -> State {
         return no(Reason::Hibernated, "spec.replicas is 0: the cluster hibernates");
     }
     let is_new = view.identity == Identity::NotFormed || is_first_alone(view);
-    let may_serve =
-        view.observed.pods.iter().any(|(at, it)| it.is_ready() && decide::auth::refuses(view, *at));
-    if is_new && !may_serve {
+    if is_new && !decide::auth::may_serve_clients(view) {
         return no(Reason::Bootstrapping, "waiting for the first member to bootstrap the cluster");
     }
     if is_new || decide::auth::is_denied(view) {
-        return State(ConditionStatus::Unknown, Reason::OperatorDenied, decide::auth::denial(view));
+        return denied(view);
     }
     let voters = view.last_voters_len().max(1);
     let empty = voter_pods(view).filter(|(_, pod)| pod.membership.is_awaiting()).count();
@@ -42,6 +44,10 @@ pub(super) fn condition(view: &View<'_>, decision: &Decision) -> State {
         return no(Reason::DataLost, &text);
     }
     without_leader(view, voters)
+}
+
+fn denied(view: &View<'_>) -> State {
+    State(ConditionStatus::Unknown, Reason::OperatorDenied, decide::auth::denial(view))
 }
 
 /// Returns whether the Service leads clients to a cluster that has its quorum.
@@ -146,7 +152,7 @@ fn without_leader(view: &View<'_>, voters: usize) -> State {
     if needed
         <= running().filter(|(at, it)| it.is_ready() && decide::auth::refuses(view, **at)).count()
     {
-        return State(ConditionStatus::Unknown, Reason::OperatorDenied, decide::auth::denial(view));
+        return denied(view);
     }
     no(Reason::NoLeader, &format!("the members run, but have no leader{problems}"))
 }
