@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::Room;
 
-/// The connections that became idle last stay open up to this size, in bytes. Their clients may
-/// be between two calls, and closing them would gain little.
+/// Idle connections stay open up to this size in all, in bytes. Their clients may be between two
+/// calls, and closing them would gain little.
 const SPARED_IDLE_BYTES: usize = 768 << 10;
 
 /// What a connection has done lately.
@@ -61,7 +61,7 @@ pub struct Shortage {
 #[must_use]
 pub fn choose_victims(mut holders: Vec<Holder>, shortage: Shortage) -> Vec<(usize, Activity)> {
     let Shortage { room, claim, crowding, shared_max } = shortage;
-    spare_recent(&mut holders);
+    spare_lightest(&mut holders);
     if room.is_critical {
         let pinning = holders.iter_mut().filter(|it| shared_max < it.shared);
         pinning.for_each(|holder| holder.activity = Activity::Stalled);
@@ -87,10 +87,10 @@ pub fn choose_victims(mut holders: Vec<Holder>, shortage: Shortage) -> Vec<(usiz
     victims
 }
 
-/// Keeps the connections open that became idle last.
-fn spare_recent(holders: &mut [Holder]) {
+/// Keeps the idle connections open that have held the least memory for the shortest time.
+fn spare_lightest(holders: &mut [Holder]) {
     let mut idle = Vec::from_iter(holders.iter_mut().filter(|it| it.activity == Activity::Idle));
-    idle.sort_unstable_by_key(|holder| (holder.time, holder.own));
+    idle.sort_unstable_by_key(|holder| (holder.time.as_millis() * holder.own as u128, holder.own));
     let mut bytes = 0;
     for holder in idle {
         bytes += holder.own;
@@ -179,5 +179,17 @@ mod tests {
         let idle = |time| Holder { own: SPARED_IDLE_BYTES, shared: 0, activity: Idle, time };
         let holders = [9, 1, 5].map(Duration::from_secs).map(idle).into();
         assert_eq!(choose_victims(holders, claimed(9, 1)), [(0, Idle), (2, Idle)]);
+    }
+
+    #[test]
+    fn small_connection_stays_beside_larger_ones_that_became_idle_later() {
+        let idle = |own, seconds| Holder {
+            own,
+            shared: 0,
+            activity: Idle,
+            time: Duration::from_secs(seconds),
+        };
+        let holders = vec![idle(SPARED_IDLE_BYTES, 1), idle(SPARED_IDLE_BYTES / 5, 2)];
+        assert_eq!(choose_victims(holders, claimed(9, 1)), [(0, Idle)]);
     }
 }
