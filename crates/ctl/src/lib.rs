@@ -35,6 +35,7 @@ mod progress;
 pub mod question;
 mod quoting;
 mod range;
+mod snapshot;
 pub mod table;
 
 use std::ffi::OsString;
@@ -47,8 +48,10 @@ pub use client::{Client, Forwarded, Preset, block_on};
 pub use commands::{Host, command, execute, is_ours, leader, members, newest};
 pub use flags::Calling;
 pub use output::{Format, Printer};
+pub use past::wording::counted;
 pub use progress::Progress;
 pub use quoting::shell_word;
+pub use snapshot::receive_snapshot;
 pub use tls::Pem;
 
 /// Runs a command line against the members of `preset`, and returns the exit code. `program` names

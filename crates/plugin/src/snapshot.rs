@@ -7,14 +7,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, Command, FromArgMatches as _};
-use ctl::{Calling, Client, Format, Preset, Printer, Progress, arguments, table};
-use etcd_api::etcdserverpb::SnapshotRequest;
-use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use ctl::{Calling, Client, Format, Preset, Printer, arguments, table};
 use ring::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 use serde_json::json;
 use tempfile::NamedTempFile;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::time::timeout;
 
 use crate::output::note;
 use crate::text::printable;
@@ -93,21 +90,17 @@ async fn save(client: &Client, path: &Path) -> Result<u64> {
 
 /// Writes a snapshot, and returns its size in bytes.
 async fn receive(client: &Client, to: &mut impl Write) -> Result<u64> {
-    let (channel, origin) = ctl::newest(client).await?.connect().await?;
-    let limit = client.command_timeout();
-    let mut service = MaintenanceClient::with_origin(channel.limited(limit), origin);
-    let mut parts = service.snapshot(SnapshotRequest {}).await?.into_inner();
-    let (mut hash, mut end, mut bytes) = (Context::new(&SHA256), Vec::new(), 0);
-    let progress = Progress::new("Saving", 0);
-    let late = "receiving the snapshot timed out: raise --command-timeout";
-    while let Some(part) = timeout(limit, parts.message()).await.context(late)?? {
-        to.write_all(&part.blob).and_then(|()| to.flush()).context("cannot write the snapshot")?;
-        end.extend_from_slice(&part.blob);
+    let mut hash = Context::new(&SHA256);
+    let mut end = Vec::new();
+    let mut bytes = 0;
+    let write = |blob: &[u8]| {
+        to.write_all(blob).and_then(|()| to.flush()).context("cannot write the snapshot")?;
+        end.extend_from_slice(blob);
         hash.update(end.drain(..end.len().saturating_sub(SHA256_OUTPUT_LEN)).as_slice());
-        bytes += part.blob.len() as u64;
-        progress.advance(part.blob.len() as u64);
-        progress.expect_more(part.remaining_bytes);
-    }
+        bytes += blob.len() as u64;
+        Ok(())
+    };
+    ctl::receive_snapshot(&ctl::newest(client).await?, write).await?;
     ensure!(hash.finish().as_ref() == end, "the snapshot arrived damaged: try again");
     Ok(bytes)
 }

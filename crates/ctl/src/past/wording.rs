@@ -8,7 +8,8 @@ use crate::output::json::base64;
 use crate::quoting::{hex, key_text};
 
 /// Returns a number with its noun, such as `1 key`.
-pub(crate) fn counted(count: u64, noun: &str) -> String {
+#[must_use]
+pub fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 

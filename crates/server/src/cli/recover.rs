@@ -241,10 +241,10 @@ fn describe(own: &SoleMember, address: &str, next: u64, is_copy: bool) -> String
     others.remove(&MemberId(own.identity.member_id));
     let mut text = format!(
         "{} becomes the only member of a new cluster, at {address}.\n\
-         It keeps {} keys at revision {} (term {}, index {}), and all leases and users.\n\
+         It keeps {} at revision {} (term {}, index {}), and all leases and users.\n\
          The revision jumps to {next}, and the history ends, so that watchers read again.",
         name_of(own, own.identity.member_id),
-        view.sizes().keys,
+        ctl::counted(view.sizes().keys as u64, "key"),
         view.revision(),
         own.last.term.0,
         own.last.index.0,

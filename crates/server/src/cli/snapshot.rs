@@ -7,16 +7,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use clap::Subcommand;
-use ctl::Progress;
 use ctl::failure::note;
-use ctl::{Calling, Client, Format, Printer, block_on, table};
-use etcd_api::etcdserverpb::SnapshotRequest;
-use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use ctl::{Calling, Client, Format, Printer, block_on, receive_snapshot, table};
 use mvcc::Spill;
 use serde_json::json;
 use settings::escaped_path;
 use sha2::{Digest, Sha256};
-use tokio::time::timeout;
 
 use super::restore::Restore;
 use crate::cleanup::Cleanup;
@@ -78,7 +74,7 @@ fn save(client: &Client, path: &Path, out: &mut Printer<'_>) -> Result<()> {
         Ok((file.with_context(|| unwritable(&part))?, move || drop(fs::remove_file(removed))))
     })?;
     let write = |blob: &[u8]| file.write_all(blob).with_context(|| unwritable(&part));
-    let version = block_on(receive(client, write))?;
+    let version = block_on(receive_snapshot(client, write))?;
     file.sync_all().with_context(|| unwritable(&part))?;
     // Verify the file by reading it back.
     let import::Snapshot { state_machine, bytes, .. } =
@@ -102,7 +98,7 @@ fn save(client: &Client, path: &Path, out: &mut Printer<'_>) -> Result<()> {
 fn save_to_output(client: &Client, out: &mut Printer<'_>) -> Result<u8> {
     ensure!(!out.is_terminal(), "a snapshot is no text: redirect the output, or name a file");
     let (mut hash, mut end, mut bytes) = (Sha256::new(), Vec::new(), 0);
-    let received = block_on(receive(client, |blob| {
+    let received = block_on(receive_snapshot(client, |blob| {
         end.extend_from_slice(blob);
         hash.update(end.drain(..end.len().saturating_sub(Sha256::output_size())));
         bytes += blob.len() as u64;
@@ -120,23 +116,6 @@ fn save_to_output(client: &Client, out: &mut Printer<'_>) -> Result<u8> {
         false => format!("Snapshot written: server version {version}, {}", table::size(bytes)),
     });
     Ok(0)
-}
-
-/// Hands the snapshot that a member sends to `write`. Returns the member's version.
-async fn receive(client: &Client, mut write: impl FnMut(&[u8]) -> Result<()>) -> Result<String> {
-    let ((channel, origin), wait) = (client.connect().await?, client.command_timeout());
-    let mut service = MaintenanceClient::with_origin(channel.limited(wait), origin);
-    let mut parts = service.snapshot(SnapshotRequest {}).await?.into_inner();
-    let (mut version, progress) = (String::new(), Progress::new("Saving", 0));
-    loop {
-        let part = timeout(wait, parts.message()).await;
-        let Some(part) = part.context("receiving the snapshot timed out")?? else { break };
-        write(&part.blob)?;
-        progress.expect_more(part.remaining_bytes.saturating_add(part.blob.len() as u64));
-        progress.advance(part.blob.len() as u64);
-        version = part.version;
-    }
-    Ok(version)
 }
 
 // === Describing ===

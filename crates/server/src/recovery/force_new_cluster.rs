@@ -102,7 +102,8 @@ pub(crate) fn recover_alone(
         cluster = format!("{:x}", ids.0),
         revision,
         kept = %old.display(),
-        "recovered: created a new cluster with only this member");
+        "recovered: created a new cluster with only this member"
+    );
     Ok(old)
 }
 
