@@ -440,6 +440,9 @@ fn stateful_set(view: &View<'_>) -> Next {
     {
         return Next::Step(Step::DeleteStatefulSet(set.uid.clone()));
     }
+    // The working template comes back first, because fewer pods may be refused.
+    let present = set.map_or(0, |set| set.replicas);
+    let replicas = if view.hold.is_some() && !is_same { replicas.max(present) } else { replicas };
     match refuse::refusal(view) {
         Some(Refusal::Version(_, why)) if !is_same && view.hold.is_none() => Next::WaitFor(why),
         Some(Refusal::Version(..) | Refusal::Contradiction(_) | Refusal::Mismatch(_)) | None => {

@@ -32,7 +32,7 @@ use crate::crd::{PreviousUser, RaftUser, UserReason};
 
 pub use decide::{next, overlap_end};
 pub use gate::{Gate, gate, is_reserved};
-pub(crate) use gate::{awaits_comparison, cluster_status};
+pub(crate) use gate::{awaits_comparison, cluster_status, foreign_warning};
 pub use names::{Scope, owner_of};
 pub use permissions::{Grant, Keys};
 pub use status::{event, is_settled, status};

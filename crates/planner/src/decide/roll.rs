@@ -383,7 +383,8 @@ fn unsettled(view: &View<'_>) -> Option<String> {
         // Only voters become ready.
         let votes = member.is_some_and(|(_, member)| !member.is_learner);
         // Without rights, the operator cannot replace a lost member before this restart.
-        let is_lost = auth::blocks_repairs(view) && view.loss(ordinal).is_some();
+        let is_lost = (auth::blocks_repairs(view) && view.loss(ordinal).is_some())
+            || (auth::hides_quorum(view) && !runs);
         if (member.is_none() && !runs) || (!votes && cannot_join) || is_lost {
             continue;
         }

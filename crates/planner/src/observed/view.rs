@@ -405,7 +405,9 @@ impl<'a> View<'a> {
         }
         // The member list is unknown: pods that may be members stay or return, and nothing else
         // changes.
-        let kept = up_to(self.highest_marked());
+        let mut listed = self.observed.recover.listed.keys().copied();
+        let listed = listed.rfind(|at| self.volume(*at).is_some_and(|it| !it.is_deleting));
+        let kept = up_to(self.highest_marked().max(listed));
         let known = self.observed.cluster.status.members.iter().filter(|it| it.member_id.is_some());
         let known = Vec::from_iter(known.map(|member| Ordinal(member.ordinal)));
         if known.iter().any(|at| self.pod(*at).is_none() && self.problem(*at).is_some())

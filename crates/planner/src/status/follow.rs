@@ -154,7 +154,11 @@ pub(super) fn promoted(
     if state == FollowState::Promoted {
         let text = "the cluster takes writes: remove spec.follow when the source is gone, which \
                     restarts the pods one at a time";
-        return (ConditionStatus::True, Reason::Promoted, text.to_owned());
+        let text = match crate::users::foreign_warning(status) {
+            Some(warning) => format!("{text}; {warning}, and nobody manages them"),
+            None => text.to_owned(),
+        };
+        return (ConditionStatus::True, Reason::Promoted, text);
     }
     let no = |reason, text: &str| (ConditionStatus::False, reason, text.to_owned());
     if let Some(step @ Step::Follow(_)) = &decision.step {

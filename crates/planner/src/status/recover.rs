@@ -18,6 +18,10 @@ pub(super) fn report(view: &View<'_>, status: &mut RaftClusterStatus) -> Option<
 
     if let Some(id) = new_id(view) {
         status.former_cluster_ids.extend(before.cluster_id.clone());
+        if view.leader_report().is_none() {
+            // Those were the voters of the lost cluster.
+            status.quorum = None;
+        }
         status.cluster_id = Some(id.to_string());
         // A survivor may lead the new cluster in the same term as the lost one.
         status.leader.take_if(|_| view.leader_report().is_none());

@@ -79,9 +79,9 @@ pub(super) fn condition(view: &View<'_>, status: &RaftClusterStatus) -> Option<S
         let text = "waiting until the restored users have been compared with the RaftUsers";
         return Some((ConditionStatus::False, Reason::Restoring, text.to_owned()));
     }
-    let foreign = status.users.as_ref().map_or(0, |users| users.foreign);
-    if state.0 == ConditionStatus::True && foreign > 0 {
-        let warning = format!("the passwords of {foreign} RaftUsers of the original work here too");
+    if state.0 == ConditionStatus::True
+        && let Some(warning) = crate::users::foreign_warning(status)
+    {
         return Some((state.0, state.1, format!("{}; {warning}", state.2)));
     }
     Some(state)

@@ -78,6 +78,13 @@ pub(crate) fn cluster_status(view: &View<'_>) -> Option<UsersStatus> {
     status
 }
 
+/// Says that a copy has users that belong to the `RaftUser`s of its original.
+pub(crate) fn foreign_warning(status: &RaftClusterStatus) -> Option<String> {
+    let foreign = status.users.as_ref()?.foreign;
+    (foreign > 0)
+        .then(|| format!("the passwords of {foreign} RaftUsers of the original work here too"))
+}
+
 /// Returns whether a restore may have brought back users that are still to be deleted.
 pub(crate) fn awaits_comparison(view: &View<'_>, status: &RaftClusterStatus) -> bool {
     let before = &view.observed.cluster.status;
