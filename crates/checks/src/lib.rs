@@ -119,7 +119,8 @@ fn quorum(cluster: &Cluster<'_>, topic: &mut Topic) {
     let leader = cluster.leader().filter(|_| all / 2 < present);
     if leader.is_none() {
         let remedy = "start the missing members, and check the network and the certificates \
-                      between them; if their disks are lost, recover from a survivor or backups";
+                      between them; if their disks are lost, recover from a survivor or backups; \
+                      if all addresses are new, run `holdfast recover --addresses`";
         topic.add(Failed, format!("no leader is known: {present} of {all} voters answer"), remedy);
     }
     let followers = leader.and_then(|it| it.state.as_ref()).map_or(&[][..], |it| &it.followers);

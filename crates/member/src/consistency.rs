@@ -84,7 +84,7 @@ impl Consistency {
             Quarantine::Diverged { .. } => self.difference("that of the majority"),
             Quarantine::Forked { peer, shared } => format!(
                 "This member has another history than member {:x}, because disks were put back to \
-                 an earlier state, or restored differently. {}",
+                 an earlier state, restored differently, or not mounted. {}",
                 peer.0,
                 own_writes(shared, self.revision)
             ),
@@ -101,8 +101,9 @@ impl Consistency {
         Some(format!(
             "{cause}. It serves no clients. Keep its data with `holdfast snapshot save`. Then run \
              `holdfast member remove {:x}` and `holdfast member add` at another voter, and start \
-             it with an empty data directory. If there is no other voter, first stop all members, \
-             and run `holdfast recover` on the one with the right data",
+             it with an empty data directory. If this member has the right data, give the others \
+             their disks back instead. If those are lost, or there is no other voter, \
+             first stop all members, and run `holdfast recover` on the one with the right data",
             self.member
         ))
     }
@@ -124,7 +125,8 @@ impl Consistency {
         let claim = self.claim.map(|cluster| {
             format!(
                 "Cluster {cluster:x} calls this address as its member. If this member has lost its \
-                 disk, there are two clusters; otherwise remove it from that one"
+                 disk or was recovered, there are two clusters, of which one must stop; otherwise \
+                 remove it from that one"
             )
         });
         Vec::from_iter(others.chain(claim)).join(". ")

@@ -14,7 +14,7 @@ use store::StateMachine;
 
 use self::checks::Checks;
 use self::histories::OwnHistory;
-use self::judgement::{Evidence, News, Witness, judge};
+use self::judgement::{Contents, Evidence, News, Witness, judge};
 pub use self::reports::CALL_WAIT_MILLIS;
 use self::reports::Reports;
 use crate::fault::Fault;
@@ -22,7 +22,7 @@ use crate::journal::Journal;
 use crate::options::{CheckOptions, Options};
 use crate::output::Outgoing;
 use crate::quarantine::Quarantine;
-use crate::rollback::{Files, Service};
+use crate::rollback::{Files, Service, Stage};
 
 /// How long evidence counts that is not repeated, in milliseconds.
 const EVIDENCE_MILLIS: u32 = 30_000;
@@ -80,13 +80,17 @@ impl Context<'_> {
         self.core.membership().voters().eq([self.core.id()])
     }
 
-    /// Returns whether it is certain that no client has stored anything.
-    fn is_unused(&self) -> bool {
-        self.applied == self.core.last()
-            && self.state.view_now().revision() == Revision::FIRST
-            && self.state.leases().is_empty()
-            && self.state.auth().is_new()
-            && self.state.members().len() == 1
+    fn contents(&self) -> Contents {
+        let is_unused = self.state.leases().is_empty() && self.state.auth().is_new();
+        if Revision::FIRST < self.state.view_now().revision() {
+            Contents::Keys
+        } else if self.applied != self.core.last() {
+            Contents::Unknown
+        } else if is_unused {
+            Contents::Nothing
+        } else {
+            Contents::NoKeys
+        }
     }
 }
 
@@ -190,6 +194,7 @@ impl Integrity {
             id: self.id,
             membership: cx.core.membership(),
             last: cx.core.last(),
+            last_stamp: self.own.last_stamp(),
             quarantine: self.quarantine,
             stage: self.reports.rollback.stage,
             service: self.service(cx),
@@ -198,7 +203,7 @@ impl Integrity {
             awaits_calls: self.awaits_calls(),
             start_revision: self.reports.start_revision(cx),
             claim: self.claim(),
-            is_unused: cx.is_unused(),
+            contents: cx.contents(),
             enforces_checks: self.options.enforces,
             peers: &self.peers,
         };
@@ -209,8 +214,10 @@ impl Integrity {
             self.set_quarantine(cx, judgement.quarantine);
         }
         cx.core.set_campaigning(judgement.may_lead);
-        if judgement.stage != self.reports.rollback.stage {
-            self.fall_behind(cx);
+        match judgement.stage {
+            stage if stage == self.reports.rollback.stage => {}
+            Stage::InStep => self.end_rollback(cx),
+            Stage::Silent | Stage::Floor(_) => self.fall_behind(cx),
         }
     }
 

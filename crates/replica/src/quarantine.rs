@@ -43,7 +43,7 @@ pub enum Quarantine {
 }
 
 impl Quarantine {
-    /// Returns whether only an administrator can end it.
+    /// Returns whether its log is in doubt too, so that no check of the data can end it.
     pub(crate) fn is_final(self) -> bool {
         !matches!(self, Quarantine::Diverged { .. })
     }
@@ -83,7 +83,7 @@ impl Quarantine {
             }
             Some(Quarantine::Diverged { at }) => (DIVERGED, vec![at.0]),
             Some(Quarantine::Claimed { cluster_id }) => (CLAIMED, vec![cluster_id]),
-            None => return files.set(DIVERGED, false),
+            None => return files.set(DIVERGED, false).and_then(|()| files.set(FORKED, false)),
         };
         let path = dir.join(name);
         let file = disk.open(&path, OpenMode::CreateNew);

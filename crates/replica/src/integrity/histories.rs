@@ -47,6 +47,10 @@ impl OwnHistory {
         OwnHistory { history, committed, is_unsaved: false, saving: BackgroundJob::READY }
     }
 
+    pub(super) fn last_stamp(&self) -> Option<u64> {
+        self.history.spans().last()?.stamp
+    }
+
     fn outline(&self, core: &Raft) -> Outline<'_> {
         Outline { spans: self.history.spans(), committed: self.committed, term: core.term() }
     }
@@ -118,7 +122,8 @@ impl Integrity {
     ) {
         let own = self.own.outline(cx.core);
         if report.testimony.as_ref().is_some_and(|told| own.fork(&told.outline()).is_some()) {
-            self.on_report(cx, from, Report { mark: Mark::default(), ..report });
+            self.peers.entry(from).or_default().has_other_disk = true;
+            self.take_report(cx, from, Report { mark: Mark::default(), ..report });
         }
     }
 

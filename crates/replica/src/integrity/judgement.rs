@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 
 use mvcc::Revision;
 use raft::quorum::VoteResult;
-use raft::{EntryId, Index, MemberId, Membership};
+use raft::{EntryId, Index, MemberId, Membership, Term};
 
 use crate::comparison::Verdict;
-use crate::history::Fork;
+use crate::history::{Fork, Span};
 use crate::quarantine::Quarantine;
 use crate::rollback::{Finding, Service, Stage, Testimony};
 
@@ -22,6 +22,8 @@ pub(super) struct Evidence<'a> {
     pub(super) membership: &'a Membership,
     /// The last entry of its log.
     pub(super) last: EntryId,
+    /// The stamp of that entry's leader.
+    pub(super) last_stamp: Option<u64>,
     pub(super) quarantine: Option<Quarantine>,
     pub(super) stage: Stage,
     pub(super) service: Service,
@@ -35,11 +37,23 @@ pub(super) struct Evidence<'a> {
     pub(super) start_revision: Option<Revision>,
     /// The cluster that has called this lone founder as its member.
     pub(super) claim: Option<u64>,
-    /// Whether no client has stored anything here.
-    pub(super) is_unused: bool,
+    pub(super) contents: Contents,
     /// Whether other data than the majority's is a reason to stop.
     pub(super) enforces_checks: bool,
     pub(super) peers: &'a BTreeMap<MemberId, Witness>,
+}
+
+/// What clients have stored at a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Contents {
+    /// Certainly nothing.
+    Nothing,
+    /// Leases or users, but no key.
+    NoKeys,
+    /// No key so far, but not all entries are applied.
+    Unknown,
+    /// They have written keys.
+    Keys,
 }
 
 /// What a peer has said last.
@@ -53,6 +67,8 @@ pub(super) struct Witness {
     /// Whether that came on the present connection.
     pub(super) is_current: bool,
     pub(super) fork: Option<Fork>,
+    /// Whether this member has first met it with another disk.
+    pub(super) has_other_disk: bool,
     /// The tick at which it said that it knows this member with another disk.
     pub(super) disowned_at: Option<u64>,
 }
@@ -109,12 +125,30 @@ pub(super) fn judge(evidence: &Evidence<'_>, news: News) -> Judgement {
         Proof::Rival(peer) => rival = Some(peer),
         Proof::Equal => quarantine = None,
     }
+    let mut is_disowned = false;
+    if let Some((&peer, witness)) = evidence.disowner() {
+        let has_own_keys = evidence.contents == Contents::Keys
+            && evidence.has_committed
+            && (evidence.is_sole_voter() || witness.fork.is_some());
+        // A member with writes of its own keeps running, so that they can be saved.
+        if quarantine.is_some_and(Quarantine::is_final) {
+            is_disowned = evidence.contents == Contents::Nothing;
+        } else if has_own_keys {
+            let shared = witness.fork.and_then(|fork| fork.shared);
+            quarantine = Some(Quarantine::Forked { peer, shared });
+        } else {
+            is_disowned = true;
+        }
+    }
+    if is_disowned && evidence.last.term <= Term(1) {
+        // The promises that it seems to have forgotten are those of the other disk.
+        stage = Stage::InStep;
+    }
     let has_its_entries = match stage {
         Stage::InStep => true,
         Stage::Silent => false,
         Stage::Floor(floor) => evidence.last.is_up_to_date_with(floor.last),
     };
-    let is_disowned = evidence.is_disowned();
     let is_stopped = quarantine.is_some_and(|it| it.is_final() || evidence.enforces_checks);
     let is_held = is_stopped || is_disowned || evidence.awaits_calls;
     let may_lead = has_its_entries && evidence.is_at_its_address && !is_held;
@@ -124,10 +158,10 @@ pub(super) fn judge(evidence: &Evidence<'_>, news: News) -> Judgement {
 impl Evidence<'_> {
     fn proof(&self, news: News) -> Proof {
         if self.quarantine.is_some_and(Quarantine::is_final) {
-            return Proof::Nothing;
+            return if self.is_vindicated(news) { Proof::Equal } else { Proof::Nothing };
         }
         if let Some(cluster_id) = self.claim
-            && self.is_unused
+            && self.is_unused()
         {
             return Proof::Stop(Quarantine::Claimed { cluster_id });
         }
@@ -172,6 +206,11 @@ impl Evidence<'_> {
         if told.service != Service::Serving || told.voters.len() < 2 {
             return Proof::Nothing;
         }
+        // So do members that have come up on empty disks.
+        let is_empty = self.peers[&peer].has_other_disk && told.revision == Revision::FIRST;
+        if is_empty && !self.has_no_keys() {
+            return Proof::Nothing;
+        }
         if self.lacks_quorum_without(|other| other.fork.is_some()) {
             return stop;
         }
@@ -202,18 +241,48 @@ impl Evidence<'_> {
         }
     }
 
-    /// Returns whether peers that know this member with another disk are to be believed. They are
-    /// not if a majority was created again, and they are what is left of its predecessor.
-    fn is_disowned(&self) -> bool {
+    /// Returns a peer that knows this member with another disk, and is to be believed. It is not if
+    /// a majority was created again with data, and the peer is what is left of its predecessor.
+    fn disowner(&self) -> Option<(&MemberId, &Witness)> {
         let is_in_a_majority = self.has_committed && !self.is_sole_voter();
         let is_believed = |peer: &Witness| {
             let serves = peer.testimony.as_ref().is_some_and(|it| it.service == Service::Serving);
+            let has_keys = peer
+                .testimony
+                .as_ref()
+                .is_some_and(|it| it.service != Service::Stopped && Revision::FIRST < it.revision);
             !is_in_a_majority
+                || (has_keys && self.has_no_keys())
                 || peer.testifies == Some(false)
                 || (serves && peer.fork.is_none())
                 || self.lacks_quorum_without(|other| other.disowned_at.is_some())
         };
-        self.peers.values().filter(|peer| peer.disowned_at.is_some()).any(is_believed)
+        self.peers.iter().find(|(_, peer)| peer.disowned_at.is_some() && is_believed(peer))
+    }
+
+    fn has_no_keys(&self) -> bool {
+        matches!(self.contents, Contents::Nothing | Contents::NoKeys)
+    }
+
+    /// Returns whether a majority serves that has committed this member's whole log. The other
+    /// history was then on disks that are gone, as after a late mount.
+    fn is_vindicated(&self, news: News) -> bool {
+        let News::Report(peer, Finding::Consistent) = news else { return false };
+        let Some(told) = self.testimony(peer) else { return false };
+        let has_last = |span: &Span| {
+            span.term == self.last.term
+                && span.stamp.is_some()
+                && span.stamp == self.last_stamp
+                && self.last.index <= span.last.min(told.committed)
+        };
+        told.service == Service::Serving
+            && self.peers[&peer].fork.is_none()
+            && self.membership.voters().count() > 1
+            && told.spans.iter().any(has_last)
+    }
+
+    fn is_unused(&self) -> bool {
+        self.contents == Contents::Nothing && self.membership.members().len() == 1
     }
 
     fn is_sole_voter(&self) -> bool {

@@ -164,7 +164,12 @@ impl Integrity {
         }
     }
 
-    pub(crate) fn on_report(&mut self, cx: &mut Context<'_>, from: MemberId, mut report: Report) {
+    pub(crate) fn on_report(&mut self, cx: &mut Context<'_>, from: MemberId, report: Report) {
+        self.peers.entry(from).or_default().has_other_disk = false;
+        self.take_report(cx, from, report);
+    }
+
+    pub(super) fn take_report(&mut self, cx: &mut Context<'_>, from: MemberId, mut report: Report) {
         let finding = self.judge_report(cx, from, &report);
         let witness = self.peers.entry(from).or_default();
         witness.testimony = report.testimony.take();
@@ -218,6 +223,11 @@ impl Integrity {
         self.report_to_all(cx);
     }
 
+    pub(super) fn end_rollback(&mut self, cx: &mut Context<'_>) {
+        self.reports.rollback.stage = Stage::InStep;
+        self.set_behind(cx, false);
+    }
+
     /// Continues the recovery from a rollback. The core must have no effects that wait for a flush.
     /// Returns whether it has reached another stage.
     pub(super) fn recover_from_rollback(&mut self, cx: &mut Context<'_>) -> bool {
@@ -239,8 +249,7 @@ impl Integrity {
                 let kept = kept(cx.core);
                 let has_abstained = is_idle || self.reports.abstained_at < kept.index;
                 if has_abstained && kept.is_up_to_date_with(floor.last) {
-                    self.reports.rollback.stage = Stage::InStep;
-                    self.set_behind(cx, false);
+                    self.end_rollback(cx);
                 }
             }
         }

@@ -16,11 +16,12 @@ use crate::checker::{Verdict, Violation};
 type Story = fn(&mut World) -> Verdict;
 
 /// Each accident with its weight and its word.
-pub(super) const ALL: [(u32, (&str, Story)); 7] = [
+pub(super) const ALL: [(u32, (&str, Story)); 8] = [
     (8, ("snapshots-of-machines", snapshots_of_machines)),
     (4, ("sole-voter-put-back", sole_voter_put_back)),
     (2, ("restores", restores)),
     (1, ("founder-without-disk", founder_without_disk)),
+    (1, ("late-mounts", late_mounts)),
     (1, ("leftover-flag", leftover_flag)),
     (1, ("new-addresses", new_addresses)),
     (1, ("resets", resets)),
@@ -121,6 +122,18 @@ fn restores(world: &mut World) -> Verdict {
     }
     if is_repeated {
         world.require_all(3)?;
+        if world.random.chance(300) {
+            // The third one still runs, and turns the others away.
+            world.kill(1);
+            for at in 0..2 {
+                world.restore(at, 1)?;
+                world.pass(3 * SECOND)?;
+                world.kill(at);
+            }
+            world.stop(2)?;
+            (0..2).try_for_each(|at| world.start(at))?;
+            return world.require_all(2);
+        }
         world.stop(2)?;
         world.kill(1);
         (0..2).try_for_each(|at| world.restore(at, 1))?;
@@ -138,6 +151,14 @@ fn founder_without_disk(world: &mut World) -> Verdict {
     world.found(1, 1)?;
     (1..3).try_for_each(|at| world.add(at, true))?;
     world.require_all(3)?;
+    if world.random.chance(300) {
+        // With the same flags it gets the same IDs, and takes a write before the others call.
+        world.cut_off.insert(0);
+        world.found(1, 1)?;
+        world.cut_off.clear();
+        let is_right = world.one_cluster()? == [1, 2].into() && world.is_stopped(0);
+        return world.require("founder", is_right, "its writes cannot be saved");
+    }
     // Without calls, it becomes a cluster with data of its own.
     let is_unrelated = world.random.chance(300);
     world.cut_off.extend(is_unrelated.then_some(0));
@@ -147,6 +168,34 @@ fn founder_without_disk(world: &mut World) -> Verdict {
     world.probes.hit(if is_unrelated { Probe::StrangerIgnored } else { Probe::FounderClaimed });
     let is_right = world.serving()? == (usize::from(!is_unrelated)..3).collect();
     world.require("founder", is_right, "the wrong members serve")
+}
+
+/// Two of three machines boot before their disks are mounted, and found an empty cluster.
+fn late_mounts(world: &mut World) -> Verdict {
+    world.found(1, 3)?;
+    let chance = std::mem::take(&mut world.write_chance);
+    (0..3).rev().try_for_each(|at| world.stop(at))?;
+    let images = [0, 1].map(|at| world.data(at).image());
+    (0..2).try_for_each(|at| world.begin(at, 1, 3))?;
+    world.pass(10 * SECOND)?;
+    let is_used = world.random.chance(500);
+    if is_used {
+        world.require_all(2)?;
+    }
+    world.start(2)?;
+    world.pass(10 * SECOND)?;
+    let is_right = world.is_stopped(2) == is_used && world.leader().is_ok() == is_used;
+    world.require("mounts", is_right, "the wrong side has stopped")?;
+    world.kill(1);
+    for (at, image) in images.into_iter().enumerate() {
+        world.replace_disk(at, image);
+    }
+    if world.random.chance(500) {
+        world.stop(2)?;
+    }
+    world.write_chance = chance;
+    (0..3).try_for_each(|at| world.start(at))?;
+    world.require_all(3)
 }
 
 /// A survivor keeps `--force-new-cluster` while its cluster grows again.
@@ -266,16 +315,19 @@ impl World {
 
     /// Founds a cluster on the first machines, and offers it a write.
     fn found(&mut self, cluster_id: u64, len: usize) -> Verdict {
-        for at in 0..len {
-            let (membership, members) = voters(len);
-            self.create(
-                at,
-                MemberId(at as u64 + 1),
-                Bootstrap::NewCluster { cluster_id, membership, members },
-            )?;
-            self.start(at)?;
-        }
+        (0..len).try_for_each(|at| self.begin(at, cluster_id, len))?;
         self.serving().map(drop)
+    }
+
+    /// Starts one of the first members of a cluster on an empty disk.
+    fn begin(&mut self, at: usize, cluster_id: u64, len: usize) -> Verdict {
+        let (membership, members) = voters(len);
+        self.create(
+            at,
+            MemberId(at as u64 + 1),
+            Bootstrap::NewCluster { cluster_id, membership, members },
+        )?;
+        self.start(at)
     }
 
     /// Restores one of three members from a state with this key.
