@@ -305,7 +305,7 @@ impl Reader {
             RestoreError::Choice(ChoiceError::Unknown(_)) => format!("choose one with {history}"),
             RestoreError::Choice(ChoiceError::Several(_)) => format!(
                 "choose one with {history}, by its ID; after a recovery, the one that began last \
-                 is that of the recovered cluster"
+                 is that of the recovered cluster, unless a copy uses this URL too"
             ),
             RestoreError::Shortfall(Shortfall::Loss { .. }, _) => {
                 format!("to restore that, set {}", self.word("--accept-loss", "restore.acceptLoss"))

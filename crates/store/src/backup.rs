@@ -41,6 +41,11 @@ impl StateMachine {
         self.follow = Follow::default();
     }
 
+    /// Makes this the state of an unrelated cluster, whose backups do not succeed the old one's.
+    pub fn forget_lineage(&mut self) {
+        self.cluster.lineage = crate::Lineage::default();
+    }
+
     /// Compacts all history and frees its memory now.
     pub fn drop_history(&mut self) {
         if self.store.now().revision() > Revision::FIRST {

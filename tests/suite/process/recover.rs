@@ -31,6 +31,29 @@ fn recover(cluster: &Cluster, at: usize, flags: &[&str]) -> Result<String> {
     holdfast(&[&["recover", "--data-dir", &cluster.data(at).to_string_lossy()], flags].concat())
 }
 
+#[test]
+fn backups_of_a_copy_do_not_pass_for_those_of_its_original() {
+    run(async {
+        let repository = tempfile::tempdir()?;
+        let url = format!("file://{}", repository.path().display());
+        let mut cluster = Cluster::start(options(1).flags(&["--backup-url", &url]))?;
+        for name in ["original", "copy"] {
+            if name == "copy" {
+                recover(&cluster, 0, &["--copy", "--yes"])?;
+                cluster.start_member(0)?;
+            }
+            cluster.client(0)?.put(name, "").await?;
+            holdfast(&["backup", "create", name, "--endpoints", &cluster.client_url(0)])?;
+            cluster.stop(0)?;
+        }
+        let restored = cluster.directory().join("restored");
+        refuses(
+            holdfast(&["backup", "restore", &url, "--data-dir", &restored.to_string_lossy()]),
+            "--history",
+        )
+    });
+}
+
 fn refuses(result: Result<String>, text: &str) -> Result<()> {
     ensure!(result.as_ref().is_err_and(|it| it.to_string().contains(text)), "{result:?}");
     Ok(())

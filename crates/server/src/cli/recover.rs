@@ -174,7 +174,10 @@ impl Recover {
             peer_urls: urls.iter().map(Url::to_string).collect(),
             ..MemberAttributes::default()
         };
-        let state = own.snapshot.into_state_machine();
+        let mut state = own.snapshot.into_state_machine();
+        if self.copy {
+            state.forget_lineage();
+        }
         let old = owner::keeping(&options.dir.clone(), || {
             force_new_cluster::recover_alone(
                 options,
@@ -215,7 +218,7 @@ impl Recover {
         owner::keeping(dir, || Ok(replica::save_moves(disk, dir, own.last, &moves)?))?;
         json["changed"] = json!(true);
         let text = "This member has the new addresses. Run the same command on the others,\n\
-                    and start all with their new addresses in their settings.";
+                    and start all with this version, and their new addresses in their settings.";
         Ok(out.either(text, json)?)
     }
 }
@@ -252,8 +255,13 @@ fn describe(own: &SoleMember, address: &str, next: u64, is_copy: bool) -> String
     if !others.is_empty() {
         text += &format!("\nIt lacks any writes that only these have: {}.", names_of(own, &others));
         if !is_copy {
-            text += "\nDo not start them with their old data: they could form a second cluster.";
+            text += "\nDo not start them with their old data: they could form a second cluster.\n\
+                     If one of them was recovered before, double --bump-revision, or watchers miss \
+                     writes.";
         }
+    }
+    if is_copy {
+        text += "\nGive the copy its own --backup-url, or none.";
     }
     if let Some(Quarantine::Diverged { .. } | Quarantine::Forked { .. }) = own.quarantine {
         text += "\nWarning: its data differs from that of other members.";
