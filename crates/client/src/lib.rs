@@ -5,6 +5,8 @@
 //! The commands, the plugin and a cluster that follows another one use it. Choosing a member and
 //! retrying are left to them.
 
+pub mod takeover;
+
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;

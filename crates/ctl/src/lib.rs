@@ -44,6 +44,7 @@ use std::io;
 use settings::Environment;
 
 pub use ::client::Channel;
+pub use ::client::takeover::Takeover;
 pub use client::{Client, Forwarded, Preset, block_on};
 pub use commands::{Host, command, execute, is_ours, leader, members, newest};
 pub use flags::Calling;

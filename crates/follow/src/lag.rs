@@ -97,7 +97,7 @@ impl Mirror {
             }
         }
         drop(link);
-        match self.follower.watch_former_source().await {}
+        tokio::join!(self.follower.watch_former_source(), self.watch_source_clients());
     }
 
     /// Returns how far this member is behind.
@@ -111,6 +111,9 @@ impl Mirror {
             lag.former_source = self.follower.former_source();
             if let Some(warning) = lag.former_source.warning() {
                 lag.explanation += &format!("; {warning}");
+                if let Some(readings) = &*self.readings.lock() {
+                    lag.explanation += &format!("; {}", readings.describe(Instant::now()));
+                }
             }
             return lag;
         }

@@ -12,8 +12,10 @@ mod feed;
 mod forward;
 mod lag;
 mod local;
+mod logins;
 mod source;
-mod watchers;
+mod source_clients;
+mod takeover;
 
 use std::fmt;
 use std::sync::Arc;
@@ -35,13 +37,15 @@ pub use self::local::Local;
 pub struct Mirror {
     follower: Follower<Local>,
     observed: Mutex<Observation>,
+    readings: Mutex<Option<source_clients::Readings>>,
 }
 
 impl Mirror {
     /// Starts to follow the source. `spill` takes its database file while its users are read.
     pub fn start(config: &FollowConfig, handle: &Handle, spill: Spill) -> Arc<Mirror> {
         let follower = Follower::new(Local::new(config.clone(), handle.clone(), spill));
-        let mirror = Arc::new(Mirror { follower, observed: Mutex::default() });
+        let mirror =
+            Arc::new(Mirror { follower, observed: Mutex::default(), readings: Mutex::default() });
         tokio::spawn(Arc::clone(&mirror).observe());
         let leader = Arc::clone(&mirror);
         tokio::spawn(async move { leader.follower.lead().await });

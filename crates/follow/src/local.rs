@@ -1,16 +1,19 @@
 //! This member, as following sees it.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use follow_core::{CallError, Condition, Space, State, Support, World};
 use member::{Capability, Handle, describe_shortage};
 use mvcc::Spill;
+use parking_lot::Mutex;
 use raft::RoleKind;
 use replica::{Published, Unavailable};
 use settings::FollowConfig;
 use store::{Command, LeaseTable, Rejection};
 
+use crate::logins::Logins;
 use crate::source::SourceClient;
 
 /// This member and its settings for following.
@@ -20,11 +23,14 @@ pub struct Local {
     pub(crate) handle: Handle,
     spill: Spill,
     started: Instant,
+    /// One for each URL of the source.
+    logins: Vec<Arc<Mutex<Logins>>>,
 }
 
 impl Local {
     pub(crate) fn new(config: FollowConfig, handle: Handle, spill: Spill) -> Local {
-        Local { config, handle, spill, started: Instant::now() }
+        let logins = config.urls.iter().map(|_| Arc::default()).collect();
+        Local { config, handle, spill, started: Instant::now(), logins }
     }
 }
 
@@ -120,6 +126,8 @@ impl World for Local {
 
     async fn connect(&self, index: usize) -> Result<SourceClient, CallError> {
         let waiting_bytes_max = self.handle.bulk().plan().following;
-        SourceClient::connect(&self.config, &self.config.urls[index], waiting_bytes_max).await
+        let logins = Arc::clone(&self.logins[index]);
+        SourceClient::connect(&self.config, &self.config.urls[index], logins, waiting_bytes_max)
+            .await
     }
 }

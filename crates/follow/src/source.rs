@@ -3,10 +3,13 @@
 mod users;
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use client::takeover::Takeover;
 use client::{Channel, Credentials, Endpoint};
 use etcd_api::etcdserverpb::alarm_request::AlarmAction;
 use etcd_api::etcdserverpb::auth_client::AuthClient;
@@ -27,6 +30,7 @@ use tls::{CallerTls, Tool};
 use tonic::{Code, Status, Streaming};
 
 use crate::feed::{Watch, failure};
+use crate::logins::Logins;
 
 /// The token of calls without rights. A source ignores it while authentication is off. Without any
 /// token, it would take the name in this member's certificate.
@@ -44,6 +48,7 @@ pub struct SourceClient {
     /// The user, and the file with its password.
     user: Option<(String, PathBuf)>,
     token: Mutex<Option<HeaderValue>>,
+    logins: Arc<Mutex<Logins>>,
     has_certificate: bool,
     /// How many bytes of changes may wait while a copy is made.
     waiting_bytes_max: usize,
@@ -63,6 +68,7 @@ impl SourceClient {
     pub(crate) async fn connect(
         config: &FollowConfig,
         url: &Url,
+        logins: Arc<Mutex<Logins>>,
         waiting_bytes_max: usize,
     ) -> Result<SourceClient, CallError> {
         let (endpoint, tls) = access(config, url)?;
@@ -74,6 +80,7 @@ impl SourceClient {
             user: config.user.clone(),
             waiting_bytes_max,
             token: Mutex::default(),
+            logins,
             has_certificate: config.identity.is_some(),
             needs_gateway_header: AtomicBool::new(false),
         })
@@ -102,6 +109,11 @@ impl SourceClient {
     pub(crate) async fn members_len(&self) -> Result<usize, CallError> {
         let mut cluster = client!(ClusterClient, self, Rights::Own);
         Ok(answer(cluster.member_list(api::MemberListRequest::default()).await)?.members.len())
+    }
+
+    /// Asks a source with users what it allows without a login.
+    pub(crate) async fn takeover(&self) -> Takeover {
+        Takeover::with_users(&self.channel, &self.origin).await
     }
 
     fn maintenance(&self) -> MaintenanceClient<Channel> {
@@ -134,12 +146,21 @@ impl Source for SourceClient {
         let password = settings::secret::read(file).map_err(|error| {
             failed(format!("--follow-password-file {} cannot be read: {error}", file.display()))
         })?;
+        let refused = self.token.lock().clone();
+        if let Some(last) = self.logins.lock().recall(&password, refused.as_ref(), Instant::now()) {
+            *self.token.lock() = Some(last?);
+            return Ok(());
+        }
         // Older versions of etcd refuse a login that has an expired token.
         let mut client = AuthClient::with_origin(self.channel.clone(), self.origin.clone());
-        let login = api::AuthenticateRequest { name: name.clone(), password };
+        let login = api::AuthenticateRequest { name: name.clone(), password: password.clone() };
         *self.token.lock() = match client.authenticate(login).await {
             Err(status) if status.message() == Refusal::AuthNotEnabled.text() => None,
-            answered => Some(HeaderValue::try_from(answer(answered)?.token).map_err(failed)?),
+            answered => {
+                let token = answer(answered).and_then(|it| it.token.try_into().map_err(failed));
+                self.logins.lock().record(password, &token, Instant::now());
+                Some(token?)
+            }
         };
         Ok(())
     }

@@ -109,7 +109,9 @@ impl Following for FollowingService {
         let work = async {
             let mirror = self.mirror(&request).await?;
             let api::PromoteRequest { dry_run, source_lost } = *request.get_ref();
-            let source = (dry_run && !source_lost).then(|| Arc::clone(&mirror));
+            let source = Arc::clone(&mirror);
+            let losses =
+                async { if source_lost { Vec::new() } else { source.warn_of_losses().await } };
             let promoted = complete(async move {
                 match (dry_run, source_lost) {
                     (true, true) => mirror.follower().check_promotion_without_source().await,
@@ -118,14 +120,15 @@ impl Following for FollowingService {
                     (false, false) => mirror.follower().promote().await,
                 }
             });
-            let promoted = promoted.await?;
+            let (promoted, mut warnings) = tokio::join!(promoted, losses);
+            let promoted = promoted?;
+            if dry_run && !source_lost {
+                warnings.extend(source.warn_of_watchers().await);
+            }
             Ok(api::PromoteResponse {
                 revision: signed(promoted.revision),
                 pause_milliseconds: millis(promoted.pause),
-                warnings: match source {
-                    Some(source) => source.warn_of_watchers().await,
-                    None => Vec::new(),
-                },
+                warnings,
             })
         };
         self.methods.promote.answer(work).await

@@ -149,6 +149,15 @@ fn dry_run_warns_of_clients_that_still_watch_the_source() {
         await_state(&watching, "following")?;
         let (said, is_ready) = follow(&copy, &["promote", "--dry-run"])?;
         ensure!(is_ready && said.contains("clients still watch the source"), "{said}");
+        ensure!(said.contains("right after the promotion"), "the copy forwards nothing: {said}");
+        ensure!(follow(&copy, &["promote"])?.1, "the promotion has failed");
+        let await_status = |text: &str| {
+            let says = || follow(&copy, &["status"]).ok().filter(|(said, _)| said.contains(text));
+            tests::wait::until(text, Duration::from_secs(60), says)
+        };
+        await_status("clients still use it")?;
+        drop(watching);
+        await_status("no client watches")?;
         Ok(())
     });
 }
@@ -156,6 +165,39 @@ fn dry_run_warns_of_clients_that_still_watch_the_source() {
 #[cfg(feature = "all-levels")]
 mod gate {
     use super::*;
+
+    #[test]
+    fn promotion_names_what_does_not_come_along() {
+        for (server, is_old) in [(Server::EarlierEtcd("etcd-3.4"), true), (Server::Etcd, false)] {
+            require(server.program());
+            run(async {
+                let flags = ["--bcrypt-cost=4", "--enable-v2"];
+                let source =
+                    Cluster::start(Options::new(server, 1).flags(&flags[..=is_old.into()]))?;
+                let mut stream =
+                    std::net::TcpStream::connect(source.client_url(0).replace("http://", ""))?;
+                std::io::Write::write_all(&mut stream, b"PUT /v2/keys/a?value=b HTTP/1.0\r\n\r\n")?;
+                std::io::read_to_string(stream)?;
+                users::enable(&source.client(0)?).await?;
+                let password = source.directory().join("password");
+                std::fs::write(&password, "secret")?;
+                let password = format!("--follow-password-file={}", password.display());
+                let copy =
+                    Cluster::start(follower(&source, 1, &["--follow-user=root", &password]))?;
+                let is_ready = || {
+                    follow(&copy, &["promote", "--dry-run", "--user=root:secret"])
+                        .ok()
+                        .filter(|it| it.1)
+                };
+                let dry = tests::wait::until("the copy", Duration::from_secs(60), is_ready)?;
+                for (said, _) in [dry, follow(&copy, &["promote", "--user=root:secret"])?] {
+                    let found = ["tokens", "API v2", "without a login"].map(|it| said.contains(it));
+                    ensure!(found == [true, is_old, is_old], "{said}");
+                }
+                Ok(())
+            });
+        }
+    }
 
     #[test]
     fn users_of_each_etcd_are_followed() {

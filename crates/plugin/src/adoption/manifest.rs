@@ -91,7 +91,7 @@ pub(crate) fn manifest(source: &Source, answers: &Answers, name: &str, tls: Opti
         },
         "follow": {
             "endpoints": Vec::from_iter(source.hosts().iter().map(url)),
-            "forwardWrites": !answers.has_users,
+            "forwardWrites": !answers.takeover.has_users,
         },
     });
     let memory = answers.keys.min(u32::MAX.into()) * KEY_BYTES;
@@ -113,7 +113,10 @@ pub(crate) fn manifest(source: &Source, answers: &Answers, name: &str, tls: Opti
         spec["tls"]["client"] = json!({"secretRef": {"name": secret}});
         spec["follow"]["tls"] = spec["tls"]["client"].clone();
     }
-    if answers.has_users {
+    if answers.takeover.has_users {
+        spec["auth"] = json!({});
+    }
+    if answers.has_password {
         let secret = json!({"name": password_secret(name)});
         spec["auth"] = json!({"rootPasswordSecretRef": secret});
         spec["follow"]["login"] = json!({"passwordSecretRef": secret});
@@ -163,6 +166,7 @@ pub(crate) fn remarks(source: &Source, answers: &Answers, name: &str) -> Vec<Str
             all.push(format!("The Service {service} has no port for clients, and is not moved."));
         }
     }
+    all.extend(answers.takeover.warnings().iter().map(|warning| format!("Note that {warning}.")));
     all.extend(policies::concerning(source).iter().map(|policy| {
         format!(
             "NetworkPolicy {policy} selects or names the pods of {old}. Make sure that {name} may \

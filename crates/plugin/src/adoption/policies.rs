@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::api::networking::v1::{NetworkPolicyPeer, NetworkPolicyPort, NetworkPolicySpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::core::{Selector, SelectorExt as _};
 use planner::crd::ours;
 use serde::Deserialize as _;
@@ -10,6 +12,7 @@ use serde_json::{Value, json};
 
 use super::{Source, entries, items, name_of};
 use crate::cluster::Cluster;
+use crate::members::CLIENT_PORT;
 
 fn matches(selector: &Value, labels: &Value) -> bool {
     let labels = BTreeMap::deserialize(labels).unwrap_or_default();
@@ -38,7 +41,55 @@ pub(super) fn concerning(source: &Source) -> Vec<&str> {
     source.policies.iter().filter(concerns).map(name_of).collect()
 }
 
-/// Returns a policy that restricts the source's clients, if none selects the pods of `name`.
+/// Returns whom a policy admits to one of these ports. `None` stands for everybody.
+fn admitted(policy: &Value, ports: &[Value]) -> Vec<Option<NetworkPolicyPeer>> {
+    let spec = NetworkPolicySpec::deserialize(&policy["spec"]).unwrap_or_default();
+    let is_open = |open: &NetworkPolicyPort| match &open.port {
+        _ if open.protocol.as_deref().is_some_and(|it| it != "TCP") => false,
+        None => true,
+        Some(IntOrString::String(name)) => ports.contains(&json!(name)),
+        Some(IntOrString::Int(first)) => {
+            let range = i64::from(*first)..=open.end_port.unwrap_or(*first).into();
+            ports.iter().filter_map(Value::as_i64).any(|port| range.contains(&port))
+        }
+    };
+    let name = super::text(&policy["metadata"]["namespace"]).to_owned();
+    let match_labels = Some([("kubernetes.io/metadata.name".to_owned(), name)].into());
+    let own_namespace = LabelSelector { match_labels, match_expressions: None };
+    let mut peers = Vec::new();
+    for rule in spec.ingress.unwrap_or_default() {
+        if rule.ports.is_none_or(|all| all.is_empty() || all.iter().any(is_open)) {
+            let from = rule.from.unwrap_or_default();
+            peers.extend(from.is_empty().then_some(None));
+            for mut peer in from {
+                peer.namespace_selector.get_or_insert_with(|| own_namespace.clone());
+                peers.push(Some(peer));
+            }
+        }
+    }
+    peers
+}
+
+/// Returns whether `wide` certainly selects all that `narrow` does.
+fn includes(wide: &LabelSelector, narrow: &LabelSelector) -> bool {
+    let has_label = |label| narrow.match_labels.iter().flatten().any(|it| it == label);
+    let has_term = |term| narrow.match_expressions.iter().flatten().any(|it| it == term);
+    wide.match_labels.iter().flatten().all(has_label)
+        && wide.match_expressions.iter().flatten().all(has_term)
+}
+
+/// Returns whether `new` certainly admits all clients that `old` does.
+fn covers(new: Option<&NetworkPolicyPeer>, old: Option<&NetworkPolicyPeer>) -> bool {
+    let (Some(new), Some(old)) = (new, old) else { return new.is_none() };
+    let namespaces = |peer: &NetworkPolicyPeer| peer.namespace_selector.clone().unwrap_or_default();
+    let pods = |peer: &NetworkPolicyPeer| peer.pod_selector.clone().unwrap_or_default();
+    new.ip_block == old.ip_block
+        && includes(&namespaces(new), &namespaces(old))
+        && includes(&pods(new), &pods(old))
+}
+
+/// Returns a policy whose clients could not reach the pods of `name`, or whose protection these
+/// would lack.
 pub(super) fn unmatched<'a>(
     source: &'a Source,
     name: &str,
@@ -55,16 +106,20 @@ pub(super) fn unmatched<'a>(
         labels[key] = value.clone();
     }
     let targets = source.record().targets;
-    let admits_all = |rule: &Value| {
-        let ports = items(&rule["ports"]);
-        items(&rule["from"]).is_empty()
-            && (ports.is_empty() || ports.iter().any(|it| targets.contains(&it["port"])))
-    };
+    let old_clients = |policy: &Value| admitted(policy, &targets);
+    let new_clients = |policy: &Value| admitted(policy, &[json!(CLIENT_PORT), json!("client")]);
     let mut old = source.policies.iter().filter(|policy| guards(policy, old_labels(source)));
-    let is_open = old.clone().flat_map(|it| items(&it["spec"]["ingress"])).any(admits_all);
-    // A policy without rules would lock the clients out.
-    let mut new = source.policies.iter().filter(|policy| guards(policy, &labels));
-    let is_needed = !is_open || new.clone().count() > 0;
-    let is_matched = new.any(|policy| !items(&policy["spec"]["ingress"]).is_empty());
-    old.next().filter(|_| is_needed && !is_matched).map(name_of)
+    let new = Vec::from_iter(source.policies.iter().filter(|policy| guards(policy, &labels)));
+    if new.is_empty() && old.clone().any(|policy| old_clients(policy).contains(&None)) {
+        return None;
+    }
+    // The author of a policy for the new pods has chosen their clients.
+    if new.iter().any(|it| !guards(it, old_labels(source)) && !new_clients(it).is_empty()) {
+        return None;
+    }
+    let allowed = Vec::from_iter(new.into_iter().flat_map(new_clients));
+    let is_allowed =
+        |client: &Option<_>| allowed.iter().any(|it| covers(it.as_ref(), client.as_ref()));
+    old.find(|policy| allowed.is_empty() || !old_clients(policy).iter().all(is_allowed))
+        .map(name_of)
 }

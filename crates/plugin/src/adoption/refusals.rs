@@ -73,6 +73,8 @@ pub(crate) enum Refusal {
     Rights(String),
     #[error("etcd has users, and {0}: name a Secret with that of root in --password-secret")]
     Password(&'static str),
+    #[error("etcd's user root has no password: give --tls-secret the common name root")]
+    NoPassword,
     #[error("{0} is not healthy ({1}): repair etcd first, and disarm its alarms")]
     Unhealthy(String, String),
     #[error("{0} cannot be asked ({1}): make sure that it runs, and accepts any --tls-secret")]
@@ -226,7 +228,8 @@ pub(crate) fn of_members(source: &Source, answers: &Answers) -> Vec<Refusal> {
             all.push(Refusal::PeerService(service));
         }
     }
-    let ignores_names = answers.has_users && source.has_tls() && !source.is_on("client-cert-auth");
+    let ignores_names =
+        answers.takeover.has_users && source.has_tls() && !source.is_on("client-cert-auth");
     all.extend(ignores_names.then_some(Refusal::NamesBecomeUsers));
     all.extend(answers.stores_itself.then_some(Refusal::OwnStore));
     all

@@ -33,7 +33,9 @@ pub(crate) struct Answers {
     /// The status of each pod's member.
     pub(crate) statuses: BTreeMap<String, StatusResponse>,
     pub(crate) members: Vec<Member>,
-    pub(crate) has_users: bool,
+    pub(crate) takeover: ctl::Takeover,
+    /// Whether `root` logs in with a password, and not with the certificate.
+    pub(crate) has_password: bool,
     pub(crate) keys: u64,
     /// Whether it stores the object of its own StatefulSet.
     pub(crate) stores_itself: bool,
@@ -167,7 +169,7 @@ impl Source {
             self.name(),
             if members == 1 { "" } else { "s" },
             ctl::table::size(db_size.unsigned_abs()),
-            no(answers.has_users),
+            no(answers.takeover.has_users),
             no(self.has_tls()),
             self.record().release.map(|it| format!("; Helm release {it}")).unwrap_or_default()
         )

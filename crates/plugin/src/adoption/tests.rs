@@ -74,6 +74,16 @@ fn policy_that_restricts_clients_needs_one_for_the_new_pods() {
     assert!(!is_refused(&(policy("raft.holdfast.dev/cluster: store", some) + &old)));
     assert!(!is_refused(&policy("app: etcd", "{ports: [{port: 2379}]}")));
     assert!(!is_refused(&policy("app: web", some)));
+
+    let team = |name| format!("{{from: [{{namespaceSelector: {{matchLabels: {{{name}}}}}}}]}}");
+    let old = policy("app: etcd", &team("team: shop"));
+    assert!(is_refused(&(policy("", &team("team: platform")) + &old)));
+    assert!(is_refused(&(policy("", some) + &old)));
+    assert!(!is_refused(&(policy("", &team("team: shop")) + &old)));
+    assert!(!is_refused(&(policy("", &team("")) + &old)));
+    let own = |ports| policy("raft.holdfast.dev/cluster: store", ports) + &old;
+    assert!(is_refused(&own("{ports: [{port: 2381}]}")));
+    assert!(!is_refused(&own("{ports: [{port: 2000, endPort: 3000}]}")));
 }
 
 #[test]
@@ -102,7 +112,8 @@ fn members_that_cannot_be_followed_or_stopped_are_refused() {
 fn certificates_that_are_no_logins_do_not_become_logins() {
     let source = source("variables: {ETCD_CERT_FILE: a, ETCD_TRUSTED_CA_FILE: b}");
     for (has_users, expected) in [(false, "[]"), (true, "[NamesBecomeUsers]")] {
-        let found = of_members(&source, &Answers { has_users, ..Answers::default() });
+        let takeover = ctl::Takeover { has_users, ..Default::default() };
+        let found = of_members(&source, &Answers { takeover, ..Answers::default() });
         assert_eq!(format!("{found:?}"), expected);
     }
 }
@@ -147,7 +158,8 @@ fn manifest_has_the_limits_of_the_source_and_the_rest_is_named() {
         "variables: {ETCD_MAX_TXN_OPS: '999', ETCD_MAX_REQUEST_BYTES: $A, ETCD_AUTH_TOKEN: jwt, \
          ETCD_AUTO_COMPACTION_RETENTION: '5', ETCD_QUOTA_BACKEND_BYTES: '4294967296'}",
     );
-    let answers = Answers { has_users: true, keys: 4_000_000, ..Answers::default() };
+    let takeover = ctl::Takeover { has_users: true, ..Default::default() };
+    let answers = Answers { takeover, has_password: true, keys: 4_000_000, ..Answers::default() };
     let expected = "
         replicas: 3
         storage: {size: 16Gi, storageClassName: fast}

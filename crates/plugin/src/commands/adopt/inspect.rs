@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
-use ctl::{Pem, Preset};
+use ctl::{Pem, Preset, Takeover};
 use etcd_api::etcdserverpb::auth_client::AuthClient;
 use etcd_api::etcdserverpb::cluster_client::ClusterClient;
 use etcd_api::etcdserverpb::kv_client::KvClient;
-use etcd_api::etcdserverpb::{AuthenticateRequest, MemberListRequest, RangeRequest};
+use etcd_api::etcdserverpb::{
+    AuthUserListRequest, AuthenticateRequest, MemberListRequest, RangeRequest,
+};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
@@ -124,7 +126,8 @@ pub(super) async fn judge(
     note(&source.summary(&answers));
     refuse(adoption::of_members(source, &answers))?;
     let manifest = adoption::manifest(source, &answers, &flags.name, tls_secret.as_deref());
-    let is_used = answers.has_users && copy.is_none_or(|it| secrets::provided(it).contains(&name));
+    let is_used =
+        answers.has_password && copy.is_none_or(|it| secrets::provided(it).contains(&name));
     let differs = is_used && copied.as_ref().is_some_and(|copied| *copied != password);
     refuse(differs.then(|| Refusal::Leftover("Secret", name.clone())))?;
     if copy.is_none() {
@@ -158,8 +161,15 @@ async fn ask(
         let forward = Forward::to(kubernetes, &pod, source.port(), host).await?;
         let asked = in_time(async {
             let mut preset = Preset { tls: tls.clone(), ..Preset::default() };
-            preset.token = log_in(preset.connect(&forward.endpoint).await?, password).await?;
-            answers.has_users = preset.token.is_some();
+            let anonymous = preset.connect(&forward.endpoint).await?;
+            let login = log_in(anonymous.clone(), password).await?;
+            if !matches!(login, Login::Needless) && !answers.takeover.has_users {
+                answers.takeover = Takeover::with_users(&anonymous.0, &anonymous.1).await;
+            }
+            if let Login::Token(token) = login {
+                preset.token = Some(token);
+                answers.has_password = true;
+            }
             let link = preset.connect(&forward.endpoint).await?;
             answers.statuses.insert(pod.clone(), members::status(link.clone()).await?);
             if answers.members.is_empty() {
@@ -177,17 +187,32 @@ async fn ask(
     Ok(answers)
 }
 
-/// Returns a token of `root`, or `None` if authentication is off.
-async fn log_in((channel, origin): Link, password: Option<&str>) -> Result<Option<String>> {
+/// How the copy can get the rights of `root`.
+enum Login {
+    /// Authentication is off.
+    Needless,
+    Certificate,
+    Token(String),
+}
+
+async fn log_in((channel, origin): Link, password: Option<&str>) -> Result<Login> {
     use etcd_api::Refusal::{AuthFailed, AuthNotEnabled, NoPasswordUser};
     let request =
         AuthenticateRequest { name: "root".into(), password: password.unwrap_or_default().into() };
-    match AuthClient::with_origin(channel, origin).authenticate(request).await {
-        Ok(answer) => Ok(Some(answer.into_inner().token)),
-        Err(status) if status.message() == AuthNotEnabled.text() => Ok(None),
+    let mut auth = AuthClient::with_origin(channel, origin);
+    match auth.authenticate(request).await {
+        Ok(answer) => Ok(Login::Token(answer.into_inner().token)),
+        Err(status) if status.message() == AuthNotEnabled.text() => Ok(Login::Needless),
         Err(status) if [AuthFailed.text(), NoPasswordUser.text()].contains(&status.message()) => {
+            let has_none = status.message() == NoPasswordUser.text();
+            // Only an administrator may list the users.
+            if (has_none || password.is_none())
+                && auth.user_list(AuthUserListRequest {}).await.is_ok()
+            {
+                return Ok(Login::Certificate);
+            }
             let cause = password.map_or("its pod names no password", |_| "refuses the password");
-            Err(Refusal::Password(cause).into())
+            Err(if has_none { Refusal::NoPassword } else { Refusal::Password(cause) }.into())
         }
         Err(status) => Err(status.into()),
     }

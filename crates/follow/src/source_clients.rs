@@ -1,0 +1,144 @@
+//! Finds out from the metrics of the source whether clients still use it.
+
+use std::convert::Infallible;
+use std::time::{Duration, Instant};
+
+use follow_core::FormerSource;
+use futures_util::future::join_all;
+use settings::{FollowConfig, Url};
+use tokio::time::{sleep, timeout};
+
+use crate::Mirror;
+use crate::source::access;
+
+/// Time limit for a question to a member.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Time between two readings after a promotion.
+const INTERVAL: Duration = Duration::from_secs(3);
+
+/// Time without a use after which the clients count as gone.
+const QUIET_TIME: Duration = Duration::from_secs(20);
+
+/// Calls that a promoted copy never makes. Its own reads cannot be told from those of clients.
+const CALLS: [&str; 6] = ["Put", "Txn", "DeleteRange", "LeaseGrant", "LeaseKeepAlive", "Watch"];
+
+/// How much a member of the source is used.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Use {
+    pub(crate) watchers: f64,
+    /// Number of requests of [`CALLS`] since its start.
+    requests: f64,
+}
+
+impl Use {
+    fn of(metrics: &str) -> Option<Use> {
+        let series = metrics.lines().filter_map(|line| {
+            let (name, value) = line.rsplit_once(' ')?;
+            Some((name, value.parse::<f64>().ok()?))
+        });
+        let watchers = series.clone().find(|it| it.0 == "etcd_debugging_mvcc_watcher_total")?.1;
+        let is_counted = |name: &str| {
+            name.starts_with("grpc_server_msg_received_total{")
+                && CALLS.iter().any(|call| name.contains(&format!("grpc_method=\"{call}\"")))
+        };
+        Some(Use { watchers, requests: series.filter(|it| is_counted(it.0)).map(|it| it.1).sum() })
+    }
+}
+
+/// The readings since the source has last begun to answer.
+#[derive(Debug)]
+pub(crate) struct Readings {
+    /// The last one of each member.
+    last: Vec<Option<Use>>,
+    /// When a member was last used, or else the time of the first reading.
+    quiet_since: Instant,
+    was_used: bool,
+}
+
+impl Readings {
+    fn new(now: Instant) -> Readings {
+        Readings { last: Vec::new(), quiet_since: now, was_used: false }
+    }
+
+    fn record(&mut self, found: Vec<Option<Use>>, now: Instant) {
+        let mut pairs = self.last.iter().zip(&found).filter_map(|(before, now)| before.zip(*now));
+        if pairs.any(|(before, now)| before.requests < now.requests || now.watchers > 0.0) {
+            self.quiet_since = now;
+            self.was_used = true;
+        }
+        self.last = found;
+    }
+
+    pub(crate) fn describe(&self, now: Instant) -> &'static str {
+        let is_quiet = QUIET_TIME <= now - self.quiet_since;
+        if self.was_used && !is_quiet {
+            "clients still use it, so move them first"
+        } else if self.last.contains(&None) {
+            "the metrics of some of its members cannot be read, so clients may still use it"
+        } else if is_quiet {
+            "no client watches, writes or renews a lease at the members in --follow"
+        } else {
+            "it is not known yet whether it has clients"
+        }
+    }
+}
+
+pub(crate) async fn page(config: &FollowConfig, url: &Url, path: &str) -> Option<String> {
+    let (endpoint, tls) = access(config, url).ok()?;
+    timeout(PATIENCE, endpoint.page(tls.as_ref(), path)).await.ok()?.ok()
+}
+
+impl Mirror {
+    /// Reads the metrics of each member in `--follow`.
+    pub(crate) async fn uses(&self) -> Vec<Option<Use>> {
+        let config = &self.follower.world().config;
+        let pages = join_all(config.urls.iter().map(|url| page(config, url, "/metrics"))).await;
+        pages.into_iter().map(|page| Use::of(&page?)).collect()
+    }
+
+    /// Keeps reading them after the promotion, whenever the source runs.
+    pub(crate) async fn watch_source_clients(&self) -> Infallible {
+        loop {
+            sleep(INTERVAL).await;
+            if self.follower.former_source() == FormerSource::Silent {
+                *self.readings.lock() = None;
+            } else {
+                let found = self.uses().await;
+                let now = Instant::now();
+                self.readings.lock().get_or_insert_with(|| Readings::new(now)).record(found, now);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn reading(watchers: u32, renewals: u32, reads: u32) -> Option<Use> {
+        Use::of(&format!(
+            "etcd_debugging_mvcc_watcher_total {watchers}\n\
+             grpc_server_msg_received_total{{grpc_method=\"LeaseKeepAlive\"}} {renewals}\n\
+             grpc_server_msg_received_total{{grpc_method=\"Range\"}} {reads}\n"
+        ))
+    }
+
+    #[test]
+    fn source_counts_as_unused_only_after_a_quiet_time_with_metrics() {
+        let start = Instant::now();
+        let mut readings = Readings::new(start);
+        for (second, found, expected) in [
+            (0, reading(0, 5, 1), "it is not known"),
+            (3, reading(0, 6, 2), "clients still"),
+            (9, reading(0, 6, 3), "clients still"),
+            (30, reading(0, 6, 4), "no client"),
+            (33, reading(1, 6, 5), "clients still"),
+            (99, Use::of("not found"), "the metrics"),
+        ] {
+            let now = start + Duration::from_secs(second);
+            readings.record(vec![found], now);
+            assert!(readings.describe(now).starts_with(expected), "{second}: {readings:?}");
+        }
+    }
+}
