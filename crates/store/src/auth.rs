@@ -26,6 +26,7 @@
 
 mod access;
 mod change;
+mod deleted;
 mod encoding;
 mod permissions;
 mod ranges;
@@ -41,6 +42,7 @@ use bytes::Bytes;
 use rpds::RedBlackTreeMapSync;
 
 pub use self::access::Access;
+use self::deleted::Deleted;
 pub use self::permissions::Permissions;
 use self::ranges::Ranges;
 pub use self::secret::{SECRET_BYTES, SecretKind};
@@ -72,6 +74,7 @@ struct State {
     secret: Bytes,
     users: RedBlackTreeMapSync<Arc<str>, Arc<User>>,
     roles: RedBlackTreeMapSync<Arc<str>, Arc<Role>>,
+    deleted: Deleted,
     /// Size of all users and roles, in bytes.
     bytes: usize,
 }
@@ -107,11 +110,16 @@ impl Default for Auth {
 impl State {
     fn new(is_enabled: bool, revision: u64, secret: Bytes) -> State {
         let (users, roles) = (RedBlackTreeMapSync::new_sync(), RedBlackTreeMapSync::new_sync());
-        State { is_enabled, revision, secret, users, roles, bytes: 0 }
+        State { is_enabled, revision, secret, users, roles, deleted: Deleted::default(), bytes: 0 }
     }
 
     /// Adds, replaces or removes a user. Returns whether there was one.
     fn set_user(&mut self, name: &str, user: Option<Arc<User>>) -> bool {
+        match (self.users.contains_key(name), &user) {
+            (true, None) => self.deleted.add(name),
+            (false, Some(_)) => self.deleted.remove(name),
+            (true, Some(_)) | (false, None) => {}
+        }
         set(&mut self.users, &mut self.bytes, (name, user), User::bytes)
     }
 

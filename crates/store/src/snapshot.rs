@@ -221,7 +221,7 @@ impl Chunks {
         length(&mut payload, self.snapshot.leases.len());
         self.snapshot.cluster.encode(&mut payload);
         if SECOND_FORMAT <= format {
-            auth.encode(&mut payload);
+            auth.encode_for_snapshot(&mut payload);
             follow.encode(&mut payload);
         }
         if format == FORMAT {

@@ -156,7 +156,8 @@ fn write_everything(server: Server, cluster: &Cluster, name: &str) -> Result<()>
     let lease = granted.split(' ').nth(1).context("no lease")?;
     let lines = format!(
         "put {name} 1;put {name} 2 --lease={lease};put gone 1;del gone;user add {name}:secret;\
-         role add {name};role grant-permission {name} read {name};user grant-role {name} {name}"
+         role add {name};role grant-permission {name} read {name};user grant-role {name} {name};\
+         user add gone:secret;user delete gone"
     );
     lines.split(';').try_for_each(|line| command(server, cluster, line).map(drop))
 }

@@ -73,9 +73,18 @@ impl Auth {
     ///
     /// # Errors
     ///
-    /// Authentication is on, and there is no caller.
+    /// Authentication is on, and there is no caller, or the user has been deleted.
     pub fn check_identity(&self, caller: Option<CallerRef<'_>>) -> Result<(), Rejection> {
-        if self.is_enabled() && caller.is_none() { Err(Rejection::UserNameEmpty) } else { Ok(()) }
+        match caller {
+            _ if !self.is_enabled() => Ok(()),
+            None => Err(Rejection::UserNameEmpty),
+            Some(CallerRef::User { name, .. })
+                if self.user(name).is_none() && self.0.deleted.contains(name) =>
+            {
+                Err(Rejection::PermissionDenied)
+            }
+            Some(CallerRef::User { .. } | CallerRef::Operator) => Ok(()),
+        }
     }
 
     /// Checks whether a caller is an administrator.

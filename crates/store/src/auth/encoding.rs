@@ -8,21 +8,45 @@
 //! ```
 //!
 //! Numbers, lists, texts and bytes have the format of the module `snapshot`.
+//!
+//! If the first user's name comes twice, the first entry has the names of deleted users in place of
+//! roles. Releases before 0.4.0 replace it with the second, so the format keeps its number.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{Auth, Role, State, User, UsersUpdate};
+use super::{Auth, Deleted, Role, State, User, UsersUpdate};
 use crate::codec::{DecodeError, Reader, bytes, length, permission};
 
 impl Auth {
+    /// Encodes what all members agree on.
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        self.encode_with(&Deleted::default(), out);
+    }
+
+    /// Encodes it with the names of deleted users.
+    pub(crate) fn encode_for_snapshot(&self, out: &mut Vec<u8>) {
+        self.encode_with(&self.0.deleted, out);
+    }
+
+    fn encode_with(&self, deleted: &Deleted, out: &mut Vec<u8>) {
         let State { is_enabled, revision, secret, users, roles, .. } = &*self.0;
         out.push(u8::from(*is_enabled));
         out.extend_from_slice(&revision.to_le_bytes());
         bytes(out, secret);
-        length(out, users.size());
+        match users.first() {
+            Some((first, _)) if deleted.names().len() > 0 => {
+                length(out, users.size() + 1);
+                bytes(out, first.as_bytes());
+                out.push(u8::from(false));
+                out.extend_from_slice(&0_u64.to_le_bytes());
+                length(out, deleted.names().len());
+                deleted.names().for_each(|name| bytes(out, name.as_bytes()));
+            }
+            Some(_) | None => length(out, users.size()),
+        }
         for (name, user) in users.iter() {
             bytes(out, name.as_bytes());
             out.push(u8::from(user.password_hash.is_some()));
@@ -54,8 +78,7 @@ impl Auth {
             let has_password = reader.flag("whether a user has a password")?;
             let password_hash = if has_password { Some(Arc::from(reader.text()?)) } else { None };
             let since = reader.unsigned()?;
-            let roles = reader.texts()?.into_iter().map(Arc::from).collect();
-            Ok((name, Arc::new(User::new(password_hash, roles, since))))
+            Ok((name, User::new(password_hash, BTreeSet::new(), since), reader.texts()?))
         })?;
         let roles = reader.list(8, |reader| {
             let name: Arc<str> = Arc::from(reader.text()?);
@@ -63,9 +86,17 @@ impl Auth {
             Ok((name, Arc::new(Role::new(permissions.into_iter().collect()))))
         })?;
         let mut state = State::new(is_enabled, revision, secret);
-        for (name, user) in users {
-            state.set_user(&name, Some(user));
+        let mut deleted = Deleted::default();
+        if let [(first, _, names), (second, ..), ..] = &users[..]
+            && first == second
+        {
+            names.iter().for_each(|name| deleted.add(name));
         }
+        for (name, mut user, granted) in users {
+            user.roles.extend(granted.into_iter().map(Arc::from));
+            state.set_user(&name, Some(Arc::new(user)));
+        }
+        state.deleted = deleted;
         for (name, role) in roles {
             state.set_role(&name, Some(role));
         }

@@ -42,6 +42,31 @@ fn revoke(role: &str, key: &str, range_end: &str) -> AuthChange {
     }
 }
 
+#[test]
+fn deleted_user_is_refused_after_a_snapshot_and_an_unknown_name_is_not() {
+    let admits = |auth: &Auth, name| {
+        auth.check_identity(Some(crate::command::CallerRef::User {
+            name,
+            revision: auth.revision(),
+        }))
+        .is_ok()
+    };
+    let auth = after(&[
+        user_add(ROOT),
+        grant_role(ROOT, ROOT),
+        enable(),
+        user_add("app"),
+        user_delete("app"),
+    ]);
+    let mut saved = Vec::new();
+    auth.encode_for_snapshot(&mut saved);
+    let mut loaded = Auth::decode(&mut crate::codec::Reader::new(&Bytes::from(saved))).unwrap();
+    assert_eq!(loaded, auth);
+    assert_eq!(["app", "monitor", ROOT].map(|name| admits(&loaded, name)), [false, true, true]);
+    loaded.change(&user_add("app")).unwrap();
+    assert!(admits(&loaded, "app"));
+}
+
 fn role_add(name: &str) -> AuthChange {
     AuthChange::RoleAdd { name: name.into() }
 }
