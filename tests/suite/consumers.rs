@@ -17,6 +17,7 @@ mod http;
 mod kamaji;
 mod late_member;
 mod patroni;
+mod rotation;
 mod tenant;
 
 use http::Endpoint;

@@ -7,6 +7,7 @@ use backup::Backup;
 use backup::scratch::TemporaryFiles;
 use follow::Mirror;
 use member::Handle;
+use services::CatchUp;
 use settings::Config;
 
 /// The member and the optional tasks that work beside it. Services, health checks and the metrics
@@ -14,6 +15,7 @@ use settings::Config;
 #[derive(Clone, Debug)]
 pub(crate) struct Parts {
     pub(crate) handle: Handle,
+    pub(crate) catch_up: Arc<CatchUp>,
     /// The task that follows another cluster, with `--follow`.
     pub(crate) mirror: Option<Arc<Mirror>>,
     /// The task that stores backups, with `--backup-url`.
@@ -29,6 +31,7 @@ impl Parts {
             Mirror::start(follow, &handle, TemporaryFiles::new(&config.data_dir, remedy).spill())
         });
         let backup = config.backup.as_ref().map(|backup| Backup::start(backup, &handle));
-        Ok(Parts { handle, mirror, backup: backup.transpose()? })
+        let catch_up = CatchUp::start(handle.clone(), config.cluster.requires_catch_up);
+        Ok(Parts { handle, catch_up, mirror, backup: backup.transpose()? })
     }
 }

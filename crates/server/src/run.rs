@@ -123,14 +123,18 @@ async fn run_member(config: Config) -> Result<ExitCode> {
     let disk = state.disk.clone();
     let (handle, local, mut driver) = start(&config, state, &tls, metrics.member.clone())?;
     let is_recovered = force_new_cluster::has_made(&layout::member_dir(&config.data_dir));
-    if config.cluster.start == ClusterStart::New && !is_recovered {
+    // A call stops an empty founder, unless it is alone on purpose. The others only report it.
+    let has_keys = mvcc::Revision::FIRST < handle.published().view.revision();
+    let heeds_calls =
+        if is_recovered { has_keys } else { config.cluster.start == ClusterStart::New };
+    if heeds_calls {
         host.set_founder();
     }
     host.set(local.clone());
     let known = known_peers(&config, tls.peer_client().as_ref())?;
     tokio::spawn(peer::discover_members(local.clone(), known));
 
-    // A member that the cluster knows already serves clients at once, even without a leader. A new
+    // A member that the cluster knows already takes calls at once, even without a leader. A new
     // one waits until `announce` has published it.
     let is_known = handle.published().members.contains_key(&handle.identity().member_id);
     let is_admitted_here = matches!(config.cluster.start, ClusterStart::Join(_));
@@ -260,14 +264,19 @@ fn shards(config: &Config) -> Result<Shards> {
 /// Creates the services of one shard.
 fn routes(
     config: &Config,
-    Parts { handle, mirror, backup }: &Parts,
+    Parts { handle, mirror, backup, catch_up }: &Parts,
     authenticator: &Arc<Authenticator>,
     decisions: &Arc<Decisions>,
     inspector: &Inspector,
     metrics: &Arc<services::Metrics>,
 ) -> Routes {
-    let (authenticator, bytes_max) = (authenticator.clone(), config.limits.request_bytes);
-    let checks = services::Admission::new(handle.clone(), authenticator, mirror.clone(), bytes_max);
+    let checks = services::Admission::new(
+        handle.clone(),
+        authenticator.clone(),
+        mirror.clone(),
+        catch_up.clone(),
+        config.limits.request_bytes,
+    );
     let routes = services::routes(config, checks.clone(), backup.clone(), metrics);
     let routes = InspectionService::new(checks.clone(), inspector, metrics).add_to(routes, config);
     routes.add_service(AdmissionServer::new(Admitted { checks, decisions: decisions.clone() }))

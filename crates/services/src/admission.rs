@@ -13,7 +13,7 @@ use member::{Executed, Handle, refused};
 use mvcc::Revision;
 use prost::Message;
 use replica::Published;
-use store::{Access, Auth, Caller, Command};
+use store::{Access, Auth, Caller, Command, Rejection};
 use tokio::sync::Notify;
 use tokio::sync::futures::OwnedNotified;
 use tokio::time::timeout;
@@ -23,6 +23,7 @@ use tonic::{Request, Status};
 use crate::audit;
 use crate::authentication::{Authenticator, Sender};
 use crate::call::Metadata;
+use crate::catch_up::CatchUp;
 use crate::convert::{Header, wire};
 use crate::weight::weight;
 
@@ -60,6 +61,7 @@ pub struct Admission {
     authenticator: Arc<Authenticator>,
     /// The task that follows another cluster, with `--follow`.
     mirror: Option<Arc<Mirror>>,
+    catch_up: Arc<CatchUp>,
     /// Ends the streams whose clients require a leader.
     leader_lost: Arc<Notify>,
     /// Ends the other streams.
@@ -75,12 +77,14 @@ impl Admission {
         handle: Handle,
         authenticator: Arc<Authenticator>,
         mirror: Option<Arc<Mirror>>,
+        catch_up: Arc<CatchUp>,
         request_bytes_max: usize,
     ) -> Admission {
         Admission {
             handle,
             authenticator,
             mirror,
+            catch_up,
             leader_lost: Arc::default(),
             quarantined: Arc::default(),
             request_bytes_max,
@@ -108,6 +112,20 @@ impl Admission {
         let published = self.admit_own(metadata, learner).await?;
         self.check_write(&published, metadata)?;
         Ok(published)
+    }
+
+    /// Returns the state for an admitted call that does not ask the leader. Waits while this member
+    /// catches up after its start.
+    pub(crate) async fn own_state(&self) -> Result<Arc<Published>, Status> {
+        if !self.catch_up.is_done() {
+            Box::pin(self.catch_up.wait(self.patience())).await?;
+        }
+        let published = self.handle.published();
+        self.check_data(&published).map(|()| published)
+    }
+
+    fn patience(&self) -> Duration {
+        SERVICE_PATIENCE + 2 * self.handle.identity().election_timeout
     }
 
     /// Like [`Admission::check_data`], but makes etcd's Go client try another member even with a
@@ -267,6 +285,9 @@ impl Admission {
             done = Box::pin(self.handle.propose(command.by(caller))).await.map_err(refused)?;
         }
         audit::note_result(&done.applied);
+        if matches!(done.applied.result, Err(Rejection::PermissionDenied)) {
+            self.authenticator.check_connection(&self.handle.published().auth, sender)?;
+        }
         Ok(done)
     }
 
@@ -319,14 +340,16 @@ impl Admission {
 
     async fn await_service(&self, metadata: &impl Metadata) -> Result<(), Status> {
         let mut changes = self.handle.changes();
-        let patience = SERVICE_PATIENCE + 2 * self.handle.identity().election_timeout;
         let serves = async {
             while !self.serves(&self.handle.published(), metadata) {
                 changes.changed().await.map_err(|_| Refusal::Stopped)?;
             }
             Ok(())
         };
-        timeout(patience, serves).await.unwrap_or(Err(Refusal::Timeout)).map_err(Status::from)
+        timeout(self.patience(), serves)
+            .await
+            .unwrap_or(Err(Refusal::Timeout))
+            .map_err(Status::from)
     }
 
     fn check(&self, metadata: &impl Metadata, learner: Learner) -> Result<Arc<Published>, Status> {
@@ -353,14 +376,15 @@ impl Admission {
         WhileServing { answers: Some(Box::pin(answers)), lost, handle: self.handle.clone() }
     }
 
-    /// Watches for both on behalf of all streams. Runs as long as the member. One task is enough
-    /// for all clones.
+    /// Watches for both on behalf of all streams, and for deleted users on behalf of connections.
+    /// Runs as long as the member. One task is enough for all clones.
     pub async fn watch_service(&self) {
         let (mut leaderless, mut quarantined) = (0, self.handle.quarantined());
         loop {
             let _changed =
                 timeout(self.handle.identity().election_timeout, quarantined.changed()).await;
             let published = self.handle.published();
+            self.authenticator.close_outdated_connections(&published.auth);
             leaderless = if published.leader.is_some() { 0 } else { leaderless + 1 };
             if published.quarantine.is_some() {
                 self.quarantined.notify_waiters();

@@ -18,6 +18,7 @@
 //!   a program that runs the cluster keeps its rights while authentication is switched on or off,
 //!   and a lost password of `root` can be replaced.
 
+mod connections;
 mod jwt;
 mod passwords;
 pub(crate) mod secret;
@@ -30,6 +31,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
+use connections::Connections;
 use etcd_api::Refusal;
 use http::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 use jwt::Jwt;
@@ -69,6 +71,7 @@ pub struct Authenticator {
     ttl: Duration,
     /// Whether the common name of a client's certificate is a user.
     names_from_certificates: bool,
+    connections: Connections,
     operator: Option<OperatorToken>,
     /// Tokens that were checked.
     checked: [Mutex<HashMap<Bytes, Checked>>; PARTS],
@@ -181,6 +184,7 @@ impl Authenticator {
             issuer,
             ttl: config.token_ttl,
             names_from_certificates: config.names_from_certificates,
+            connections: Connections::default(),
             operator: operator.transpose()?,
             checked: Default::default(),
             clocks: Arc::default(),
@@ -198,7 +202,7 @@ impl Authenticator {
     ///
     /// # Errors
     ///
-    /// The token is invalid or has expired.
+    /// The token is invalid or has expired, or the client must connect again.
     pub fn identify(&self, auth: &Auth, sender: &Sender) -> Result<Option<Caller>, Refusal> {
         if !auth.is_enabled() {
             return Ok(None);
@@ -209,8 +213,21 @@ impl Authenticator {
         if let Some(token) = &sender.token {
             return self.check(auth, token.as_bytes()).map(Some).ok_or(Refusal::InvalidAuthToken);
         }
-        let name = self.user_of_certificate(sender);
-        Ok(name.map(|name| Caller::User { name: name.into(), revision: auth.revision() }))
+        let (Some(name), Some(peer)) = (self.user_of_certificate(sender), &sender.peer) else {
+            return Ok(None);
+        };
+        self.connections.check(auth, peer, name)?;
+        Ok(Some(Caller::User { name: name.into(), revision: auth.revision() }))
+    }
+
+    /// Fails if the user of the sender's certificate has been deleted since it has connected.
+    pub(crate) fn check_connection(&self, auth: &Auth, sender: &Sender) -> Result<(), Refusal> {
+        if sender.token.is_some() { Ok(()) } else { self.identify(auth, sender).map(drop) }
+    }
+
+    /// Closes the connections for which [`Authenticator::check_connection`] would fail.
+    pub(crate) fn close_outdated_connections(&self, auth: &Auth) {
+        self.connections.close_outdated(auth);
     }
 
     /// Returns the user that the sender's certificate stands for.

@@ -130,6 +130,7 @@ impl ElectionService {
         request: Request<api::LeaderRequest>,
     ) -> Result<WhileServing<Leaders>, Status> {
         let queues = self.queues.admit(&request).await?;
+        queues.admission.own_state().await?;
         let (metadata, _, api::LeaderRequest { name }) = request.into_parts();
         let observer = Observer { queues, name, leader: None };
         let leaders = Leaders { next: Some(Box::pin(observer.next())) };

@@ -10,6 +10,7 @@ use etcd_api::etcdserverpb::lease_server::Lease;
 use etcd_api::{Refusal, etcdserverpb as api};
 use follow::{Repeat, Upstream};
 use member::{random, refused};
+use replica::Unavailable;
 use store::{Access, Caller, Command, LeaseKeys, LeaseTable, Response as Executed};
 use tokio_stream::{Stream, StreamExt};
 use tonic::{Request, Response, Status, Streaming};
@@ -128,7 +129,7 @@ impl LeaseService {
             }
         }
         let api::LeaseTimeToLiveRequest { id, keys } = request;
-        let ttl = self.admission.handle().lease_time_to_live(id).await.map_err(refused)?;
+        let ttl = self.admission.handle().lease_time_to_live(id).await.map_err(unanswered)?;
         let published = self.admission.handle().published();
         let header = Some(self.admission.header(&published).message());
         let Some(granted_ttl) = ttl.granted else {
@@ -150,7 +151,8 @@ impl LeaseService {
         request: Request<api::LeaseLeasesRequest>,
     ) -> Result<api::LeaseLeasesResponse, Status> {
         let sender = Sender::of(&request);
-        let published = self.admission.admit(request.metadata(), Learner::Refuses).await?;
+        self.admission.admit(request.metadata(), Learner::Refuses).await?;
+        let published = self.admission.own_state().await?;
         self.admission.check_identity(&published, &sender)?;
         let header = Some(self.admission.header(&published).message());
         let handle = self.admission.handle();
@@ -240,8 +242,14 @@ async fn renew(
     // The header has the revision before the renewal. If the client later sees the lease end at a
     // higher revision, it knows that the lease was alive at this one.
     let header = Some(admission.header(&admission.handle().published()).message());
-    let ttl = admission.handle().lease_renew(id).await.map_err(refused)?;
+    let ttl = admission.handle().lease_renew(id).await.map_err(unanswered)?;
     Ok(api::LeaseKeepAliveResponse { header, id, ttl: ttl.granted.unwrap_or(0) })
+}
+
+/// Returns the status of a question that no leader has answered. Unlike a write, it gets
+/// `UNAVAILABLE` from etcd, after which clients such as Patroni try another member.
+fn unanswered(why: Unavailable) -> Status {
+    if why == Unavailable::NoLeader { Refusal::NoLeader.into() } else { refused(why) }
 }
 
 /// Returns one and a half election timeouts in seconds, rounded up.

@@ -242,7 +242,12 @@ pub(crate) fn plain(status: Status) -> Status {
     let is_clients = matches!(status.code(), Code::Cancelled | Code::DeadlineExceeded);
     // etcd has no such error. With its own code, clients try another member.
     let is_unreadable = status.source().is_some_and(<dyn Error>::is::<Unreadable>);
-    if is_clients || is_unreadable { status } else { Status::unknown(status.message()) }
+    let must_reconnect = status.message() == etcd_api::Refusal::NoConnection.text();
+    if is_clients || is_unreadable || must_reconnect {
+        status
+    } else {
+        Status::unknown(status.message())
+    }
 }
 
 /// Returns the range whose first version is the oldest key of a queue.

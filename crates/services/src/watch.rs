@@ -110,7 +110,8 @@ impl WatchService {
         request: Request<Streaming<WatchRequest>>,
     ) -> Result<WhileServing<Answers>, Status> {
         let sender = Sender::of(&request);
-        let published = self.admission.admit(request.metadata(), Learner::Refuses).await?;
+        self.admission.admit(request.metadata(), Learner::Refuses).await?;
+        let published = self.admission.own_state().await?;
         let sender = self.admission.authenticator().prove(&published.auth, sender);
         self.admission.note_sender(&published.auth, &sender);
         let (metadata, _, requests) = request.into_parts();

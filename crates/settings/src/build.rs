@@ -170,6 +170,7 @@ fn cluster(
         token: settings.text("initial-cluster-token"),
         force_new: settings.switch("force-new-cluster"),
         strict_reconfiguration: settings.switch("strict-reconfig-check"),
+        requires_catch_up: settings.switch("require-catch-up"),
         learners_max: settings.number("max-learners"),
         discovery: settings
             .given()

@@ -172,6 +172,8 @@ pub struct ClusterConfig {
     pub force_new: bool,
     /// Refuse membership changes that could cost the cluster its quorum.
     pub strict_reconfiguration: bool,
+    /// After a start, serve no data before catching up, even if there is no leader.
+    pub requires_catch_up: bool,
     /// Maximum number of learners.
     pub learners_max: usize,
     /// Where discovery was asked for, if it was. A member without data must refuse that.

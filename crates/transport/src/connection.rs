@@ -189,7 +189,7 @@ pub(crate) async fn serve(
             return Ok(());
         };
         charge.force(opened.bytes());
-        let peer = Arc::new(Peer { remote, identity: opened.identity });
+        let peer = Arc::new(Peer::new(remote, opened.identity));
         let dispatch = Dispatch {
             routes: Arc::clone(&common.routes),
             pages: Arc::clone(&common.pages),
@@ -204,7 +204,7 @@ pub(crate) async fn serve(
         };
         match opened.protocol {
             Protocol::Http2 => {
-                let closing = closing(common.phase.clone());
+                let closing = ending(common, Arc::clone(&dispatch.peer));
                 Ok(drive(opened.stream, dispatch, &common.options, closing).await?)
             }
             Protocol::Http1 => Box::pin(http1(opened.stream, dispatch, common)).await,
@@ -301,7 +301,7 @@ async fn http1(stream: Stream, dispatch: Dispatch, common: &Common) -> Result<()
     let mut connection = std::pin::pin!(connection);
     tokio::select! {
         result = connection.as_mut() => result?,
-        () = closing(common.phase.clone()) => {
+        () = ending(common, Arc::clone(&dispatch.peer)) => {
             connection.as_mut().graceful_shutdown();
             return Ok(connection.await?);
         }
@@ -313,6 +313,14 @@ async fn http1(stream: Stream, dispatch: Dispatch, common: &Common) -> Result<()
         session.await;
     }
     Ok(())
+}
+
+/// Waits until a client should leave.
+async fn ending(common: &Common, peer: Arc<Peer>) {
+    tokio::select! {
+        () = closing(common.phase.clone()) => {}
+        () = peer.reconnect.notified() => {}
+    }
 }
 
 /// Waits until the server starts to close.

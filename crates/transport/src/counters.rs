@@ -5,7 +5,7 @@ use metrics::{Counter, Gauge, Page};
 /// Metrics of the traffic with clients.
 #[derive(Debug, Default)]
 pub struct ClientMetrics {
-    /// Bytes received from clients, over gRPC and HTTP.
+    /// Bytes received from clients, over gRPC and JSON.
     pub(crate) received_bytes: Counter,
     /// Bytes sent to clients.
     pub(crate) sent_bytes: Counter,

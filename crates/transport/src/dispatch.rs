@@ -7,13 +7,14 @@ use std::convert::Infallible;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
 use etcd_api::Refusal;
 use http::header::CONTENT_TYPE;
-use http::{HeaderMap, Request, Response, Uri, Version};
+use http::{HeaderMap, Method, Request, Response, StatusCode, Uri, Version};
 use http2::Head;
 use parking_lot::Mutex;
 use tonic::Status;
@@ -115,6 +116,10 @@ impl Dispatch {
 
     /// Counts the memory of a call, unless that exceeds a limit.
     pub(crate) fn charge(&self, uri: &Uri, headers: &HeaderMap) -> Result<Charge, Limit> {
+        let has_called = &self.account.has_called;
+        if !has_called.load(Relaxed) && (is_grpc(headers) || gateway::has(uri.path())) {
+            has_called.store(true, Relaxed);
+        }
         let header_bytes: usize = (headers.iter())
             .map(|(name, value)| HEADER_BYTES + name.as_str().len() + value.len())
             .sum();
@@ -128,8 +133,12 @@ impl Dispatch {
     pub(crate) fn unary(&self, head: &Head) -> Option<UnaryId> {
         let is_served = matches!(self.serves, Serves::All | Serves::Calls);
         let is_plain = self.spans.is_none() && !gzip::may_be_compressed(&head.headers);
-        let method = self.routes.find_unary(head.uri.path());
-        method.filter(|_| is_served && is_plain && is_grpc(&head.headers))
+        let is_call = head.method == Method::POST && is_grpc(&head.headers);
+        if is_served && is_plain && is_call {
+            self.routes.find_unary(head.uri.path())
+        } else {
+            None
+        }
     }
 
     /// Begins such a call.
@@ -155,6 +164,9 @@ impl Dispatch {
                 }
                 Some(_) | None => Pending::Page(self.pages.answer_client(&request, self.channel)),
             };
+        }
+        if request.method() != Method::POST {
+            return refuse_method(request.method());
         }
         request.extensions_mut().insert(Arc::clone(&self.peer));
         if let Some(spans) = &self.spans
@@ -276,6 +288,15 @@ pub(crate) fn deadline_exceeded() -> Status {
 
 fn refuse(status: Status) -> Pending {
     Pending::Known(Some(Response::new(status)))
+}
+
+/// Proxies repeat a GET, so it must not be executed. The status is that of Go's gRPC server.
+#[cold]
+fn refuse_method(method: &Method) -> Pending {
+    let text = format!("Received a HEADERS frame with :method \"{method}\" which should be POST");
+    let mut response = Status::internal(text).into_http();
+    *response.status_mut() = StatusCode::METHOD_NOT_ALLOWED;
+    known(response)
 }
 
 fn known(response: Response<Body>) -> Pending {

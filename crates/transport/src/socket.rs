@@ -3,6 +3,7 @@
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -65,13 +66,29 @@ pub(crate) struct Counted<S> {
     account: Arc<Account>,
     /// The wait for memory, and its end. After that, calls are read and may be refused.
     pause: Option<(Reserving, Pin<Box<Sleep>>)>,
+    /// Received bytes that count once the connection has carried a call.
+    uncounted: u64,
 }
 
 impl<S> Counted<S> {
     /// Counts `stream` as a client connection until it is dropped.
     pub(crate) fn new(stream: S, metrics: Arc<ClientMetrics>, account: Arc<Account>) -> Counted<S> {
         metrics.connections.increment();
-        Counted { stream, metrics, account, pause: None }
+        Counted { stream, metrics, account, pause: None, uncounted: 0 }
+    }
+
+    /// Counts traffic, unless the client has only read pages.
+    fn count(&mut self, received: usize, sent: usize) {
+        self.uncounted += received as u64;
+        if !self.account.has_called.load(Ordering::Relaxed) {
+            return;
+        }
+        if self.uncounted > 0 {
+            self.metrics.received_bytes.add(std::mem::take(&mut self.uncounted));
+        }
+        if sent > 0 {
+            self.metrics.sent_bytes.add(sent as u64);
+        }
     }
 
     fn poll_room(&mut self, cx: &mut Context<'_>) -> Poll<()> {
@@ -105,7 +122,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Counted<S> {
         ready!(me.poll_room(cx));
         let before = buffer.filled().len();
         let read = Pin::new(&mut me.stream).poll_read(cx, buffer);
-        me.metrics.received_bytes.add((buffer.filled().len() - before) as u64);
+        me.count(buffer.filled().len() - before, 0);
         read
     }
 }
@@ -119,7 +136,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Counted<S> {
         let me = self.get_mut();
         let written = Pin::new(&mut me.stream).poll_write(cx, bytes);
         if let Poll::Ready(Ok(len)) = &written {
-            me.metrics.sent_bytes.add(*len as u64);
+            me.count(0, *len);
             me.account.on_sent(*len);
         }
         written

@@ -16,20 +16,20 @@ const SYNC_MAX: Duration = Duration::from_secs(30);
 const SLOW_WRITES: u64 = 10;
 
 /// Delays the syncs of a running process until it is dropped.
-pub(super) struct SlowDisk {
+pub(crate) struct SlowDisk {
     strace: Child,
     log: tempfile::NamedTempFile,
 }
 
 impl SlowDisk {
-    pub(super) fn check() -> Result<()> {
+    pub(crate) fn check() -> Result<()> {
         ensure!(rustix::process::geteuid().is_root(), "tracing another process needs root");
         on_path("strace").map(|_| ())
     }
 
     /// Delays the syncs of the process `id` by `delay`. If `is_once`, delays only the first sync of
     /// each thread.
-    pub(super) fn begin(id: u32, delay: Duration, is_once: bool) -> Result<SlowDisk> {
+    pub(crate) fn begin(id: u32, delay: Duration, is_once: bool) -> Result<SlowDisk> {
         let log = tempfile::NamedTempFile::new()?;
         let when = if is_once { ":when=1" } else { "" };
         let inject = format!("inject=fdatasync:delay_exit={}{when}", delay.as_micros());

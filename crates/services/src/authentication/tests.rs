@@ -41,7 +41,7 @@ fn sender(headers: &[(&'static str, &str)], common_name: &str) -> Sender {
         request.metadata_mut().insert(*name, MetadataValue::try_from(*value).unwrap());
     }
     let identity = Identity { common_name: Some(common_name.to_owned()), ..Identity::default() };
-    let peer = Peer { remote: Remote::Unix, identity: Some(identity) };
+    let peer = Peer::new(Remote::Unix, Some(identity));
     request.extensions_mut().insert(Arc::new(peer));
     Sender::of(&request)
 }

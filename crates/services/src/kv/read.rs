@@ -36,10 +36,10 @@ impl KvService {
         bytes: usize,
     ) -> Result<(Arc<Published>, ListMemory), Status> {
         let handle = self.admission.handle();
+        drop(published);
         let published = match consistency {
-            Consistency::Serializable => published,
+            Consistency::Serializable => self.admission.own_state().await?,
             Consistency::Linearizable => {
-                drop(published);
                 if let Some(follower) = self.admission.forwarder() {
                     Box::pin(follower.read_like_source()).await?;
                 }

@@ -61,7 +61,7 @@ impl Who {
         let common_name = self.common_name.map(str::to_owned);
         let identity =
             common_name.is_some().then(|| Identity { common_name, ..Identity::default() });
-        request.extensions_mut().insert(Arc::new(Peer { remote: Remote::Unix, identity }));
+        request.extensions_mut().insert(Arc::new(Peer::new(Remote::Unix, identity)));
         request
     }
 }

@@ -69,6 +69,7 @@ impl Member {
             self.handle.clone(),
             Arc::clone(&self.authenticator),
             None,
+            crate::CatchUp::start(self.handle.clone(), false),
             super::LIMITS.request_bytes_max,
         )
     }

@@ -68,7 +68,7 @@ struct State {
     auth: Auth,
     /// The tasks of streams that wait for messages.
     wakers: BTreeMap<Key<Stream>, Waker>,
-    /// Streams that must end, because a value for them cannot be read.
+    /// Streams that must end with an error.
     failed: BTreeMap<Key<Stream>, Status>,
     /// Whether the driver runs. It does while there are streams.
     is_driven: bool,
@@ -199,6 +199,7 @@ impl Shard {
     pub(super) fn on_request(&self, stream: Key<Stream>, request: &RequestUnion) {
         let time = self.begun.elapsed();
         let auth = self.admission.handle().published().auth.clone();
+        self.check_connection(&mut self.state.lock(), &auth, stream);
         self.with_state(|State { hub, senders, charges, .. }, now| match request {
             RequestUnion::CreateRequest(create) => {
                 let refusal = senders.get(&stream).and_then(|sender| {
@@ -250,10 +251,22 @@ impl Shard {
         checked.err().map(reason)
     }
 
+    /// Ends a stream whose client must connect again. It would not resume a cancelled watch.
+    fn check_connection(&self, state: &mut State, auth: &Auth, stream: Key<Stream>) {
+        if let Some(sender) = state.senders.get(&stream)
+            && let Err(refusal) = self.admission.authenticator().check_connection(auth, sender)
+        {
+            state.fail(stream, refusal.into());
+        }
+    }
+
     /// Ends the watches whose clients have lost their permission, if permissions have changed.
     fn check_if_changed(&self, state: &mut State, auth: &Auth, now: &Moment<'_>) {
         if state.auth.is_same_as(auth) {
             return;
+        }
+        for stream in Vec::from_iter(state.senders.keys().copied()) {
+            self.check_connection(state, auth, stream);
         }
         let State { hub, senders, .. } = state;
         for (stream, sender) in senders {
@@ -383,8 +396,7 @@ impl Shard {
             }
             Err(status) => {
                 for stream in state.hub.on_unreadable(load) {
-                    state.failed.insert(stream, status.clone());
-                    state.wakers.remove(&stream).into_iter().for_each(Waker::wake);
+                    state.fail(stream, status.clone());
                 }
             }
         });
@@ -428,6 +440,11 @@ impl Watchers for Shard {
 }
 
 impl State {
+    fn fail(&mut self, stream: Key<Stream>, status: Status) {
+        self.failed.insert(stream, status);
+        self.wakers.remove(&stream).into_iter().for_each(Waker::wake);
+    }
+
     fn wake_ready(&mut self) {
         for stream in self.hub.drain_ready() {
             if let Some(waker) = self.wakers.remove(&stream) {

@@ -63,6 +63,12 @@ pub(super) const MEMBER: &[Flag] = &[
          than 10 %, or if a member's process is paused without noticing. A leader that crashes is \
          replaced up to an election timeout later. Holdfast only.",
     ),
+    switch(
+        "require-catch-up",
+        "After a start, refuse serializable reads and watches until this member has caught up, as \
+         etcd does. Otherwise a member that finds no leader serves the data that it had when it \
+         stopped. Status and snapshots always work. Holdfast only.",
+    ),
     flag(
         "listen-peer-urls",
         Kind::Urls,

@@ -174,6 +174,7 @@ const OTHERS: &[&str] = &[
     "leader-lease-reads",
     "memory-budget-bytes",
     "operator-token-file",
+    "require-catch-up",
     "settings",
     "storage-format",
     "ui",

@@ -46,6 +46,8 @@ pub struct Account {
     pub(super) sent: AtomicU64,
     /// Whether the connection has work, and waits for its thread.
     pub(crate) is_queued: AtomicBool,
+    /// Whether the connection has carried a call, and not only pages such as the metrics.
+    pub(crate) has_called: AtomicBool,
     /// How often its pace was doubled.
     doublings: AtomicU32,
     /// The reservations that wait, by [`Use`].
@@ -90,6 +92,7 @@ impl Memory {
             share: self.queue.share(),
             sent: AtomicU64::new(0),
             is_queued: AtomicBool::new(false),
+            has_called: AtomicBool::new(false),
             doublings: AtomicU32::new(0),
             lines: OnceLock::new(),
             is_paced: Notify::new(),

@@ -33,10 +33,11 @@ const REMOVED: &str = "removed";
 /// The authorities of clients and of members. With one for both, a client could pose as a member.
 const CAS: [&str; 2] = ["ca", "peer-ca"];
 
-const MEMBER_SETTINGS: [(&str, &str); 11] = [
+const MEMBER_SETTINGS: [(&str, &str); 12] = [
     ("HOLDFAST_DATA_DIR", PACKAGE_DATA_DIR),
     ("HOLDFAST_AUTO_COMPACTION_RETENTION", "1h"),
     ("HOLDFAST_UI", "true"),
+    ("HOLDFAST_REQUIRE_CATCH_UP", "true"),
     ("HOLDFAST_CERT_FILE", "member.crt"),
     ("HOLDFAST_KEY_FILE", "member.key"),
     ("HOLDFAST_TRUSTED_CA_FILE", "ca.crt"),
