@@ -1,24 +1,58 @@
-//! Patroni, which decides with keys of etcd which `PostgreSQL` server is the primary.
+//! Patroni, which decides with keys of etcd which `PostgreSQL` server is the primary. The tests
+//! follow its page of the manual.
 
 mod instance;
 
-use std::time::Duration;
+use std::process::Command;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
-use tests::programs::require;
+use tests::network::Network;
+use tests::programs::{self, require};
 use tests::{Cluster, Options, Server, wait};
 
 use self::instance::{Instance, Programs, Site};
 use super::http::Endpoint;
-use super::{FEW_ROUNDS, PASSWORD, add_users, decoded, encoded};
+use super::{FEW_ROUNDS, PASSWORD, add_users, decoded, encoded, python_program};
+use crate::process::follow::follow;
 use crate::process::run;
+use crate::process::slow_disks::SlowDisk;
 
 /// Time limit until a server is created and follows the primary.
 const FOLLOWS_MAX: Duration = Duration::from_secs(90);
+
 /// Time limit until Patroni has written to the other members.
 const RENEWED_MAX: Duration = Duration::from_secs(60);
+
+/// How long a fault lasts. The primary steps down after ten seconds without its store.
+const FAULT: Duration = Duration::from_secs(20);
+
 const USER: &str = "patroni";
+
+const FLAGS: [&str; 2] = ["--require-catch-up", FEW_ROUNDS];
+
+/// Returns a block of the page, by its language and its number among those.
+fn block(language: &str, number: usize) -> &'static str {
+    let blocks = include_str!("../../../docs/patroni.md").split("```").skip(1).step_by(2);
+    blocks.filter_map(|it| it.strip_prefix(language)).nth(number).expect("the page has it")
+}
+
+/// Runs a block of commands as the administrator of a cluster.
+fn paste(number: usize, cluster: &Cluster, site: &Site) -> Result<()> {
+    let functions = r#"holdfast() { "$own" "$@"; }; patronictl() { "$theirs" "$@"; }"#;
+    let output = Command::new("timeout")
+        .args(["120", "bash", "-ec", &format!("{functions}{}", block("sh", number))])
+        .env("own", programs::holdfast()?)
+        .env("theirs", python_program("patronictl")?)
+        .env("password", PASSWORD)
+        .env("ETCDCTL_ENDPOINTS", cluster.client_urls().join(","))
+        .env("ETCDCTL_USER", format!("root:{PASSWORD}"))
+        .env("PATRONICTL_CONFIG_FILE", site.config_file("instance0"))
+        .output()?;
+    ensure!(output.status.success(), "block {number}: {output:?}");
+    Ok(())
+}
 
 /// Calls a member with Patroni's user.
 fn call(cluster: &Cluster, at: usize, path: &str, body: &Value) -> Result<Value> {
@@ -53,24 +87,54 @@ fn read(cluster: &Cluster, at: usize, key: &str) -> Result<(String, u64)> {
     Ok((decoded(kv["value"].as_str().unwrap_or_default())?, revision))
 }
 
-/// Kills the leader of the cluster, and checks that the primary keeps its role and accepts every
-/// write meanwhile.
-fn survives_the_leader(cluster: &mut Cluster, primary: &Instance<'_>) -> Result<()> {
-    let leader = leader(cluster)?;
-    let other = (leader + 1) % 3;
-    cluster.kill(leader);
+/// Checks that the primary accepts every write for some time, and then renews its lock at a member.
+fn keeps_role(primary: &Instance<'_>, cluster: &Cluster, at: usize, time: Duration) -> Result<()> {
+    let end = Instant::now() + time;
     let mut first = None;
-    wait::until("the primary to write to the other members", RENEWED_MAX, || {
-        if let Err(error) = primary.query("INSERT INTO written DEFAULT VALUES") {
+    let written = wait::until("the primary to write to the store", time + RENEWED_MAX, || {
+        if let Err(error) = primary.query("INSERT INTO written SELECT 1 FROM pg_sleep(0.2)") {
             return Some(Err(error));
         }
+        if Instant::now() < end {
+            return None;
+        }
         // Patroni writes the position of the log there in each loop in which it holds its lease.
-        let (_, revision) = read(cluster, other, "status").ok()?;
+        let (_, revision) = read(cluster, at, "status").ok()?;
         (*first.get_or_insert(revision) < revision).then_some(Ok(()))
-    })??;
-    let (holder, _) = read(cluster, other, "leader")?;
+    });
+    written.flatten().with_context(|| primary.said())?;
+    let (holder, _) = read(cluster, at, "leader")?;
     ensure!(holder == primary.name, "{holder} replaced {}", primary.name);
-    cluster.start_member(leader)
+    Ok(())
+}
+
+/// Sets up a new cluster as the page says. Returns the primary and its follower.
+fn start<'s>(cluster: &Cluster, site: &'s Site) -> Result<[Instance<'s>; 2]> {
+    add_users(&Endpoint::plain(&cluster.client_url(0)), "other", "/other/")?;
+    paste(0, cluster, site)?;
+    let mut instances = [site.start(0, cluster)?, site.start(1, cluster)?];
+    // The copy with which a follower begins is a connection of its own, with another name.
+    let follows = "SELECT count(*) FROM pg_stat_replication \
+                   WHERE application_name LIKE 'instance_' AND state = 'streaming'";
+    let primary = wait::until("a primary and a follower", FOLLOWS_MAX, || {
+        (0..2).find(|at| instances[*at].query(follows).is_ok_and(|count| count == "1"))
+    });
+    let primary = primary.with_context(|| instances.each_ref().map(Instance::said).concat())?;
+    instances.swap(0, primary);
+    instances[0].query("CREATE TABLE written (number int)")?;
+    Ok(instances)
+}
+
+fn check_no_failover([primary, follower]: &[Instance<'_>; 2]) -> Result<()> {
+    let count = "SELECT count(*) FROM written";
+    let written = primary.query(count)?;
+    wait::until("the follower to have all rows", FOLLOWS_MAX, || {
+        follower.query(count).is_ok_and(|rows| rows == written).then_some(())
+    })?;
+    // Each promotion begins a timeline.
+    let timeline = primary.query("SELECT timeline_id FROM pg_control_checkpoint()")?;
+    ensure!(timeline == "1", "the primary was replaced in between:\n{}", primary.said());
+    Ok(())
 }
 
 #[cfg(feature = "all-levels")]
@@ -78,37 +142,68 @@ mod group_clients {
     use super::*;
 
     #[test]
-    fn patroni_keeps_its_primary_when_the_leader_is_killed() {
+    fn patroni_keeps_its_primary_while_one_member_is_unwell() {
         let programs = require(Programs::find());
+        require(Network::check().and_then(|()| SlowDisk::check()));
         run(async {
-            let options = Options::new(Server::Holdfast, 3).flags(&[FEW_ROUNDS]);
+            let options = Options::new(Server::Holdfast, 3).in_namespaces().flags(&FLAGS);
             let mut cluster = Cluster::start(options)?;
-            add_users(&Endpoint::plain(&cluster.client_url(0)), USER, "/service/")?;
-            let site = Site::create(programs, &cluster.client_urls())?;
-            let instances = [site.start(0)?, site.start(1)?];
-            // The copy with which a follower begins is a connection of its own, with another name.
-            let follows = "SELECT count(*) FROM pg_stat_replication \
-                           WHERE application_name LIKE 'instance_' AND state = 'streaming'";
-            let primary = wait::until("a primary and a follower", FOLLOWS_MAX, || {
-                (0..2).find(|at| instances[*at].query(follows).is_ok_and(|count| count == "1"))
-            });
-            let said = || instances.each_ref().map(Instance::said).concat();
-            let primary = primary.with_context(said)?;
-            let (primary, follower) = (&instances[primary], &instances[1 - primary]);
-            primary.query("CREATE TABLE written (number serial)")?;
-            for round in 0..2 {
-                let survived = survives_the_leader(&mut cluster, primary);
-                survived.with_context(|| format!("in round {round}:\n{}", said()))?;
-            }
-            let count = "SELECT count(*) FROM written";
-            let written = primary.query(count)?;
-            wait::until("the follower to have all rows", FOLLOWS_MAX, || {
-                follower.query(count).is_ok_and(|rows| rows == written).then_some(())
+            let site = Site::create(programs)?;
+            let instances = start(&cluster, &site)?;
+            let primary = &instances[0];
+
+            let at = leader(&cluster)?;
+            cluster.kill(at);
+            keeps_role(primary, &cluster, (at + 1) % 3, Duration::ZERO).context("a dead leader")?;
+            cluster.start_member(at)?;
+
+            let at = primary.member(&cluster)?;
+            let others = [1, 2].map(|step| (at + step) % 3);
+            cluster.network()?.cut(&[at], &others)?;
+            keeps_role(primary, &cluster, others[0], FAULT).context("a partition")?;
+            cluster.kill(at);
+            cluster.launch(at)?;
+            keeps_role(primary, &cluster, others[0], FAULT / 2).context("a returning member")?;
+            cluster.network()?.heal()?;
+            cluster.await_ready(at)?;
+
+            let at = leader(&cluster)?;
+            let _stalled = SlowDisk::begin(cluster.process_mut(at)?.id(), FAULT, true)?;
+            keeps_role(primary, &cluster, (at + 1) % 3, FAULT).context("a stalled disk")?;
+            check_no_failover(&instances)
+        });
+    }
+
+    #[test]
+    fn patroni_moves_from_etcd_as_its_page_says() {
+        let programs = require(Programs::find());
+        require(programs::etcd());
+        run(async {
+            let mut source = Cluster::start(Options::new(Server::Etcd, 1).flags(&[FEW_ROUNDS]))?;
+            let site = Site::create(programs)?;
+            let mut instances = start(&source, &site)?;
+
+            let password = source.directory().join("password");
+            std::fs::write(&password, PASSWORD)?;
+            let password = format!("--follow-password-file={}", password.display());
+            let following =
+                [&format!("--follow={}", source.client_url(0)), "--follow-user=root", &password];
+            let mut copy = Cluster::prepare(Options::new(Server::Holdfast, 3).flags(&FLAGS))?;
+            (0..3).try_for_each(|at| copy.launch_with(at, &following, &[]))?;
+            let dry_run = ["promote", "--dry-run", &format!("--user=root:{PASSWORD}")];
+            wait::until("the copy", RENEWED_MAX, || {
+                follow(&copy, &dry_run).ok().filter(|it| it.1)
             })?;
-            // Each promotion begins a timeline.
-            let timeline = primary.query("SELECT timeline_id FROM pg_control_checkpoint()")?;
-            ensure!(timeline == "1", "the primary was replaced in between:\n{}", said());
-            Ok(())
+            paste(1, &copy, &site)?;
+            instances.iter_mut().try_for_each(|instance| instance.restart(&copy))?;
+            paste(2, &copy, &site)?;
+            source.kill(0);
+            for at in 0..3 {
+                copy.stop(at)?;
+                copy.start_member(at)?;
+            }
+            keeps_role(&instances[0], &copy, 0, FAULT)?;
+            check_no_failover(&instances)
         });
     }
 }

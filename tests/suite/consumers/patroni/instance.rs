@@ -11,9 +11,9 @@ use serde_json::json;
 use tempfile::TempDir;
 use tests::address::Loopback;
 use tests::process::Process;
-use tests::programs;
+use tests::{Cluster, programs};
 
-use super::USER;
+use super::{RENEWED_MAX, block};
 use crate::consumers::{PASSWORD, python_program};
 
 /// Where Debian installs each version of the server.
@@ -65,38 +65,48 @@ impl Programs {
 /// A place for instances of one `PostgreSQL` cluster.
 pub(super) struct Site {
     programs: Programs,
-    endpoints: Vec<String>,
     network: Loopback,
     directory: TempDir,
 }
 
 impl Site {
-    /// Creates the directory. The instances use the store at these URLs.
-    pub(super) fn create(programs: Programs, urls: &[String]) -> Result<Site> {
+    /// Creates the directory.
+    pub(super) fn create(programs: Programs) -> Result<Site> {
         let directory = TempDir::with_prefix("patroni-").context("cannot create a directory")?;
         if rustix::process::geteuid().is_root() {
             let status = Command::new("chown").arg("postgres").arg(directory.path()).status()?;
             ensure!(status.success(), "chown ended with {status}");
         }
-        let endpoints = urls.iter().map(|url| url.replace("http://", "")).collect();
-        Ok(Site { programs, endpoints, network: Loopback::claim()?, directory })
+        Ok(Site { programs, network: Loopback::claim()?, directory })
     }
 
     /// Starts an instance without waiting.
-    pub(super) fn start(&self, number: usize) -> Result<Instance<'_>> {
+    pub(super) fn start(&self, number: usize, store: &Cluster) -> Result<Instance<'_>> {
         let name = format!("instance{number}");
         let address = self.network.member(number);
-        let config = self.directory.path().join(format!("{name}.yaml"));
-        fs::write(&config, self.config(&name, address))
+        let process = self.launch(&name, address, store)?;
+        Ok(Instance { name, address, process, site: self })
+    }
+
+    pub(super) fn config_file(&self, name: &str) -> PathBuf {
+        self.directory.path().join(format!("{name}.yaml"))
+    }
+
+    fn launch(&self, name: &str, address: IpAddr, store: &Cluster) -> Result<Process> {
+        let hosts = store.client_urls().join(",").replace("http://", "");
+        let example = "10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379";
+        ensure!(block("yaml", 0).contains(example), "the page has other hosts");
+        let section = block("yaml", 0).replace(example, &hosts).replace("PASSWORD", PASSWORD);
+        let config = self.config_file(name);
+        fs::write(&config, format!("<<: {}{section}", self.config(name, address)))
             .context("cannot write the configuration")?;
         let mut words = self.programs.as_user[1..].to_vec();
         words.extend([self.programs.patroni.clone().into(), config.into()]);
         let log = self.directory.path().join(format!("{name}.log"));
-        let process = Process::start(Path::new(&self.programs.as_user[0]), &words, &[], &log)?;
-        Ok(Instance { name, address, process, site: self })
+        Process::start(Path::new(&self.programs.as_user[0]), &words, &[], &log)
     }
 
-    /// Returns Patroni's configuration as JSON, which is YAML as well.
+    /// Returns the rest of Patroni's configuration as JSON, which is YAML as well.
     fn config(&self, name: &str, address: IpAddr) -> String {
         let [database, patroni] = PORTS.map(|port| format!("{address}:{port}"));
         let directory = self.directory.path();
@@ -104,7 +114,6 @@ impl Site {
             "scope": "demo",
             "name": name,
             "restapi": {"listen": patroni, "connect_address": patroni},
-            "etcd3": {"hosts": self.endpoints, "username": USER, "password": PASSWORD},
             "bootstrap": {
                 // The default values, except for a shorter loop.
                 "dcs": {"ttl": 30, "retry_timeout": 10, "loop_wait": 1},
@@ -139,6 +148,24 @@ pub(super) struct Instance<'a> {
 }
 
 impl Instance<'_> {
+    /// Restarts a paused Patroni with another store.
+    pub(super) fn restart(&mut self, store: &Cluster) -> Result<()> {
+        self.process.terminate(RENEWED_MAX)?;
+        self.process = self.site.launch(&self.name, self.address, store)?;
+        self.process.wait_for("PAUSE", RENEWED_MAX)
+    }
+
+    /// Returns the member that it has chosen last.
+    pub(super) fn member(&self, store: &Cluster) -> Result<usize> {
+        let log = self.process.said();
+        let chosen =
+            |at: &usize| log.rfind(&format!("Selected new etcd server {}", store.client_url(*at)));
+        (0..store.members_len())
+            .max_by_key(chosen)
+            .filter(|at| chosen(at).is_some())
+            .with_context(|| self.said())
+    }
+
     /// Runs statements. Returns the values of the last one.
     pub(super) fn query(&self, sql: &str) -> Result<String> {
         let output = Command::new(self.site.programs.server.join("psql"))
