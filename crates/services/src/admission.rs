@@ -247,6 +247,16 @@ impl Admission {
         published.auth.check_admin(caller.as_ref().map(Caller::as_ref)).map_err(refused)
     }
 
+    /// Checks that the sender of a request may change the membership.
+    pub(crate) fn check_membership(
+        &self,
+        published: &Published,
+        sender: &Sender,
+    ) -> Result<(), Status> {
+        self.check_admin(published, sender)?;
+        self.authenticator.check_membership_token(sender)
+    }
+
     /// Checks that the sender of a request may read a range.
     ///
     /// # Errors

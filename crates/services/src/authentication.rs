@@ -73,6 +73,8 @@ pub struct Authenticator {
     names_from_certificates: bool,
     connections: Connections,
     operator: Option<OperatorToken>,
+    /// The file with the operator's token, if changes of the membership need that.
+    membership_token: Option<std::path::PathBuf>,
     /// Tokens that were checked.
     checked: [Mutex<HashMap<Bytes, Checked>>; PARTS],
     clocks: Arc<Clocks>,
@@ -186,6 +188,10 @@ impl Authenticator {
             names_from_certificates: config.names_from_certificates,
             connections: Connections::default(),
             operator: operator.transpose()?,
+            membership_token: match config.protects_membership {
+                true => config.operator_token_file.clone(),
+                false => None,
+            },
             checked: Default::default(),
             clocks: Arc::default(),
             uses: Arc::default(),
@@ -247,8 +253,24 @@ impl Authenticator {
 
     /// Returns whether a request has the operator's token.
     pub(crate) fn is_operator(&self, sender: &Sender) -> bool {
-        let token = sender.token.as_ref().map(HeaderValue::as_bytes);
-        self.operator.as_ref().zip(token).is_some_and(|(operator, token)| operator.is(bare(token)))
+        self.operator.as_ref().is_some_and(|operator| operator.is_sent_by(sender))
+    }
+
+    /// Applies `--protect-membership`. A token that was replaced since the start counts too: a lost
+    /// member must be removed before the others can restart.
+    pub(crate) fn check_membership_token(&self, sender: &Sender) -> Result<(), Status> {
+        let Some(file) = &self.membership_token else { return Ok(()) };
+        if self.is_operator(sender)
+            || OperatorToken::read(file).is_ok_and(|it| it.is_sent_by(sender))
+        {
+            return Ok(());
+        }
+        tracing::warn!("change of the membership refused: the call lacks the operator's token");
+        Err(Status::permission_denied(
+            "holdfast: the members of this cluster change only with the operator's token: use \
+             `kubectl raft ctl` or --operator-token-file; if an etcd chart sent this, turn off its \
+             etcd or its upgrade hook",
+        ))
     }
 
     /// Warns of the users whose password is the empty one. Members of 0.1.0 let anybody log in as
@@ -411,6 +433,10 @@ impl OperatorToken {
         let key = key.map_err(|_| anyhow::anyhow!("the system has no random numbers"))?;
         let tag = hmac::sign(&key, token);
         Ok(OperatorToken { key, tag })
+    }
+
+    fn is_sent_by(&self, sender: &Sender) -> bool {
+        sender.token.as_ref().is_some_and(|token| self.is(bare(token.as_bytes())))
     }
 
     fn is(&self, token: &[u8]) -> bool {

@@ -102,7 +102,7 @@ impl ClusterService {
     ) -> Result<api::MemberUpdateResponse, Status> {
         let published = self.admission.admit_own(request.metadata(), Learner::Refuses).await?;
         self.admission.check_size(request.get_ref().encoded_len())?;
-        self.admission.check_admin(&published, &Sender::of(&request))?;
+        self.admission.check_membership(&published, &Sender::of(&request))?;
         drop(published);
         let api::MemberUpdateRequest { id: member, peer_ur_ls } = request.into_inner();
         let peer_urls = parse_urls(&peer_ur_ls)?;
@@ -158,7 +158,7 @@ impl ClusterService {
     ) -> Result<Arc<Published>, Status> {
         self.admission.admit_own(metadata, Learner::Refuses).await?;
         let published = self.admission.handle().read_index().await.map_err(refused)?;
-        self.admission.check_admin(&published, sender)?;
+        self.admission.check_membership(&published, sender)?;
         Ok(published)
     }
 

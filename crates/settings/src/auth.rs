@@ -28,6 +28,8 @@ pub struct AuthConfig {
     pub names_from_certificates: bool,
     /// File with the token of a program that runs the cluster.
     pub operator_token_file: Option<PathBuf>,
+    /// Whether changes of the membership need that token.
+    pub protects_membership: bool,
     /// Whether each call is logged with its user.
     pub audit_log: bool,
 }

@@ -335,7 +335,14 @@ fn auth(settings: &Settings, notices: &mut Vec<Notice>) -> Result<AuthConfig, Co
         )));
         BCRYPT_COST_DEFAULT
     };
+    let protects_membership = settings.switch("protect-membership");
+    if protects_membership && settings.path("operator-token-file").is_none() {
+        let origin = settings.origin_text("protect-membership");
+        let advice = "nobody could change the members: add --operator-token-file";
+        return Err(ConfigError::Refused { origin, advice });
+    }
     Ok(AuthConfig {
+        protects_membership,
         tokens,
         token_ttl: match settings.number("auth-token-ttl") {
             // As in etcd.

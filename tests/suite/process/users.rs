@@ -212,6 +212,43 @@ fn users_are_changed_while_a_member_is_down() {
 }
 
 #[test]
+fn protected_membership_changes_only_with_the_token_of_the_operator() {
+    run(async {
+        let file = tempfile::NamedTempFile::new()?;
+        std::fs::write(&file, "0123456789abcdef")?;
+        let token = format!("--operator-token-file={}", file.path().display());
+        let flags = [FLAGS[0], &token, "--protect-membership"];
+        let cluster = Cluster::start(Options::new(Server::Holdfast, 1).flags(&flags))?;
+        let program = programs::holdfast()?;
+        let member = |words: &str, login: Option<&str>| {
+            let mut command = Command::new(&program);
+            command.arg("member").args(words.split(' ')).args(login);
+            command.args(["--endpoints", &cluster.client_urls().join(",")]).output()
+        };
+        let add = "add second --learner --peer-urls=http://127.0.0.1:1";
+        let added = member(add, Some(&token))?;
+        ensure!(added.status.success(), "{added:?}");
+        let client = cluster.client(0)?;
+        let list = client.cluster().member_list(pb::MemberListRequest::default()).await?;
+        let id = list.get_ref().members.iter().find(|it| it.is_learner).context("no learner")?.id;
+        let remove = format!("remove {id:x}");
+        let update = format!("update {id:x} --peer-urls=http://127.0.0.1:2");
+        for login in [None, Some("--user=root:secret")] {
+            if login.is_some() {
+                enable(&client).await?;
+            }
+            for words in [add, &remove, &update, &format!("promote {id:x}")] {
+                let said = String::from_utf8(member(words, login)?.stderr)?;
+                ensure!(said.contains("only with the operator's token"), "{words}: {said}");
+            }
+        }
+        let removed = member(&remove, Some(&token))?;
+        ensure!(removed.status.success(), "{removed:?}");
+        Ok(())
+    });
+}
+
+#[test]
 fn token_file_may_be_saved_by_windows() {
     run(async {
         const TOKEN: &str = "0123456789abcdef";

@@ -1,7 +1,7 @@
 //! Connections that log in with a certificate.
 //!
 //! A client shows its certificate only in the handshake. When the user in it is deleted, the client
-//! may long have a new certificate, so it is asked to connect again before it is denied.
+//! may already have a new certificate, so it is asked to connect again before it is denied.
 
 use std::sync::{Arc, Weak};
 

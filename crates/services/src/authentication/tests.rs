@@ -29,6 +29,7 @@ fn authenticator(names_from_certificates: bool) -> Authenticator {
         bcrypt_cost: 4,
         names_from_certificates,
         operator_token_file: None,
+        protects_membership: false,
         audit_log: false,
     };
     Authenticator::new(&config, 1).unwrap()

@@ -132,6 +132,7 @@ fn authenticator(config: &Config) -> Arc<Authenticator> {
         bcrypt_cost: 4,
         names_from_certificates: true,
         operator_token_file: Some(file.path().to_owned()),
+        protects_membership: false,
         ..config.auth.clone()
     };
     Arc::new(Authenticator::new(&config, CLUSTER).unwrap())

@@ -141,4 +141,9 @@ pub(super) const AUTH: &[Flag] = &[
         "File with the token of a program that runs this cluster. It may do everything, whatever \
          users there are. Holdfast only.",
     ),
+    switch(
+        "protect-membership",
+        "Add, change and remove members only for calls with the token of --operator-token-file. \
+         Holdfast only.",
+    ),
 ];

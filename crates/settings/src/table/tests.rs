@@ -174,6 +174,7 @@ const OTHERS: &[&str] = &[
     "leader-lease-reads",
     "memory-budget-bytes",
     "operator-token-file",
+    "protect-membership",
     "require-catch-up",
     "settings",
     "storage-format",
