@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
-use follow_core::FormerSource;
+use follow_core::{FormerSource, World as _};
 use futures_util::future::join_all;
 use settings::{FollowConfig, Url};
 use tokio::time::{sleep, timeout};
@@ -54,11 +54,13 @@ pub(crate) struct Readings {
     /// When a member was last used, or else the time of the first reading.
     quiet_since: Instant,
     was_used: bool,
+    /// The longest time to live of a lease. Its holder can be quiet for that long.
+    longest_lease: Duration,
 }
 
 impl Readings {
-    fn new(now: Instant) -> Readings {
-        Readings { last: Vec::new(), quiet_since: now, was_used: false }
+    fn new(now: Instant, longest_lease: Duration) -> Readings {
+        Readings { last: Vec::new(), quiet_since: now, was_used: false, longest_lease }
     }
 
     fn record(&mut self, found: Vec<Option<Use>>, now: Instant) {
@@ -76,6 +78,8 @@ impl Readings {
             "clients still use it, so move them first"
         } else if self.last.contains(&None) {
             "the metrics of some of its members cannot be read, so clients may still use it"
+        } else if is_quiet && now - self.quiet_since < self.longest_lease {
+            "nobody has watched or written lately, but a client may still renew a long lease"
         } else if is_quiet {
             "no client watches, writes or renews a lease at the members in --follow"
         } else {
@@ -105,8 +109,11 @@ impl Mirror {
                 *self.readings.lock() = None;
             } else {
                 let found = self.uses().await;
+                let Ok(leases) = self.follower.world().leases().await else { continue };
+                let longest = leases.iter().map(|lease| lease.ttl.unsigned_abs()).max();
                 let now = Instant::now();
-                self.readings.lock().get_or_insert_with(|| Readings::new(now)).record(found, now);
+                let first = Readings::new(now, Duration::from_secs(longest.unwrap_or(0)));
+                self.readings.lock().get_or_insert(first).record(found, now);
             }
         }
     }
@@ -127,11 +134,12 @@ mod tests {
     #[test]
     fn source_counts_as_unused_only_after_a_quiet_time_with_metrics() {
         let start = Instant::now();
-        let mut readings = Readings::new(start);
+        let mut readings = Readings::new(start, Duration::from_secs(25));
         for (second, found, expected) in [
             (0, reading(0, 5, 1), "it is not known"),
             (3, reading(0, 6, 2), "clients still"),
             (9, reading(0, 6, 3), "clients still"),
+            (24, reading(0, 6, 3), "nobody has watched or written lately"),
             (30, reading(0, 6, 4), "no client"),
             (33, reading(1, 6, 5), "clients still"),
             (99, Use::of("not found"), "the metrics"),

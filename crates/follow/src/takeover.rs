@@ -37,7 +37,10 @@ impl Mirror {
         };
         match self.ask_any(ask).await {
             Some(found) => found.warnings(),
-            None => vec!["the source has not said in time what its clients may rely on".to_owned()],
+            None => vec![
+                "the source did not answer in time, so its users and API v2 are unchecked"
+                    .to_owned(),
+            ],
         }
     }
 

@@ -158,7 +158,7 @@ pub(super) fn judge(evidence: &Evidence<'_>, news: News) -> Judgement {
 impl Evidence<'_> {
     fn proof(&self, news: News) -> Proof {
         if self.quarantine.is_some_and(Quarantine::is_final) {
-            return if self.is_vindicated(news) { Proof::Equal } else { Proof::Nothing };
+            return if self.is_confirmed_by_majority(news) { Proof::Equal } else { Proof::Nothing };
         }
         if let Some(cluster_id) = self.claim
             && self.is_unused()
@@ -266,7 +266,7 @@ impl Evidence<'_> {
 
     /// Returns whether a majority serves that has committed this member's whole log. The other
     /// history was then on disks that are gone, as after a late mount.
-    fn is_vindicated(&self, news: News) -> bool {
+    fn is_confirmed_by_majority(&self, news: News) -> bool {
         let News::Report(peer, Finding::Consistent) = news else { return false };
         let Some(told) = self.testimony(peer) else { return false };
         let has_last = |span: &Span| {
