@@ -116,6 +116,13 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
+  # To point the pod names of an adopted etcd to its successor.
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list, create, patch, delete]
+  - apiGroups: [""]
+    resources: [endpoints]
+    verbs: [delete]
   # To restore backups on trial, and to put keys back to an earlier moment.
   - apiGroups: [batch]
     resources: [cronjobs, jobs]
@@ -403,4 +410,4 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: holdfast-operator
                     app.kubernetes.io/instance: "holdfast-operator"
-# Sources: c8794b33
+# Sources: 4453f907

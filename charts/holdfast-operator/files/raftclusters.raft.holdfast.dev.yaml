@@ -73,6 +73,65 @@ spec:
             spec:
               description: "A replicated key-value store with etcd's API, which replaces lost members by itself."
               properties:
+                adoption:
+                  description: "The etcd StatefulSet that this cluster replaces, as `kubectl raft adopt` records it. The operator changes only objects whose label `raft.holdfast.dev/adopted-by` names this cluster."
+                  properties:
+                    copiedAt:
+                      description: "When the copy was created. Later volume claims of etcd do not hold the copied data."
+                      format: "date-time"
+                      type: "string"
+                    domain:
+                      default: ""
+                      description: "What follows the name of that Service in etcd's certificate, such as `.shop.svc`."
+                      type: "string"
+                    headlessService:
+                      description: "The Service that gives each pod its name in DNS."
+                      maxLength: 63
+                      pattern: "^[a-z0-9][-a-z0-9.]*$"
+                      type: "string"
+                    pods:
+                      description: "Names of its pods."
+                      items:
+                        maxLength: 63
+                        pattern: "^[a-z0-9][-a-z0-9.]*$"
+                        type: "string"
+                      maxItems: 16
+                      minItems: 1
+                      type: "array"
+                    port:
+                      description: "Its port for clients."
+                      format: "int32"
+                      maximum: 65535.0
+                      minimum: 1.0
+                      type: "integer"
+                    portNames:
+                      default: []
+                      description: "Names of that port."
+                      items:
+                        type: "string"
+                      type: "array"
+                    release:
+                      description: "The Helm release that it belongs to."
+                      type: "string"
+                    services:
+                      default: []
+                      description: "The other Services that lead to its port for clients."
+                      items:
+                        maxLength: 63
+                        pattern: "^[a-z0-9][-a-z0-9.]*$"
+                        type: "string"
+                      type: "array"
+                    statefulSet:
+                      description: "Name of its StatefulSet."
+                      maxLength: 253
+                      pattern: "^[a-z0-9][-a-z0-9.]*$"
+                      type: "string"
+                  required:
+                    - "headlessService"
+                    - "pods"
+                    - "port"
+                    - "statefulSet"
+                  type: "object"
                 approve:
                   description: "Approval of `status.proposal` or `status.revert`: its `id`. Another value has no effect."
                   maxLength: 64
@@ -2714,6 +2773,9 @@ spec:
                   maximum: 86400.0
                   minimum: 30.0
                   type: "integer"
+                protectMembership:
+                  description: "Whether members are added and removed only with the operator's token, which `kubectl raft ctl` has. If absent, that holds after an adoption. A change restarts the members, one at a time. Needs version 0.4.0."
+                  type: "boolean"
                 repair:
                   default:
                     enabled: true
@@ -3452,6 +3514,9 @@ spec:
                 observedGeneration: 0
               description: "Status of the cluster. 64-bit numbers are strings, because JSON would round them."
               properties:
+                adoptedSource:
+                  description: "State of the adopted etcd."
+                  type: "string"
                 alarm:
                   description: "An alarm of a cluster, in the order of severity."
                   type: "string"
@@ -3982,6 +4047,11 @@ spec:
                       - "text"
                     type: "object"
                   type: "array"
+                removedByOthers:
+                  description: "Pods whose members someone else has removed, in the order in which they are replaced."
+                  items:
+                    type: "string"
+                  type: "array"
                 replicas:
                   default: 0
                   description: "Number of pods, for the scale subresource."
@@ -4221,6 +4291,9 @@ spec:
             - fieldPath: ".spec.follow"
               message: "follow is removed before the cluster is promoted, and the cluster would take no writes: set follow.promote to true, wait for the condition Promoted, and remove follow then; or delete the RaftCluster"
               rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterID) || !has(oldSelf.spec.follow) || has(self.spec.follow) || (has(oldSelf.status.follow) && (oldSelf.status.follow.state == 'Promoted' || oldSelf.status.follow.state == 'NotFollowing'))"
+            - fieldPath: ".spec.follow"
+              message: "follow is removed while the adopted etcd runs, and a lock could get two holders: wait for the condition Adopted"
+              rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterID) || !has(oldSelf.spec.follow) || has(self.spec.follow) || !has(self.spec.adoption) || (has(oldSelf.status.adoptedSource) && oldSelf.status.adoptedSource in ['Stopped', 'Released'])"
             - fieldPath: ".spec.restore"
               message: "restore is added to a cluster that has data, or changes: only a new cluster begins with a backup; create another RaftCluster with restore, use revert, or write restore: {}"
               rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterID) || !has(self.spec.restore) || (has(oldSelf.spec.restore) && self.spec.restore == oldSelf.spec.restore) || !(has(self.spec.restore.time) || has(self.spec.restore.revision) || has(self.spec.restore.backup) || has(self.spec.restore.history) || has(self.spec.restore.clusterID) || has(self.spec.restore.cluster) || has(self.spec.restore.__namespace__) || has(self.spec.restore.repository) || has(self.spec.restore.snapshot))"

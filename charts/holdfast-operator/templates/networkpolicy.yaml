@@ -24,6 +24,12 @@ spec:
           podSelector:
             matchExpressions: [{key: raft.holdfast.dev/cluster, operator: Exists}]
       ports: [{port: 2379}, {port: 2381}]
+    # An adopted etcd that has returned.
+    - to:
+        - namespaceSelector: {}
+          podSelector:
+            matchExpressions: [{key: statefulset.kubernetes.io/pod-name, operator: Exists}]
+      ports: [{port: 2379}]
     # The usual ports of API servers, and DNS for those that are reached by name.
     - ports: [{port: 443}, {port: 6443}, {port: 8443}, {port: 53}, {port: 53, protocol: UDP}]
 {{- end }}

@@ -15,18 +15,15 @@
 
 use std::time::Duration;
 
-use sha2::{Digest, Sha256};
 use store::{Command, FollowChange, FollowStage, Rejection};
 use tracing::info;
+use versions::promotion::{ATTEMPTS, alarm_id};
 
 use crate::error::Error;
 use crate::follower::Follower;
 use crate::link::Link;
 use crate::users::{Care, Replay};
 use crate::world::{Position, Source, Space, State, World, race, within};
-
-/// How many earlier attempts to promote a copy are remembered.
-const ATTEMPTS: u64 = 1000;
 
 /// Percentage of the quota from which on this cluster is too full to be promoted.
 const FULL_PERCENT: u64 = 95;
@@ -366,12 +363,9 @@ async fn is_corrupt<W: World>(link: &Link<W>, last: Attempt) -> Result<bool, Err
 }
 
 impl Attempt {
-    /// Returns the member for which the attempt raises the alarm. No real member has this ID, and
-    /// no other attempt, also of other copies.
+    /// Returns the member for which the attempt raises the alarm.
     fn member_id(self) -> u64 {
-        let text = format!("promotion {} of {:x}", self.number, self.copy);
-        let hash = Sha256::digest(text);
-        u64::from_le_bytes(hash[..8].try_into().expect("a hash has 32 bytes"))
+        alarm_id(self.copy, self.number)
     }
 
     /// Returns this attempt and the earlier ones, the latest first.

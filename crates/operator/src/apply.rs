@@ -1,9 +1,11 @@
 //! Executes one step of a plan.
 //!
 //! Objects are written with server-side apply under a single field manager, so repeating a step
-//! changes nothing. Objects of other owners are never changed. Before something is deleted, its
-//! state is read again without caches, and the deletion names UID and version.
+//! changes nothing. Objects of other owners are changed only if they are marked for an adoption.
+//! Before something is deleted, its state is read again without caches, and the deletion names UID
+//! and version.
 
+mod adoption;
 mod auth;
 mod clients;
 mod evict;
@@ -97,6 +99,7 @@ impl Executor<'_> {
             Step::UpdateMetadata => self.update_metadata().await,
             Step::Auth(step) => self.auth(*step).await,
             Step::Follow(step) => self.follow(*step).await,
+            Step::Adoption(step) => self.adopt(*step).await,
             Step::Recover(step) => self.recover(step).await,
             Step::Storage(step) => self.storage(step).await,
             Step::Retention(step) => self.retain(step).await,

@@ -13,6 +13,7 @@
 pub(crate) mod fed;
 mod given;
 mod jobs;
+mod marked;
 
 mod pod;
 mod problems;
@@ -100,6 +101,8 @@ pub(crate) struct Caches {
     pub(crate) policies: Arc<Table<ObservedChild>>,
     /// `RaftUser`s. The kind may not be installed.
     pub(crate) users: Arc<Table<users::UserRow>>,
+    /// Services of an adopted etcd.
+    pub(crate) marked: Arc<Table<marked::MarkedRow>>,
     /// All nodes.
     pub(crate) nodes: Arc<Table<NodeRow>>,
     /// All volumes.
@@ -138,6 +141,7 @@ impl Caches {
             secrets: scope.follow::<Secret, _>(),
             policies: scope.follow::<PartialObjectMeta<NetworkPolicy>, _>(),
             users: users::watch(&scope),
+            marked: marked::watch(&scope),
             nodes: follow_all::<PartialObjectMeta<Node>, _>(&scope.client),
             volumes: follow_all::<PersistentVolume, _>(&scope.client),
             classes: follow_all::<StorageClass, _>(&scope.client),
@@ -189,6 +193,7 @@ impl Caches {
         self.pods.ready().await?;
         self.claims.ready().await?;
         self.services.ready().await?;
+        self.marked.ready().await?;
         self.accounts.ready().await?;
         self.budgets.ready().await?;
         self.secrets.ready().await

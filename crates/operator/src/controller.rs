@@ -297,8 +297,10 @@ impl Context {
             return None;
         }
         let status = cluster.status.as_ref()?;
-        // A RaftUser may have been deleted while no operator ran.
-        if status.users.as_ref().is_some_and(|users| users.managed) {
+        // While no operator ran, an adopted etcd may have returned, or a RaftUser been deleted.
+        if status.adopted_source.is_some()
+            || status.users.as_ref().is_some_and(|users| users.managed)
+        {
             return None;
         }
         let pods = self.caches.pods.of_cluster(site).into_iter().map(|(_, pod)| pod.observed);

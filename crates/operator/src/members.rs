@@ -1,5 +1,6 @@
 //! Connections to members, by the addresses of their pods and the names in their certificates.
 
+mod adopted;
 mod auth;
 mod backup;
 mod follow;
@@ -193,7 +194,8 @@ impl Dialer {
                 place.insert(Connection { address: address.clone(), channel });
                 continue;
             }
-            match connect(site, *ordinal, address, known.login.identity.as_ref()) {
+            let target = Target { address, port: CLIENT_PORT, name: site.host(*ordinal) };
+            match connect(target, known.login.identity.as_ref()) {
                 Ok(connection) => drop(place.insert(connection)),
                 Err(error) => {
                     let pod = ordinal.pod_name(&site.name);
@@ -209,16 +211,20 @@ impl Dialer {
     }
 }
 
+/// A pod to connect to.
+pub(crate) struct Target<'a> {
+    pub(crate) address: &'a str,
+    pub(crate) port: u16,
+    /// The name that its certificate must have.
+    pub(crate) name: String,
+}
+
 /// Prepares a connection to a pod.
-fn connect(
-    site: &Site,
-    ordinal: Ordinal,
-    address: &str,
-    identity: Option<&Identity>,
-) -> Result<Connection> {
+fn connect(target: Target<'_>, identity: Option<&Identity>) -> Result<Connection> {
+    let Target { address, port, name } = target;
     let host = if address.contains(':') { format!("[{address}]") } else { address.to_owned() };
     let scheme = if identity.is_some() { "https" } else { "http" };
-    let mut endpoint = Endpoint::from_shared(format!("{scheme}://{host}:{CLIENT_PORT}"))?
+    let mut endpoint = Endpoint::from_shared(format!("{scheme}://{host}:{port}"))?
         .connect_timeout(CONNECT_LIMIT)
         .http2_keep_alive_interval(Duration::from_secs(5))
         .keep_alive_timeout(Duration::from_secs(2))
@@ -226,7 +232,7 @@ fn connect(
     if let Some(identity) = identity {
         let own = tonic::transport::Identity::from_pem(&identity.certificate, &identity.key);
         let tls = ClientTlsConfig::new()
-            .domain_name(site.host(ordinal))
+            .domain_name(name)
             .ca_certificate(Certificate::from_pem(&identity.bundle))
             .identity(own);
         endpoint = endpoint.tls_config(tls).context("the client certificate cannot be used")?;

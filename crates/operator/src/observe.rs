@@ -1,5 +1,6 @@
 //! Observes a cluster: objects of Kubernetes from the caches, and reports of the members.
 
+mod adoption;
 mod auth;
 mod backup;
 mod clients;
@@ -15,6 +16,7 @@ mod survey;
 mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicBool;
 
 use anyhow::{Context as _, Result};
 use k8s_openapi::jiff::Timestamp;
@@ -59,6 +61,8 @@ pub(crate) struct View {
     pub(crate) members: BTreeMap<Ordinal, Member>,
     /// The members' answers, if the next observation can use them.
     pub(crate) answers: Option<Answers>,
+    /// Connections to the members of an adopted etcd that have no alarm.
+    pub(crate) unfenced: Vec<Member>,
 }
 
 impl View {
@@ -77,6 +81,8 @@ pub(crate) struct Polled {
     password: RootPassword,
     usage: VolumeUsage,
     problems: Problems,
+    /// Whether an adopted etcd has had no address since it was stopped.
+    is_source_unused: AtomicBool,
 }
 
 /// Observes a cluster.
@@ -110,6 +116,8 @@ impl Observer<'_> {
         let survey = self.ask_members(earlier).await?;
         let auth = auth::observe(self, &survey).await?;
         let follow = follow::report(&cluster.spec, &object.status, &survey).await;
+        let (adoption, unfenced) =
+            adoption::observe(self, &object.status, &survey, follow.as_ref()).await;
         let recover = recover::observe(self, &object.status, &survey).await;
         let Survey { pods, leader_report, distrusting, answers, .. } = survey;
         let backup =
@@ -156,6 +164,7 @@ impl Observer<'_> {
             platform,
             auth,
             follow,
+            adoption,
             backup,
             rehearsal,
             revert,
@@ -168,7 +177,15 @@ impl Observer<'_> {
             leader_report::add_unconfirmed_lists(site, &pods.members, &mut observed).await;
         }
         platform::compare_with_template(self, &templates.wanted.set, &mut observed);
-        Ok(View { observed, wanted, templates, outdated_metadata, members: pods.members, answers })
+        Ok(View {
+            observed,
+            wanted,
+            templates,
+            outdated_metadata,
+            members: pods.members,
+            answers,
+            unfenced,
+        })
     }
 
     async fn ask_members(&self, earlier: Option<Answers>) -> Result<Survey> {

@@ -5,6 +5,7 @@
 //! the field that they check, with messages that say what to do. The API server evaluates them, so
 //! invalid specifications are refused without a webhook, and also while the operator is down.
 
+mod adoption;
 mod auth;
 mod backup;
 mod cause;
@@ -35,6 +36,7 @@ use serde::{Deserialize, Serialize};
 
 use rule::rules;
 
+pub use adoption::{AdoptedSource, AdoptionSpec};
 pub use auth::{AuthSpec, PasswordRef};
 pub use backup::{
     AwsRole, AzureApplication, BackupAuth, BackupSpec, BackupStatus, BucketLookup, CaRef,
@@ -231,6 +233,17 @@ pub struct RaftClusterSpec {
     /// by revision, and takes no writes until it is promoted. Only for new clusters.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub follow: Option<FollowSpec>,
+
+    /// The etcd StatefulSet that this cluster replaces, as `kubectl raft adopt` records it. The
+    /// operator changes only objects whose label `raft.holdfast.dev/adopted-by` names this cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub adoption: Option<AdoptionSpec>,
+
+    /// Whether members are added and removed only with the operator's token, which `kubectl raft
+    /// ctl` has. If absent, that holds after an adoption. A change restarts the members, one at a
+    /// time. Needs version 0.4.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub protect_membership: Option<bool>,
     /// Where and how the cluster is backed up: every moment can be restored. Adding or changing it
     /// restarts the members, one at a time.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -270,6 +283,14 @@ pub struct RaftClusterSpec {
     /// Seconds after which an unfinished operation is reported as stalled.
     #[schemars(range(min = 30, max = 86400))]
     pub progress_deadline_seconds: u32,
+}
+
+impl RaftClusterSpec {
+    /// Returns whether changes of the membership are to need the operator's token.
+    #[must_use]
+    pub fn protects_membership(&self, status: &RaftClusterStatus) -> bool {
+        self.protect_membership.unwrap_or(status.adopted_source.is_some())
+    }
 }
 
 /// How members are spread over nodes or zones.
@@ -382,6 +403,8 @@ impl Default for RaftClusterSpec {
             clients: Vec::new(),
             auth: None,
             follow: None,
+            adoption: None,
+            protect_membership: None,
             backup: None,
             restore: None,
             revert: None,

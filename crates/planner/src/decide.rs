@@ -1,6 +1,7 @@
 //! Decides the next step: runs a list of checks in order, and takes the first step that one of them
 //! returns.
 
+pub(crate) mod adoption;
 pub(crate) mod auth;
 pub(crate) mod autogrow;
 mod bootstrap;
@@ -18,6 +19,7 @@ pub(crate) mod on_demand;
 pub(crate) mod recover;
 pub(crate) mod refuse;
 pub(crate) mod relocate;
+pub(crate) mod removed;
 pub(crate) mod repair;
 pub(crate) mod restore;
 pub(crate) mod retention;
@@ -66,6 +68,7 @@ type Check = fn(&View<'_>) -> Next;
 /// Checks while a leader answers, in this order.
 const SERVING: &[Check] = &[
     latch,
+    adoption::step,
     marks,
     repair::lost_member,
     scale::learner,
@@ -99,6 +102,7 @@ const SERVING: &[Check] = &[
 /// is no leader. Pods that serve nobody are updated, so that a correction reaches them.
 const LEADERLESS: &[Check] = &[
     latch,
+    adoption::step,
     marks,
     recover::step,
     children,

@@ -9,6 +9,7 @@
 //!
 //! ```text
 //!   crd        the custom resources: specification, status, validation rules
+//!   adopt      the adoption of an etcd: its objects, and the steps of the plugin and the operator
 //!   observed   the input: pods, volumes, the member list, …, and queries about them
 //!   step       the output: steps and events
 //!   decide     the order of the checks, and one file for each: roll, scale, repair, recover, …
@@ -18,7 +19,6 @@
 //! ```
 //!
 //! [`replacement`] stands apart: it prepares and reads the dry runs of the operator and the plugin.
-//! So does [`adopt`], which decides the steps of `kubectl raft adopt`.
 //!
 //! # Contract
 //!
@@ -49,6 +49,7 @@
 //!   something that Kubernetes will refuse (`decide::harm`).
 //! - What a cluster needs to return lives as long as its volumes (`decide::retention`).
 //! - A volume is deleted only if its member is not in the member list of the same observation.
+//! - Volumes of members that someone else removed are deleted one at a time (`decide::removed`).
 //! - Data counts as lost only if its volume claim is gone, if it was on a single node that is
 //!   gone, or if its member reports damage. Unknown data does not count as lost.
 //! - There is at most one learner, and the operator makes at most one pod unavailable. The leader's

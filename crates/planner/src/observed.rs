@@ -26,6 +26,8 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 
 use k8s_openapi::jiff::Timestamp;
 
+use crate::adopt::objects::Objects;
+use crate::adopt::upkeep::Evidence;
 use crate::crd::{ImageStatus, RaftClusterStatus};
 
 pub use crate::crd::Alarm;
@@ -98,6 +100,8 @@ pub struct Observed {
     /// A member's report about following. `None` if no member answers, or if the cluster does not
     /// follow another one.
     pub follow: Option<FollowReport>,
+    /// The adopted etcd, or why its objects cannot be read. `None` without an adoption.
+    pub adoption: Option<Result<Box<ObservedAdoption>, String>>,
     /// The leader's report about backups. `None` if no leader answers, or without `spec.backup`.
     pub backup: Option<BackupReport>,
     /// The last rehearsals of a restore.
@@ -135,6 +139,15 @@ impl Observed {
         (self.platform.has_outdated_metadata, &self.platform.without_effect).hash(&mut hasher);
         hasher.finish()
     }
+}
+
+/// The adopted etcd.
+#[derive(Clone, Debug)]
+pub struct ObservedAdoption {
+    /// Its objects, read without a cache.
+    pub objects: Objects,
+    /// What is known of its writes. `None` unless this cluster has taken its place.
+    pub evidence: Option<Evidence>,
 }
 
 /// A step whose last attempt failed.

@@ -104,6 +104,7 @@ pub fn is_calm(status: &RaftClusterStatus) -> bool {
             ConditionType::BackupReady => holds || status.summary == Some(Reason::Hibernated),
             ConditionType::DataConsistent => condition.status != ConditionStatus::False,
             ConditionType::Following => condition.reason == Reason::Promoted,
+            ConditionType::Adopted => condition.status != ConditionStatus::Unknown,
             ConditionType::Progressing | ConditionType::Stalled | ConditionType::ApprovalNeeded => {
                 !holds
             }

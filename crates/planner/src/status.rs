@@ -1,5 +1,6 @@
 //! Computes the status from the observed state and the previous status.
 
+mod adoption;
 mod alarm;
 mod auth;
 mod backup;
@@ -78,6 +79,8 @@ pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus 
         alarm: alarm(view),
         stale_lost: decide::recover::stale_declarations(view),
         follow: follow::status(view),
+        adopted_source: adoption::source(view),
+        removed_by_others: view.pod_names(&decide::removed::by_others(view)),
         backup: backup::status(view),
         users: crate::users::cluster_status(view),
         restore: restore::status(view, decision),

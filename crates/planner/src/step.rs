@@ -13,6 +13,7 @@ mod storage;
 
 use std::fmt;
 
+use crate::adopt::upkeep::AdoptionStep;
 use crate::crd::Remedy;
 use crate::observed::{Child, Mark, MemberId, Ordinal, Uid};
 
@@ -75,6 +76,8 @@ pub enum Step {
     Auth(AuthStep),
     /// Promote a cluster that follows another one, or call that off.
     Follow(FollowStep),
+    /// Change an object of the adopted etcd.
+    Adoption(AdoptionStep),
     /// Change volume claims or their template.
     Storage(StorageStep),
     /// Continue with one member of a cluster whose majority is lost.
@@ -163,6 +166,7 @@ impl fmt::Display for Step {
             Step::UpdateMetadata => f.write_str("update labels and annotations"),
             Step::Auth(step) => write!(f, "{step}"),
             Step::Follow(step) => write!(f, "{step}"),
+            Step::Adoption(step) => write!(f, "{step}"),
             Step::Storage(step) => write!(f, "{step}"),
             Step::Recover(step) => write!(f, "{step}"),
             Step::Retention(step) => write!(f, "{step}"),

@@ -18,6 +18,7 @@
 //! | `auth on root=hidden …` | what members report of users, and what Secrets hold: see `auth` |
 //! | `user-gate` | prints whether users are compared with the `RaftUser`s, or why not |
 //! | `follow following lag=5` | what members report of following another cluster: see `follow` |
+//! | `adoption written` | an adopted etcd without its names: see `adoption` |
 //! | `backup failing age=40` | what the leader reports about backups: see `backup` |
 //! | `restorable` | prints what the status says can be restored |
 //! | `rehearsal job=blocked` | the CronJob of the rehearsals and its Job: see `rehearsal` |

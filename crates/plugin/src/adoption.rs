@@ -1,40 +1,26 @@
 //! What `adopt` concludes from objects, without I/O. `planner::adopt` orders its steps.
-//!
-//! Objects are plain JSON, in which a missing field reads as null.
 
 mod certificate;
 mod manifest;
 mod policies;
+pub(crate) mod record;
 mod refusals;
-mod routes;
 mod settings;
 mod source;
 #[cfg(test)]
 mod tests;
 
-use serde_json::Value;
+use planner::crd::AdoptionSpec;
 
+use crate::cluster::Cluster;
+use crate::text::quoted;
 pub(crate) use manifest::{manifest, password_secret, remarks};
 pub(crate) use refusals::{Refusal, of_copy, of_members, of_objects};
-pub(crate) use routes::{RECORD, Record, Routes, SERVICE_NAME};
-pub(crate) use settings::{Mounted, references};
-pub(crate) use source::{Answers, Source, has_pod};
+pub(crate) use settings::{Mounted, Provider, references};
+pub(crate) use source::{Answers, Source, has_old_volumes};
 
-/// Returns the elements of a list that may be missing.
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
-}
-
-/// Returns the entries of a map that may be missing.
-fn entries(map: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    map.as_object().into_iter().flatten()
-}
-
-/// Returns a text that may be missing.
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-pub(crate) fn name_of(object: &Value) -> &str {
-    text(&object["metadata"]["name"])
+/// Returns the command that continues an adoption.
+pub(crate) fn command(cluster: &Cluster, spec: &AdoptionSpec) -> String {
+    let set = quoted(&format!("statefulset/{}", spec.stateful_set));
+    cluster.kubectl(&format!("raft adopt {set} {}", cluster.name()))
 }

@@ -302,6 +302,3 @@ fn ensure_understood(wanted: &Value, stored: &DynamicObject) -> Result<()> {
         None => Ok(()),
     }
 }
-
-#[cfg(test)]
-pub(crate) mod fake;

@@ -16,7 +16,8 @@ use crate::quorum::{Downtime, Refusal};
 const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 
 /// Fields that describe the state of one cluster, and not how a cluster is run.
-const NOT_COPIED: [&str; 6] = ["restore", "revert", "approve", "lost", "paused", "follow"];
+const NOT_COPIED: [&str; 7] =
+    ["restore", "revert", "approve", "lost", "paused", "follow", "adoption"];
 
 pub(crate) fn sleep(cluster: &Cluster) -> Result<Option<Value>> {
     cluster.ensure_not_paused()?;

@@ -79,6 +79,7 @@ pub(crate) struct Status {
     pub(crate) versions: Versions,
     pub(crate) operation: Option<Operation>,
     pub(crate) follow: Option<Follow>,
+    pub(crate) adopted_source: Option<String>,
     pub(crate) backup: Backups,
     pub(crate) revert: Option<Revert>,
     pub(crate) proposal: Option<Proposal>,
@@ -280,6 +281,10 @@ impl Cluster {
     /// Returns a field of the specification that is text.
     pub(crate) fn text(&self, path: &str) -> Option<&str> {
         self.field(path)?.as_str()
+    }
+
+    pub(crate) fn annotation(&self, key: &str) -> Option<&str> {
+        self.object["metadata"]["annotations"][key].as_str()
     }
 
     pub(crate) fn condition(&self, kind: ConditionType) -> Option<&Condition> {

@@ -238,6 +238,7 @@ fn is_bad(kind: ConditionType, condition: &Condition) -> bool {
         | ConditionType::MembersUpdated
         | ConditionType::ScaleComplete
         | ConditionType::Promoted
+        | ConditionType::Adopted
         | ConditionType::ApprovalNeeded
         | ConditionType::MajorityAtRisk
         | ConditionType::NewerBackups
@@ -259,7 +260,13 @@ fn next(cluster: &Cluster, kind: ConditionType, condition: &Condition) -> Option
     let silent = cluster.status.members.iter().find(|member| member.last_seen.is_some());
     Some(if is_about_members && cluster.spec.paused {
         cluster.command("resume")
-    } else if is_one_of(&[Reason::Blocked, Reason::CannotStore]) {
+    } else if is_one_of(&[
+        Reason::Blocked,
+        Reason::CannotStore,
+        Reason::SourceReturned,
+        Reason::SourceWrites,
+        Reason::NotMarked,
+    ]) {
         // The message has the remedy.
         return None;
     } else if let Some(command) = cluster.obstacle_command().filter(|_| is_about_members) {
@@ -326,15 +333,28 @@ fn warnings(cluster: &Cluster) -> Vec<Problem> {
         let message = format!("spec.lost declares {} lost for good", cluster.spec.lost.join(", "));
         warnings.push(problem("DeclaredLost", &message, None));
     }
+    if let Ok(Some(old)) = crate::adoption::record::in_annotation(cluster) {
+        let message = "the operator does not know of this adoption, so a chart can undo it";
+        warnings.push(problem(
+            "NotHandedOver",
+            message,
+            Some(crate::adoption::command(cluster, &old)),
+        ));
+    }
     let ignored = cluster.condition(ConditionType::FieldsIgnored);
     // An old status may be about fields that are gone.
     let ignored = ignored.filter(|it| it.is_true() && cluster.is_observed());
     let restored = cluster.condition(ConditionType::Restored);
     let risks = [ConditionType::MajorityAtRisk, ConditionType::NewerBackups];
     let others = restored.filter(|it| it.has_reason(Reason::OtherBackups));
+    // The other reasons are problems, which the condition `Ready` has too.
+    let lesser = [Reason::NotRequested, Reason::Released, Reason::ServiceDeleted];
+    let adopted = cluster.condition(ConditionType::Adopted);
+    let adopted = adopted.filter(|it| lesser.iter().any(|reason| it.has_reason(*reason)));
     let conditions = ignored
         .into_iter()
         .chain(others)
+        .chain(adopted)
         .chain(risks.into_iter().filter_map(|kind| cluster.condition(kind)));
     warnings.extend(conditions.map(|it| problem(&it.reason, &it.message, None)));
     let warning = cluster.status.backup.warning.as_ref();

@@ -7,6 +7,7 @@
 //! To add a capability, give it a row with the next level in `Capability::row`, and raise
 //! [`Level::CURRENT`]. A released row never changes: levels are sent to peers and stored.
 
+pub mod promotion;
 pub mod texts;
 
 use std::fmt;
@@ -62,6 +63,8 @@ pub enum Capability {
     ArrivalNotices,
     /// Reports with the stamps of the log's terms, and checks that cover the index of the keys.
     Stamps,
+    /// Refusing changes of the membership without the operator's token.
+    ProtectedMembership,
 }
 
 impl Capability {
@@ -91,7 +94,7 @@ impl Capability {
             | Self::SelectiveReverts
             | Self::OutsideSources
             | Self::ArrivalNotices => (6, [0, 3, 0]),
-            Self::Stamps => (7, [0, 4, 0]),
+            Self::Stamps | Self::ProtectedMembership => (7, [0, 4, 0]),
         }
     }
 

@@ -36,6 +36,12 @@ pub fn tells_of_two_stores(explanation: &str) -> bool {
     explanation.contains("the source takes writes again, so there are two stores")
 }
 
+/// Returns whether a promoted member says that its former source answers.
+#[must_use]
+pub fn tells_of_running_source(explanation: &str) -> bool {
+    explanation.contains("the source still runs") || tells_of_two_stores(explanation)
+}
+
 /// Returns the pod that an operator before 0.4.0 asks the user to delete.
 #[must_use]
 pub fn pod_to_delete(message: &str) -> Option<&str> {

@@ -5,3 +5,7 @@ image: localhost/source-etcd:test
 rootPassword: ""
 # Secret with ca.crt, tls.crt and tls.key.
 tlsSecret: ""
+preUpgradeJob:
+  # Whether a hook removes the members that the chart does not know.
+  enabled: true
+  image: localhost/adoption-clients:test

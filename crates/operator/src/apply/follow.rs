@@ -14,6 +14,7 @@ impl Executor<'_> {
         let member = self.any()?;
         match step {
             FollowStep::Promote => {
+                self.try_adoption().await?;
                 member.check_promotion().await?;
                 // The user may have withdrawn it meanwhile.
                 self.ensure_current().await?;

@@ -30,6 +30,7 @@ impl Feed {
             nodes: self.table::<PartialObjectMeta<Node>, _>(),
             volumes: self.table::<PersistentVolume, _>(),
             classes: self.table::<StorageClass, _>(),
+            marked: Writer::new().0,
             given: UserSecrets::default(),
             pull_secrets: PullSecrets::default(),
 

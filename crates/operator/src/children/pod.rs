@@ -177,6 +177,10 @@ fn container(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
         // unknown variable, but refuse to start with an unknown flag.
         let file = format!("{TOKEN_PATH}/token");
         env.push(json!({"name": "HOLDFAST_OPERATOR_TOKEN_FILE", "value": file}));
+        let is_protected = cluster.status.iter().any(|it| cluster.spec.protects_membership(it));
+        if is_protected && !Capability::ProtectedMembership.is_missing_in(&cluster.spec.version) {
+            env.push(json!({"name": "HOLDFAST_PROTECT_MEMBERSHIP", "value": "true"}));
+        }
     }
     if let Some((_, mount)) = cluster.spec.follow.as_ref().and_then(follow::volume) {
         mounts.push(mount);

@@ -18,10 +18,10 @@ pub(super) async fn report(
         return None;
     }
     match survey.any_member()?.follow_report().await {
-        // After the promotion, only a source that takes writes is news, and the end of that.
+        // After the promotion, only a source that answers is news, and the end of that.
         Ok(report) => {
             let said = status.follow.iter().map(|it| &it.explanation).chain([&report.explanation]);
-            let is_news = { said }.any(|text| planner::texts::tells_of_two_stores(text));
+            let is_news = { said }.any(|text| planner::texts::tells_of_running_source(text));
             (is_following || is_news).then_some(report)
         }
         Err(error) => {

@@ -56,11 +56,13 @@ pub enum ConditionType {
     /// The cluster's own backups have writes of another history than the one that `spec.restore`
     /// has brought back. Only present until that field is changed to `{}` or removed.
     NewerBackups,
+    /// The adopted etcd is stopped, and all its names lead to this cluster. Only with an adoption.
+    Adopted,
 }
 
 impl ConditionType {
     /// All condition types, in the order of the status.
-    pub const ALL: [ConditionType; 21] = [
+    pub const ALL: [ConditionType; 22] = [
         ConditionType::Ready,
         ConditionType::Available,
         ConditionType::Progressing,
@@ -82,6 +84,7 @@ impl ConditionType {
         ConditionType::FieldsIgnored,
         ConditionType::MajorityAtRisk,
         ConditionType::NewerBackups,
+        ConditionType::Adopted,
     ];
 }
 
@@ -278,4 +281,16 @@ pub enum Reason {
     SameNode,
     /// One zone holds a majority of the voters.
     SameZone,
+    /// The adoption is complete.
+    TakenOver,
+    /// The operator is taking the names of the adopted etcd, or stopping it.
+    Adopting,
+    /// The adopted etcd runs, and has not proven that it took no writes.
+    SourceReturned,
+    /// An object of the adopted etcd needs a change, but was created again without the mark.
+    NotMarked,
+    /// An object of the adopted etcd has no mark, so the operator leaves it alone.
+    Released,
+    /// A Service of the adopted etcd is gone.
+    ServiceDeleted,
 }

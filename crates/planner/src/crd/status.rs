@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
+use super::adoption::AdoptedSource;
 use super::backup::BackupStatus;
 use super::cause::{Alarm, HeldChange, StorageCause, TrialStatus};
 use super::condition::{ConditionStatus, ConditionType, Reason};
@@ -86,6 +87,13 @@ pub struct RaftClusterStatus {
     /// State and lag of following the source. Absent without `spec.follow`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub follow: Option<FollowStatus>,
+    /// State of the adopted etcd: `Stopped`, `Stopping`, `Unproven`, `Written` or `Released`.
+    /// Absent before the promotion.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
+    pub adopted_source: Option<AdoptedSource>,
+    /// Pods whose members someone else has removed, in the order in which they are replaced.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub removed_by_others: Vec<String>,
     /// The moments that can be restored, and the newest snapshot. Absent without `spec.backup`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub backup: Option<BackupStatus>,

@@ -33,9 +33,12 @@ pub(super) fn token(view: &View<'_>) -> Next {
 }
 
 /// Returns whether members must have a token: because of `spec.auth`, because users may come from a
-/// source, or because they had one.
+/// source, to protect the membership, or because they had one.
 fn is_token_wanted(view: &View<'_>) -> bool {
-    view.spec.auth.is_some() || view.spec.follow.is_some() || view.record().has_token
+    view.spec.auth.is_some()
+        || view.spec.follow.is_some()
+        || view.spec.protects_membership(&view.observed.cluster.status)
+        || view.record().has_token
 }
 
 /// Returns whether the wanted pods do not yet have the operator's token, because they are built
@@ -155,6 +158,7 @@ pub(super) fn is_refused(view: &View<'_>, step: &Step) -> bool {
         Step::Storage(step) => step.changes_members() && is_denied(view),
         Step::Auth(_)
         | Step::ApplyChild(_)
+        | Step::Adoption(_)
         | Step::DeleteChild(..)
         | Step::ApplyBudget { .. }
         | Step::DeleteBudget(_)

@@ -55,13 +55,19 @@ pub(super) fn promotion(view: &View<'_>) -> Next {
         Next::Nothing
     } else if !is_promotion_wanted(view) {
         if has_begun { Next::Step(Step::Follow(FollowStep::CallOff)) } else { Next::Nothing }
-    } else if obstacle(view, report.state, lag_seconds(report)).is_none() {
+    } else if is_due(view) && (is_source_lost(view) || super::adoption::allows_promotion(view)) {
         let step =
             if is_source_lost(view) { FollowStep::PromoteAlone } else { FollowStep::Promote };
         Next::Step(Step::Follow(step))
     } else {
         Next::Nothing
     }
+}
+
+/// Returns whether a promotion is requested, and the members are ready for it.
+pub(super) fn is_due(view: &View<'_>) -> bool {
+    let Some(report) = &view.observed.follow else { return false };
+    is_promotion_wanted(view) && obstacle(view, report.state, lag_seconds(report)).is_none()
 }
 
 pub(crate) fn is_promotion_wanted(view: &View<'_>) -> bool {

@@ -2,7 +2,7 @@
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
-use super::{change, divergence, harm, recover, relocate, versions};
+use super::{change, divergence, harm, recover, relocate, removed, versions};
 use crate::crd::{Remedy, RemedyAction, in_bytes};
 use crate::observed::{
     DataVerdict, Location, Loss, Mark, MemberId, Membership, ObservedMember, ObservedPod,
@@ -261,6 +261,16 @@ pub(super) fn leftover_volume(view: &View<'_>) -> Next {
             let cluster_id = Some(leader_report.cluster_id);
             let mark = Mark { cluster_id, is_owned: volume.mark.is_owned, ..Mark::default() };
             steps.push(Step::MarkVolume { ordinal, uid: volume.uid.clone(), mark });
+        } else if let Some(first) = removed::awaited_by(view, ordinal)
+            && is_sound(view, ordinal, volume)
+        {
+            if matches!(wait, Next::Nothing) {
+                wait = Next::WaitFor(format!(
+                    "keeping the volume of {} until {} has a new member",
+                    view.pod_name(ordinal),
+                    view.pod_name(first)
+                ));
+            }
         } else if !volume.is_deleting {
             steps.push(Step::DeleteVolume(ordinal, volume.uid.clone()));
         } else if let Some(pod) = pod.filter(|pod| !pod.is_deleting) {
@@ -286,11 +296,14 @@ fn deletion_awaited(view: &View<'_>, ordinal: Ordinal) -> Next {
 /// might get no other.
 fn is_reusable(view: &View<'_>, ordinal: Ordinal, volume: &ObservedVolume) -> bool {
     let is_empty = view.pod(ordinal).is_some_and(|pod| pod.membership.is_awaiting());
-    let stays = volume.location == Location::Present
+    let stays = is_sound(view, ordinal, volume) && !relocate::is_due(view, ordinal);
+    volume.storage.is_static && is_empty && stays
+}
+
+fn is_sound(view: &View<'_>, ordinal: Ordinal, volume: &ObservedVolume) -> bool {
+    volume.location == Location::Present
         && !volume.is_deleting
         && !is_unusable(view, ordinal, volume)
-        && !relocate::is_due(view, ordinal);
-    volume.storage.is_static && is_empty && stays
 }
 
 /// Returns whether no member can join on a volume: it is damaged, the user has given it up, or the

@@ -6,7 +6,7 @@ mod tls;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::{
-    alarm, auth, backup, data, follow, ignored, recover, restore, revert, spread, volumes,
+    adoption, alarm, auth, backup, data, follow, ignored, recover, restore, revert, spread, volumes,
 };
 use crate::crd::{
     Condition, ConditionStatus, ConditionType, MemberPhase, MemberRole, OperationType,
@@ -53,6 +53,7 @@ pub(super) fn conditions(
             }
             ConditionType::Following => from_parts(follow::following(view, status)),
             ConditionType::Promoted => from_parts(follow::promoted(view, decision, status)),
+            ConditionType::Adopted => from_parts(adoption::condition(view)?),
             ConditionType::BackupReady => from_parts(backup::condition(view, status)),
             ConditionType::Restored => from_parts(restore::condition(view, status)?),
             ConditionType::Reverted => from_parts(revert::condition(status)?),
@@ -158,6 +159,9 @@ fn ready(
         let doing = operation.filter(|_| *why == Reason::Bootstrapping);
         let text = doing.map_or(text, |operation| &operation.message);
         return State(ConditionStatus::False, *why, text.clone());
+    }
+    if let Some((reason, text)) = adoption::shortfall(view) {
+        return no(reason, &text);
     }
     let Some(operation) = operation else {
         return match shortage(view) {
@@ -280,6 +284,9 @@ fn degraded(view: &View<'_>, status: &RaftClusterStatus) -> State {
     if let Some((reason @ (Reason::CutOff | Reason::Parted | Reason::SourceWrites), text)) =
         follow::shortfall(view, status)
     {
+        return yes(reason, &text);
+    }
+    if let Some((reason, text)) = adoption::shortfall(view).filter(|it| it.0 != Reason::Adopting) {
         return yes(reason, &text);
     }
     match spread::violation(view) {

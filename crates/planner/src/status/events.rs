@@ -1,6 +1,6 @@
 //! Derives the events to publish from changes of the status and from the step.
 
-use super::{notices, recover, restore, revert, volumes};
+use super::{adoption, notices, recover, restore, revert, volumes};
 use crate::crd::{ConditionStatus, ConditionType, OperationType, RaftClusterStatus, Reason};
 use crate::observed::View;
 use crate::step::{AuthStep, Event, EventReason, PublishAfter, Severity, Step};
@@ -89,6 +89,12 @@ fn changes(before: &RaftClusterStatus, after: &RaftClusterStatus) -> Vec<Event> 
     {
         let text = "the cluster was promoted, and takes writes".to_owned();
         events.push(event(EventReason::ClusterPromoted, Severity::Normal, text));
+    }
+    if let (Some((_, was, _)), Some((ConditionStatus::False, reason, text))) =
+        turned(ConditionType::Adopted)
+        && adoption::is_setback(was, reason)
+    {
+        events.push(event(EventReason::AdoptionUndone, Severity::Warning, text.to_owned()));
     }
     events.extend(backup_resumed(turned(ConditionType::BackupReady)));
     let warning = |status: &RaftClusterStatus| status.backup.as_ref()?.warning.clone();
@@ -239,6 +245,7 @@ fn step_event(view: &View<'_>, step: &Step) -> Option<Event> {
             (EventReason::VolumeDeleted, text)
         }
         Step::Auth(step) => auth_event(*step)?,
+        Step::Adoption(step) => adoption::step_event(view, *step)?,
         Step::Storage(step) => volumes::storage_event(step, view)?,
         Step::Follow(_)
         | Step::Recover(_)

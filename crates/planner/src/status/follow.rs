@@ -3,7 +3,8 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use crate::crd::{
-    ConditionStatus, ConditionType, FollowState, FollowStatus, RaftClusterStatus, Reason,
+    AdoptedSource, ConditionStatus, ConditionType, FollowState, FollowStatus, RaftClusterStatus,
+    Reason,
 };
 use crate::decide::Decision;
 use crate::decide::follow::{
@@ -11,7 +12,7 @@ use crate::decide::follow::{
 };
 use crate::observed::View;
 use crate::step::Step;
-use crate::texts::tells_of_two_stores;
+use crate::texts::{tells_of_running_source, tells_of_two_stores};
 
 /// Interval at which the status shows new numbers. Otherwise each write to the source would also
 /// change the status.
@@ -45,6 +46,8 @@ pub(super) fn status(view: &View<'_>) -> Option<FollowStatus> {
     let is_in_step = |status: &FollowStatus| is_in_step(status.state, status.lag_seconds);
     let is_news = before.state != status.state
         || is_in_step(before) != is_in_step(&status)
+        || tells_of_running_source(&before.explanation)
+            != tells_of_running_source(&status.explanation)
         || tells_of_two_stores(&before.explanation) != tells_of_two_stores(&status.explanation);
     if !is_news && !view.has_passed(before.updated_at.0, RENEWAL_SECONDS) {
         return Some(FollowStatus { promoting: status.promoting, ..before.clone() });
@@ -152,8 +155,16 @@ pub(super) fn promoted(
     let follow = status.follow.as_ref();
     let state = follow.map_or(FollowState::NotFollowing, |follow| follow.state);
     if state == FollowState::Promoted {
-        let text = "the cluster takes writes: remove spec.follow when the source is gone, which \
-                    restarts the pods one at a time";
+        let is_stopped = status.adopted_source == Some(AdoptedSource::Stopped);
+        let text = if view.observed.adoption.is_some() && !is_stopped {
+            "the cluster takes writes: see the condition Adopted"
+        } else if !is_stopped && follow.is_some_and(|it| tells_of_running_source(&it.explanation)) {
+            "the cluster takes writes, and the source still runs: move its clients, and stop all \
+             its members. Keep spec.follow until then, or a lock can get two holders"
+        } else {
+            "the cluster takes writes: remove spec.follow when the source is gone, which \
+             restarts the pods one at a time"
+        };
         let text = match crate::users::foreign_warning(status) {
             Some(warning) => format!("{text}; {warning}, and nobody manages them"),
             None => text.to_owned(),
@@ -170,6 +181,9 @@ pub(super) fn promoted(
         return no(Reason::NotRequested, "set spec.follow.promote to true to promote the cluster");
     }
     let lag = follow.and_then(|follow| follow.lag_seconds);
-    let other = "waiting until the cluster matches the rest of its specification";
+    let other = match crate::decide::adoption::allows_promotion(view) {
+        true => "waiting until the cluster matches the rest of its specification",
+        false => "waiting for the objects of the adopted etcd: see the condition Adopted",
+    };
     no(Reason::Promoting, obstacle(view, state, lag).unwrap_or(other))
 }

@@ -3,6 +3,8 @@
 //! The API server does not refuse these combinations, because existing clusters may have them.
 //! Fields that have a condition of their own, such as `spec.restore`, are reported there.
 
+use versions::Capability;
+
 use crate::crd::{
     AntiAffinity, RaftClusterSpec, RaftClusterStatus, SchedulingSpec, UpdateSpec, UpdateStrategy,
 };
@@ -19,6 +21,7 @@ pub(super) fn message(view: &View<'_>, status: &RaftClusterStatus) -> Option<Str
     found.extend(view.observed.platform.without_effect.iter().cloned());
     found.extend(format::small_volumes(view));
     found.extend(older_authorities(view));
+    found.extend(unprotected_membership(view, status));
     let given = &view.spec.pod_template;
     if given.affinity.is_some()
         && !given.has_anti_affinity()
@@ -55,6 +58,18 @@ pub(super) fn message(view: &View<'_>, status: &RaftClusterStatus) -> Option<Str
         }
     }
     (!found.is_empty()).then(|| found.join("; "))
+}
+
+fn unprotected_membership(view: &View<'_>, status: &RaftClusterStatus) -> Option<String> {
+    let mut versions = status.versions.lowest.iter().chain([&view.spec.version]);
+    let old = versions.find(|version| Capability::ProtectedMembership.is_missing_in(version))?;
+    view.spec.protects_membership(status).then(|| {
+        format!(
+            "spec.protectMembership has no effect on members of version {old}, so the upgrade \
+             hook of an etcd chart can remove them: upgrade to {}",
+            Capability::ProtectedMembership.since()
+        )
+    })
 }
 
 /// Names the authorities that were issued before `authorityDays` got its value.

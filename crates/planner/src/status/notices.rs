@@ -3,6 +3,7 @@
 use crate::crd::{ConditionStatus, ConditionType, ImageStatus, RaftClusterStatus, Reason};
 use crate::decide::format::small_memory;
 use crate::decide::refuse::beyond_version;
+use crate::decide::removed::just_removed;
 use crate::observed::View;
 use crate::step::{Event, EventReason, PublishAfter, Severity};
 
@@ -51,6 +52,16 @@ pub(super) fn changes(view: &View<'_>, after: &RaftClusterStatus) -> Vec<Event> 
             claim.operator
         );
         notices.push((EventReason::SecondOperator, Severity::Warning, text));
+    }
+    for pod in view.pod_names(&just_removed(view)) {
+        let mut text = format!(
+            "someone else has removed the member of {pod}: the operator replaces such members one \
+             at a time"
+        );
+        if !view.spec.protects_membership(after) {
+            text += ". To refuse such removals, set spec.protectMembership to true";
+        }
+        notices.push((EventReason::MemberRemovedByOthers, Severity::Warning, text));
     }
     let event = |(reason, severity, message)| Event {
         reason,

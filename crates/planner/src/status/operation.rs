@@ -150,6 +150,7 @@ fn of(step: &Step) -> Option<Ordinal> {
         | Step::EndJob { .. }
         | Step::Auth(_)
         | Step::Follow(_)
+        | Step::Adoption(_)
         | Step::Recover(_)
         | Step::ApplyStatefulSet { .. }
         | Step::DeleteStatefulSet(_) => None,

@@ -38,6 +38,7 @@ fn activity(view: &View<'_>, step: &Step) -> String {
         Step::Auth(AuthStep::Disable) => "turning authentication off".to_owned(),
         Step::Auth(_) => "setting up the user root".to_owned(),
         Step::Follow(step) => format!("asking the members to {step}"),
+        Step::Adoption(step) => format!("about to {step}"),
         Step::Storage(step) => storage(view, step),
         Step::Recover(RecoverStep::Retire(it)) => {
             format!("taking {} out of the lost cluster", pod(&it.ordinal))

@@ -125,6 +125,16 @@ pub enum EventReason {
     FollowingParted,
     /// The cluster followed another one, and takes writes now.
     ClusterPromoted,
+    /// Names of the adopted etcd lead to this cluster now.
+    NamesRedirected,
+    /// The adopted etcd has returned, and got the alarm `CORRUPT`, so that it takes no writes.
+    SourceFenced,
+    /// The adopted etcd was scaled to 0.
+    SourceStopped,
+    /// The adopted etcd has returned, or one of its objects was changed or deleted.
+    AdoptionUndone,
+    /// Someone other than the operator has removed a member.
+    MemberRemovedByOthers,
     /// Changes are not backed up at the moment.
     BackupFailing,
     /// Everything is backed up again.
@@ -206,6 +216,11 @@ impl EventReason {
             EventReason::UserDeleted => "UserDeleted",
             EventReason::FollowingParted => "FollowingParted",
             EventReason::ClusterPromoted => "ClusterPromoted",
+            EventReason::NamesRedirected => "NamesRedirected",
+            EventReason::SourceFenced => "SourceFenced",
+            EventReason::SourceStopped => "SourceStopped",
+            EventReason::AdoptionUndone => "AdoptionUndone",
+            EventReason::MemberRemovedByOthers => "MemberRemovedByOthers",
             EventReason::BackupFailing => "BackupFailing",
             EventReason::BackupResumed => "BackupResumed",
             EventReason::BackupWarning => "BackupWarning",

@@ -72,6 +72,7 @@ impl World {
             | Step::EndJob { .. }
             | Step::Auth(_)
             | Step::Follow(_)
+            | Step::Adoption(_)
             | Step::Storage(_)
             | Step::Recover(_)
             | Step::ApplyStatefulSet { .. }

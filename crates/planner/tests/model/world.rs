@@ -195,6 +195,7 @@ impl World {
             now: self.now,
             wanted_pods: self.wanted_pods(&cluster),
             follow: self.follow_seen(&cluster),
+            adoption: None,
             backup: None,
             rehearsal: Default::default(),
             revert: Default::default(),
@@ -392,6 +393,7 @@ impl World {
             Step::Auth(step) => return self.change_auth(*step),
             Step::Follow(step) => return self.end_following(*step),
             Step::Recover(step) => return self.recover(step),
+            Step::Adoption(_) => unreachable!("adoptions have a model of their own"),
             Step::Storage(step) => return self.change_storage(step),
             Step::ApplyStatefulSet { replicas } => return self.apply_set(*replicas),
             Step::DeleteStatefulSet(_) => {

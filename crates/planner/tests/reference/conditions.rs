@@ -56,8 +56,14 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
             &[Bootstrapping, Scaling, Updating, Resizing, Repairing, NoLeader, QuorumLost, DataLost,
               Recovering, Hibernated, Paused, Unreachable, OperatorDenied, InvalidSpec, Mismatch,
               UnsupportedVersion, DowngradeForbidden, AlarmRaised, CannotStore, Blocked,
-              NoEndpoints, NotFollowing, Copying, CutOff, CopyingAgain, Parted,
-              SourceWrites],
+              NoEndpoints, Adopting, NotFollowing, Copying, CutOff, CopyingAgain, Parted,
+              SourceWrites, SourceReturned, NotMarked],
+            &[Unreachable],
+        ],
+        ConditionType::Adopted => [
+            &[TakenOver],
+            &[NotRequested, Adopting, SourceReturned, SourceWrites, NotMarked, Released,
+              ServiceDeleted],
             &[Unreachable],
         ],
         ConditionType::Available => [
@@ -74,7 +80,7 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
         ],
         ConditionType::Degraded => [
             &[AlarmRaised, MemberDown, CannotStore, LearnerStuck, SpreadViolated, CutOff, Parted,
-              SourceWrites],
+              SourceWrites, SourceReturned, NotMarked],
             &[AllMembersServe, NoLeader],
             &[OperatorDenied],
         ],

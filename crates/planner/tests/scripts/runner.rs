@@ -1,5 +1,6 @@
 //! Runs the commands of scripts on an observed state.
 
+mod adoption;
 mod auth;
 mod backup;
 mod clients;
@@ -91,6 +92,7 @@ impl ScriptRunner {
             platform: Default::default(),
             auth: ObservedAuth { report: Some(OFF), ..ObservedAuth::default() },
             follow: None,
+            adoption: None,
             backup: None,
             rehearsal: Default::default(),
             revert: Default::default(),
@@ -455,6 +457,7 @@ impl ScriptRunner {
                 | ConditionType::ApprovalNeeded
                 | ConditionType::MajorityAtRisk
                 | ConditionType::NewerBackups
+                | ConditionType::Adopted
                 | ConditionType::FieldsIgnored => false,
             };
             if !is_usual {
@@ -544,6 +547,7 @@ impl Runner for ScriptRunner {
             "restorable" => return Ok(self.restorable()),
             "platform" => words.iter().for_each(|word| self.platform(*word)),
             "alarm" => self.alarm(first),
+            "adoption" => self.adoption(first),
             "claim" => self.claim(first, words[1].1),
             "calm" => return Ok(self.plan_after_records().is_calm.to_string()),
             "founded" => self.founded(),

@@ -70,7 +70,7 @@ impl Certificate {
 pub(super) fn needed_names(old: Option<&Certificate>, source: &Source, name: &str) -> Vec<String> {
     let namespace = source.namespace();
     let mut names = old.map(|old| old.names.clone()).unwrap_or_else(|| {
-        let services = source.record().names.services.into_iter();
+        let services = source.record().services.into_iter();
         services.map(|it| format!("{it}.{namespace}.svc")).chain(source.hosts()).collect()
     });
     names.retain(|name| !["localhost", "127.0.0.1", "::1"].contains(&name.as_str()));

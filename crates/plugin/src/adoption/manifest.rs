@@ -1,10 +1,14 @@
 //! The RaftCluster that behaves like the source.
 
 use kube::Resource as _;
+use planner::adopt::objects::{label, name_of};
 use planner::crd::{RaftCluster, quantity_of};
 use serde_json::{Value, json};
 
-use super::{Answers, Source, items, name_of, policies, text};
+use super::settings::pod_spec;
+use super::source::claim_templates;
+use super::{Answers, Source, policies};
+use crate::cluster::Cluster;
 use crate::members::CLIENT_PORT;
 
 const GIB: u64 = 1 << 30;
@@ -34,7 +38,7 @@ pub(crate) fn password_secret(cluster: &str) -> String {
 }
 
 pub(super) fn replicas(source: &Source) -> usize {
-    (source.record().names.pods.len() | 1).clamp(3, 9)
+    (source.record().pods.len() | 1).clamp(3, 9)
 }
 
 /// Returns `None` if the source's setting cannot be read.
@@ -66,11 +70,17 @@ fn quota_bytes(source: &Source, answers: &Answers) -> u64 {
     known.map_or(2 * GIB, i64::unsigned_abs).clamp(16 << 20, 100 * GIB)
 }
 
-fn storage_class(source: &Source) -> Option<&Value> {
-    let template = &source.set["spec"]["volumeClaimTemplates"][0];
-    let first = format!("{}-{}", name_of(template), source.record().names.pods.first()?);
-    let claim = source.claims.iter().find(|claim| name_of(claim) == first);
-    claim.unwrap_or(template)["spec"].get("storageClassName").filter(|it| !text(it).is_empty())
+fn storage_class(source: &Source) -> Option<&str> {
+    let template = claim_templates(&source.set).first()?;
+    let first = format!("{}-{}", name_of(&template.metadata), source.record().pods.first()?);
+    let claim = source.claims.iter().find(|claim| name_of(&claim.metadata) == first);
+    claim
+        .unwrap_or(template)
+        .spec
+        .as_ref()?
+        .storage_class_name
+        .as_deref()
+        .filter(|it| !it.is_empty())
 }
 
 /// Returns the RaftCluster `name`. `tls` is the Secret with its certificate.
@@ -82,6 +92,7 @@ pub(crate) fn manifest(source: &Source, answers: &Answers, name: &str, tls: Opti
     let size = |bytes: u64| quantity_of(bytes.next_multiple_of(GIB));
     let mut spec = json!({
         "replicas": replicas(source),
+        "protectMembership": true,
         "storage": {"size": size(4 * quota)},
         "tls": {"client": {"disabled": {}}},
         "server": {
@@ -102,12 +113,14 @@ pub(crate) fn manifest(source: &Source, answers: &Answers, name: &str, tls: Opti
         });
     }
     if let Some(class) = storage_class(source) {
-        spec["storage"]["storageClassName"] = class.clone();
+        spec["storage"]["storageClassName"] = class.into();
     }
-    for field in ["nodeSelector", "tolerations"] {
-        if let Some(value) = source.set["spec"]["template"]["spec"].get(field) {
-            spec["podTemplate"][field] = value.clone();
-        }
+    let pod = pod_spec(&source.set).cloned().unwrap_or_default();
+    if let Some(selector) = pod.node_selector {
+        spec["podTemplate"]["nodeSelector"] = json!(selector);
+    }
+    if let Some(tolerations) = pod.tolerations {
+        spec["podTemplate"]["tolerations"] = json!(tolerations);
     }
     if let Some(secret) = tls {
         spec["tls"]["client"] = json!({"secretRef": {"name": secret}});
@@ -138,16 +151,32 @@ fn left_out(source: &Source, answers: &Answers) -> Vec<String> {
             || (flag == "quota-backend-bytes" && value.parse() == Ok(quota_bytes(source, answers)));
         !is_taken && !REPLACED.split(' ').any(|start| flag.starts_with(start))
     });
-    let pod = &source.set["spec"]["template"]["spec"];
-    let fields = ["affinity", "topologySpreadConstraints", "priorityClassName"].into_iter();
-    let fields = fields.filter(|field| pod.get(field).is_some());
-    let sidecars = (items(&pod["containers"]).len() > 1).then_some("sidecars");
-    settings.into_keys().chain(fields.chain(sidecars).map(str::to_owned)).collect()
+    let pod = pod_spec(&source.set).cloned().unwrap_or_default();
+    let fields = [
+        pod.affinity.map(|_| "affinity"),
+        pod.topology_spread_constraints.map(|_| "topologySpreadConstraints"),
+        pod.priority_class_name.map(|_| "priorityClassName"),
+        (pod.containers.len() > 1).then_some("sidecars"),
+    ];
+    settings.into_keys().chain(fields.into_iter().flatten().map(str::to_owned)).collect()
+}
+
+/// Returns the major version of the source's chart, if that is called etcd, like Bitnami's.
+fn chart_version(source: &Source) -> Option<u32> {
+    let version = label(&source.set.metadata, "helm.sh/chart")?.strip_prefix("etcd-")?;
+    version.split('.').next()?.parse().ok()
 }
 
 /// Returns what the user should know before the cluster `name` takes over.
-pub(crate) fn remarks(source: &Source, answers: &Answers, name: &str) -> Vec<String> {
-    let (mut all, old, names) = (Vec::new(), source.name(), source.record().names);
+pub(crate) fn remarks(
+    source: &Source,
+    answers: &Answers,
+    name: &str,
+    copy: Option<&Cluster>,
+) -> Vec<String> {
+    let mut all = Vec::new();
+    let old = source.name();
+    let record = source.record();
     if !source.has_tls() {
         all.push(format!("{name} has no TLS for clients, like {old}. That cannot change later."));
     }
@@ -158,13 +187,26 @@ pub(crate) fn remarks(source: &Source, answers: &Answers, name: &str) -> Vec<Str
     if source.port() != CLIENT_PORT {
         all.push(format!("Clients that name single pods must change to port {CLIENT_PORT}."));
     }
-    if items(&source.set["spec"]["volumeClaimTemplates"]).is_empty() {
+    if claim_templates(&source.set).is_empty() {
         all.push(format!("{old} has no volume claims, so its own data may end with its pods."));
     }
-    for service in source.own_services().map(name_of) {
-        if service != names.headless && !names.services.iter().any(|it| it == service) {
+    for service in source.own_services().map(|it| name_of(&it.metadata)) {
+        if !record.all_services().any(|it| it == service) {
             all.push(format!("The Service {service} has no port for clients, and is not moved."));
         }
+    }
+    if chart_version(source) >= Some(11) {
+        all.push(format!(
+            "The chart's pre-upgrade Job will try to remove the members of {name}, and so fail \
+             each upgrade until you turn off etcd or preUpgradeJob.enabled."
+        ));
+    }
+    if let Some(gap) = policies::gap(source, name, copy) {
+        all.push(format!(
+            "NetworkPolicy {} admits clients to {old} that no policy admits to {name} in the same \
+             terms. Add them, unless they are to be shut out.",
+            gap.policy
+        ));
     }
     all.extend(answers.takeover.warnings().iter().map(|warning| format!("Note that {warning}.")));
     all.extend(policies::concerning(source).iter().map(|policy| {

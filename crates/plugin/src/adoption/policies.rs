@@ -2,58 +2,73 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::networking::v1::{NetworkPolicyPeer, NetworkPolicyPort, NetworkPolicySpec};
+use k8s_openapi::api::networking::v1::{NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::core::{Selector, SelectorExt as _};
+use planner::adopt::objects::name_of;
 use planner::crd::ours;
 use serde::Deserialize as _;
-use serde_json::{Value, json};
 
-use super::{Source, entries, items, name_of};
+use super::Source;
 use crate::cluster::Cluster;
 use crate::members::CLIENT_PORT;
 
-fn matches(selector: &Value, labels: &Value) -> bool {
-    let labels = BTreeMap::deserialize(labels).unwrap_or_default();
-    let selector = LabelSelector::deserialize(selector).unwrap_or_default();
-    Selector::try_from(selector).is_ok_and(|selector| selector.matches(&labels))
+type Labels = BTreeMap<String, String>;
+
+fn matches(selector: LabelSelector, labels: &Labels) -> bool {
+    Selector::try_from(selector).is_ok_and(|selector| selector.matches(labels))
 }
 
-fn old_labels(source: &Source) -> &Value {
-    &source.set["spec"]["template"]["metadata"]["labels"]
+fn old_labels(source: &Source) -> Labels {
+    source.pod_metadata().and_then(|it| it.labels.clone()).unwrap_or_default()
 }
 
-fn guards(policy: &Value, labels: &Value) -> bool {
-    items(&policy["spec"]["policyTypes"]).contains(&json!("Ingress"))
-        && matches(&policy["spec"]["podSelector"], labels)
+fn new_labels(name: &str, copy: Option<&Cluster>) -> Labels {
+    let own = [
+        (&*ours("cluster"), name),
+        ("app.kubernetes.io/instance", name),
+        ("app.kubernetes.io/name", "holdfast"),
+        ("app.kubernetes.io/managed-by", "holdfast-operator"),
+    ];
+    let mut labels = Labels::from(own.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    for path in ["/inheritedMetadata/labels", "/podTemplate/metadata/labels"] {
+        let given = copy.and_then(|copy| Labels::deserialize(copy.field(path)?).ok());
+        labels.extend(given.unwrap_or_default());
+    }
+    labels
+}
+
+fn guards(policy: &NetworkPolicy, labels: &Labels) -> bool {
+    let spec = policy.spec.clone().unwrap_or_default();
+    spec.policy_types.iter().flatten().any(|kind| kind == "Ingress")
+        && matches(spec.pod_selector.unwrap_or_default(), labels)
 }
 
 /// Returns the policies that select or name the source's pods.
 pub(super) fn concerning(source: &Source) -> Vec<&str> {
-    let concerns = |policy: &&Value| {
-        let spec = &policy["spec"];
-        let rules = items(&spec["ingress"]).iter().chain(items(&spec["egress"]));
-        let peers = rules.flat_map(|rule| items(&rule["from"]).iter().chain(items(&rule["to"])));
-        let selectors = peers.filter_map(|peer| peer.get("podSelector"));
-        selectors.chain([&spec["podSelector"]]).any(|it| matches(it, old_labels(source)))
+    let concerns = |policy: &&NetworkPolicy| {
+        let spec = policy.spec.clone().unwrap_or_default();
+        let from = spec.ingress.into_iter().flatten().filter_map(|rule| rule.from);
+        let to = spec.egress.into_iter().flatten().filter_map(|rule| rule.to);
+        let named = from.chain(to).flatten().filter_map(|peer| peer.pod_selector);
+        named
+            .chain([spec.pod_selector.unwrap_or_default()])
+            .any(|it| matches(it, &old_labels(source)))
     };
-    source.policies.iter().filter(concerns).map(name_of).collect()
+    source.policies.iter().filter(concerns).map(|policy| name_of(&policy.metadata)).collect()
 }
 
-/// Returns whom a policy admits to one of these ports. `None` stands for everybody.
-fn admitted(policy: &Value, ports: &[Value]) -> Vec<Option<NetworkPolicyPeer>> {
-    let spec = NetworkPolicySpec::deserialize(&policy["spec"]).unwrap_or_default();
+/// Returns whom a policy admits to a port with these names. `None` stands for everybody.
+fn admitted(policy: &NetworkPolicy, port: i32, names: &[String]) -> Vec<Option<NetworkPolicyPeer>> {
+    let spec = policy.spec.clone().unwrap_or_default();
     let is_open = |open: &NetworkPolicyPort| match &open.port {
         _ if open.protocol.as_deref().is_some_and(|it| it != "TCP") => false,
         None => true,
-        Some(IntOrString::String(name)) => ports.contains(&json!(name)),
-        Some(IntOrString::Int(first)) => {
-            let range = i64::from(*first)..=open.end_port.unwrap_or(*first).into();
-            ports.iter().filter_map(Value::as_i64).any(|port| range.contains(&port))
-        }
+        Some(IntOrString::String(name)) => names.contains(name),
+        Some(IntOrString::Int(first)) => (*first..=open.end_port.unwrap_or(*first)).contains(&port),
     };
-    let name = super::text(&policy["metadata"]["namespace"]).to_owned();
+    let name = policy.metadata.namespace.clone().unwrap_or_default();
     let match_labels = Some([("kubernetes.io/metadata.name".to_owned(), name)].into());
     let own_namespace = LabelSelector { match_labels, match_expressions: None };
     let mut peers = Vec::new();
@@ -88,38 +103,29 @@ fn covers(new: Option<&NetworkPolicyPeer>, old: Option<&NetworkPolicyPeer>) -> b
         && includes(&pods(new), &pods(old))
 }
 
-/// Returns a policy whose clients could not reach the pods of `name`, or whose protection these
-/// would lack.
-pub(super) fn unmatched<'a>(
-    source: &'a Source,
-    name: &str,
-    copy: Option<&Cluster>,
-) -> Option<&'a str> {
-    let mut labels = json!({
-        ours("cluster"): name,
-        "app.kubernetes.io/instance": name,
-        "app.kubernetes.io/name": "holdfast",
-        "app.kubernetes.io/managed-by": "holdfast-operator",
-    });
-    let paths = ["/inheritedMetadata/labels", "/podTemplate/metadata/labels"];
-    for (key, value) in paths.iter().filter_map(|path| copy?.field(path)).flat_map(entries) {
-        labels[key] = value.clone();
-    }
-    let targets = source.record().targets;
-    let old_clients = |policy: &Value| admitted(policy, &targets);
-    let new_clients = |policy: &Value| admitted(policy, &[json!(CLIENT_PORT), json!("client")]);
-    let mut old = source.policies.iter().filter(|policy| guards(policy, old_labels(source)));
-    let new = Vec::from_iter(source.policies.iter().filter(|policy| guards(policy, &labels)));
+/// A policy of the source whose clients may not reach the new pods, or whose protection these lack.
+pub(super) struct Gap<'a> {
+    pub(super) policy: &'a str,
+    /// Whether a policy for the new pods alone admits others. Its author may have meant that.
+    pub(super) is_chosen: bool,
+}
+
+pub(super) fn gap<'a>(source: &'a Source, name: &str, copy: Option<&Cluster>) -> Option<Gap<'a>> {
+    let old_labels = old_labels(source);
+    let new_labels = new_labels(name, copy);
+    let record = source.record();
+    let old_clients = |policy: &NetworkPolicy| admitted(policy, record.port, &record.port_names);
+    let new_clients =
+        |policy: &NetworkPolicy| admitted(policy, CLIENT_PORT.into(), &["client".to_owned()]);
+    let mut old = source.policies.iter().filter(|policy| guards(policy, &old_labels));
+    let new = Vec::from_iter(source.policies.iter().filter(|policy| guards(policy, &new_labels)));
     if new.is_empty() && old.clone().any(|policy| old_clients(policy).contains(&None)) {
         return None;
     }
-    // The author of a policy for the new pods has chosen their clients.
-    if new.iter().any(|it| !guards(it, old_labels(source)) && !new_clients(it).is_empty()) {
-        return None;
-    }
+    let is_chosen = new.iter().any(|it| !guards(it, &old_labels) && !new_clients(it).is_empty());
     let allowed = Vec::from_iter(new.into_iter().flat_map(new_clients));
     let is_allowed =
         |client: &Option<_>| allowed.iter().any(|it| covers(it.as_ref(), client.as_ref()));
-    old.find(|policy| allowed.is_empty() || !old_clients(policy).iter().all(is_allowed))
-        .map(name_of)
+    let policy = old.find(|it| allowed.is_empty() || !old_clients(it).iter().all(is_allowed))?;
+    Some(Gap { policy: name_of(&policy.metadata), is_chosen })
 }

@@ -1,11 +1,15 @@
 //! Why a source is not adopted.
 
-use serde_json::Value;
+use k8s_openapi::api::core::v1::{Pod, Service};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::Resource;
+use planner::adopt::objects::{Saved, deletes_claims, name_of};
+use planner::crd::FollowSpec;
+use serde::Deserialize as _;
 
 use super::certificate::{Certificate, needed_names};
-use super::routes::adopter;
 use super::source::selects;
-use super::{Answers, Source, entries, has_pod, items, name_of, policies, text};
+use super::{Answers, Source, policies};
 use crate::api::selector;
 use crate::cluster::Cluster;
 use crate::flags::Adopt;
@@ -93,14 +97,14 @@ pub(crate) enum Refusal {
 }
 
 /// Returns what would put the StatefulSet back.
-fn manager(metadata: &Value) -> Option<String> {
-    let keys = entries(&metadata["labels"]).chain(entries(&metadata["annotations"]));
-    let writers = items(&metadata["managedFields"]).iter().map(|it| text(&it["manager"]));
-    let marks: Vec<&str> = keys.map(|(key, _)| key.as_str()).chain(writers).collect();
+fn manager(metadata: &ObjectMeta) -> Option<String> {
+    let keys = metadata.labels.iter().chain(&metadata.annotations).flat_map(|all| all.keys());
+    let writers = metadata.managed_fields.iter().flatten().filter_map(|it| it.manager.as_ref());
+    let marks = Vec::from_iter(keys.chain(writers));
     let tools = [("argocd", "Argo CD"), ("fluxcd.io/", "Flux")];
     let tool = tools.iter().find(|(word, _)| marks.iter().any(|mark| mark.contains(word)));
-    let owner = items(&metadata["ownerReferences"]).iter().find(|it| it["controller"] == true);
-    let owner = owner.map(|it| format!("{} {}", text(&it["kind"]), text(&it["name"])));
+    let owner = metadata.owner_references.iter().flatten().find(|it| it.controller == Some(true));
+    let owner = owner.map(|it| format!("{} {}", it.kind, it.name));
     owner.or(tool.map(|(_, tool)| (*tool).to_owned()))
 }
 
@@ -111,17 +115,17 @@ pub(crate) fn of_objects(
     certificate: Option<&[u8]>,
     copy: Option<&Cluster>,
 ) -> Vec<Refusal> {
-    let (spec, name) = (&source.set["spec"], &flags.name);
-    let deletes = spec["persistentVolumeClaimRetentionPolicy"]["whenScaled"] == "Delete";
-    let policy = policies::unmatched(source, name, copy);
+    let name = &flags.name;
+    let gap = policies::gap(source, name, copy).filter(|gap| !gap.is_chosen);
+    let manager = if flags.sync_paused { None } else { manager(&source.set.metadata) };
     let all = [
-        manager(&source.set["metadata"]).filter(|_| !flags.sync_paused).map(Refusal::Managed),
-        deletes.then_some(Refusal::DeletesClaims),
-        (spec["replicas"] == 0).then_some(Refusal::NoPods),
+        manager.map(Refusal::Managed),
+        deletes_claims(&source.set).then_some(Refusal::DeletesClaims),
+        source.record().pods.is_empty().then_some(Refusal::NoPods),
         source.is_on("enable-v2").then_some(Refusal::V2),
         (source.listeners().len() > 1).then_some(Refusal::SeveralPorts),
         of_tls(source, name, certificate),
-        policy.map(|policy| Refusal::Unprotected(policy.to_owned(), selector(name))),
+        gap.map(|gap| Refusal::Unprotected(gap.policy.to_owned(), selector(name))),
         copy.map_or_else(|| of_name(source, name), |copy| of_copy(source, copy)),
     ];
     all.into_iter().flatten().chain(of_services(source)).collect()
@@ -144,38 +148,42 @@ fn of_tls(source: &Source, name: &str, certificate: Option<&[u8]>) -> Option<Ref
 }
 
 fn of_services(source: &Source) -> Vec<Refusal> {
-    let (mut all, names) = (Vec::new(), source.record().names);
-    let headless = source.own_services().find(|it| name_of(it) == names.headless);
-    if headless.is_none_or(|service| service["spec"]["clusterIP"] != "None") {
-        all.push(Refusal::NoHeadless(names.headless.clone()));
+    let mut all = Vec::new();
+    let record = source.record();
+    let named = |name: &String| source.own_services().find(|it| name_of(&it.metadata) == name);
+    let address = |service: &Service| service.spec.as_ref()?.cluster_ip.clone();
+    if named(&record.headless_service).and_then(address).as_deref() != Some("None") {
+        all.push(Refusal::NoHeadless(record.headless_service.clone()));
     }
     // The Jobs of a chart often have the labels of its members.
-    let is_other = |pod: &&Value| {
-        !has_pod(source.name(), pod) && pod["metadata"]["ownerReferences"][0]["kind"] != "Job"
+    let is_other = |pod: &&Pod| {
+        !source.has_pod(pod)
+            && pod.metadata.owner_references.iter().flatten().all(|it| it.kind != "Job")
     };
-    let moved = source.own_services().filter(|it| names.services.contains(&name_of(it).into()));
-    for service in moved.chain(headless) {
-        let name = name_of(service).to_owned();
-        if let Some(saved) = adopter(service) {
+    for service in record.all_services().filter_map(named) {
+        let name = name_of(&service.metadata).to_owned();
+        let mut others = source.pods.iter().filter(is_other).map(|pod| &pod.metadata);
+        if let Some(saved) = Saved::of(service) {
             all.push(Refusal::Taken(name, saved.cluster));
-        } else if let Some(pod) =
-            source.pods.iter().filter(is_other).find(|it| selects(service, it))
-        {
+        } else if let Some(pod) = others.find(|pod| selects(service, pod)) {
             all.push(Refusal::SharedService(name, name_of(pod).to_owned()));
         }
     }
     all
 }
 
+fn has(all: &[impl Resource], name: &str) -> bool {
+    all.iter().any(|object| name_of(object.meta()) == name)
+}
+
 fn of_name(source: &Source, name: &str) -> Option<Refusal> {
-    let has = |all: &[Value], name: &str| all.iter().any(|object| name_of(object) == name);
-    let needed = [
-        ("StatefulSet", &source.sets, name.to_owned()),
-        ("Service", &source.services, name.to_owned()),
-        ("Service", &source.services, format!("{name}-peers")),
-    ];
-    if let Some((kind, _, name)) = needed.into_iter().find(|(_, all, name)| has(all, name)) {
-        return Some(Refusal::Collision(kind, name));
+    if has(&source.sets, name) {
+        return Some(Refusal::Collision("StatefulSet", name.to_owned()));
+    }
+    for service in [name.to_owned(), format!("{name}-peers")] {
+        if has(&source.services, &service) {
+            return Some(Refusal::Collision("Service", service));
+        }
     }
     let secrets = ["peer-ca", "peer-tls", "operator-token"].map(|end| format!("{name}-{end}"));
     if let Some((_, secret)) = source.mounted.keys().find(|(_, it)| secrets.contains(it)) {
@@ -187,14 +195,15 @@ fn of_name(source: &Source, name: &str) -> Option<Refusal> {
 
 /// Judges whether a RaftCluster that exists is a copy of the source.
 pub(crate) fn of_copy(source: &Source, copy: &Cluster) -> Option<Refusal> {
-    let (follow, names) = (&copy.object["spec"]["follow"], source.record().names);
+    let follow = copy.field("/follow").and_then(|it| FollowSpec::deserialize(it).ok());
+    let names = source.record();
     let namespace = source.namespace();
     let domains = [":".into(), format!(".{namespace}:"), format!(".{namespace}.svc")];
     let hosts: Vec<String> = domains.iter().flat_map(|domain| names.followed(domain)).collect();
-    let is_pod = |url: &Value| hosts.iter().any(|host| text(url).contains(&format!("://{host}")));
-    let cause = if follow.is_null() || !items(&follow["endpoints"]).iter().all(is_pod) {
+    let is_pod = |url: &String| hosts.iter().any(|host| url.contains(&format!("://{host}")));
+    let cause = if !follow.as_ref().is_some_and(|it| it.endpoints.iter().all(is_pod)) {
         "spec.follow.endpoints are not the pods of this StatefulSet"
-    } else if follow["sourceLost"] == true {
+    } else if follow.is_some_and(|it| it.source_lost) {
         "spec.follow.sourceLost would let both clusters take writes"
     } else if copy.field("/tls/client/disabled").is_some() == source.has_tls() {
         "the cluster and etcd must both use TLS for clients, or neither"
@@ -206,7 +215,7 @@ pub(crate) fn of_copy(source: &Source, copy: &Cluster) -> Option<Refusal> {
 
 /// Judges what the running etcd says.
 pub(crate) fn of_members(source: &Source, answers: &Answers) -> Vec<Refusal> {
-    let (mut all, names) = (Vec::new(), source.record().names);
+    let mut all = Vec::new();
     let mut inside = Vec::new();
     for (pod, status) in &answers.statuses {
         let id = status.header.as_ref().map_or(0, |header| header.member_id);
@@ -221,7 +230,7 @@ pub(crate) fn of_members(source: &Source, answers: &Answers) -> Vec<Refusal> {
     }
     let outside = answers.members.iter().filter(|member| !inside.contains(&member.id));
     all.extend(outside.map(|member| Refusal::Outsider(member.id)));
-    for service in names.services {
+    for service in source.record().services {
         let forms = [format!("://{service}:"), format!("://{service}.{}", source.namespace())];
         let mut urls = answers.members.iter().flat_map(|member| &member.peer_ur_ls);
         if inside.len() > 1 && urls.any(|url| forms.iter().any(|form| url.contains(form))) {

@@ -2,82 +2,120 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{
+    Container, EnvFromSource, EnvVar, KeyToPath, PodSpec, VolumeMount,
+};
 use serde_json::Value;
 
-use super::{entries, items, text};
+/// A kind of object that provides variables and files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Provider {
+    Secret,
+    ConfigMap,
+}
 
-/// A kind, `secret` or `configMap`, and a name.
-type Reference = (&'static str, String);
+/// Such a kind, and a name.
+type Reference = (Provider, String);
 
 /// The contents of Secrets and ConfigMaps.
 pub(crate) type Mounted = BTreeMap<Reference, BTreeMap<String, String>>;
 
-const KINDS: [&str; 2] = ["secret", "configMap"];
+pub(super) fn pod_spec(set: &StatefulSet) -> Option<&PodSpec> {
+    set.spec.as_ref()?.template.spec.as_ref()
+}
 
 /// Returns the container that runs etcd.
-pub(super) fn container(set: &Value) -> &Value {
-    let all = &set["spec"]["template"]["spec"]["containers"];
-    let named = items(all).iter().find(|it| it["name"] == "etcd");
-    let serves = |it: &&Value| items(&it["ports"]).iter().any(|it| it["containerPort"] == 2379);
-    named.or_else(|| items(all).iter().find(serves)).unwrap_or(&all[0])
+pub(super) fn container(set: &StatefulSet) -> Option<&Container> {
+    let all = &pod_spec(set)?.containers;
+    let named = all.iter().find(|it| it.name == "etcd");
+    let serves = |it: &&Container| it.ports.iter().flatten().any(|it| it.container_port == 2379);
+    named.or_else(|| all.iter().find(serves)).or(all.first())
 }
 
-/// Reads a field such as `secretRef` or `configMapRef`, whose name ends with `suffix`.
-fn reference<'a>(parent: &'a Value, suffix: &str) -> Option<(Reference, &'a Value)> {
-    KINDS.into_iter().find_map(|kind| {
-        let field = &parent[format!("{kind}{suffix}")];
-        let name = field["name"].as_str().or(field["secretName"].as_str())?;
-        Some(((kind, name.to_owned()), field))
-    })
+/// Returns the object and the key from which a variable comes.
+fn of_variable(variable: &EnvVar) -> Option<(Reference, &str)> {
+    let from = variable.value_from.as_ref()?;
+    if let Some(secret) = &from.secret_key_ref {
+        return Some(((Provider::Secret, secret.name.clone()), &secret.key));
+    }
+    let map = from.config_map_key_ref.as_ref()?;
+    Some(((Provider::ConfigMap, map.name.clone()), &map.key))
 }
 
-/// Returns the Secrets and ConfigMaps behind a volume mount.
-fn behind<'a>(set: &'a Value, mount: &'a Value) -> impl Iterator<Item = (Reference, &'a Value)> {
-    let volumes = items(&set["spec"]["template"]["spec"]["volumes"]).iter();
-    let volumes = volumes.filter(|volume| volume["name"] == mount["name"]);
-    let parts = volumes.flat_map(|it| items(&it["projected"]["sources"]).iter().chain([it]));
-    parts.filter_map(|part| reference(part, ""))
+fn of_variables(from: &EnvFromSource) -> Option<Reference> {
+    match &from.secret_ref {
+        Some(secret) => Some((Provider::Secret, secret.name.clone())),
+        None => Some((Provider::ConfigMap, from.config_map_ref.as_ref()?.name.clone())),
+    }
+}
+
+/// Returns the Secrets and ConfigMaps behind a volume mount, each with the keys that it lists.
+fn behind(set: &StatefulSet, mount: &VolumeMount) -> Vec<(Reference, Vec<KeyToPath>)> {
+    let mut all = Vec::new();
+    let mut volumes = pod_spec(set).into_iter().flat_map(|pod| pod.volumes.iter().flatten());
+    let Some(volume) = volumes.find(|volume| volume.name == mount.name).cloned() else {
+        return all;
+    };
+    let mut add =
+        |kind, name, items: Option<_>| all.push(((kind, name), items.unwrap_or_default()));
+    if let Some(secret) = volume.secret {
+        add(Provider::Secret, secret.secret_name.unwrap_or_default(), secret.items);
+    }
+    if let Some(map) = volume.config_map {
+        add(Provider::ConfigMap, map.name, map.items);
+    }
+    for part in volume.projected.and_then(|it| it.sources).unwrap_or_default() {
+        if let Some(secret) = part.secret {
+            add(Provider::Secret, secret.name, secret.items);
+        }
+        if let Some(map) = part.config_map {
+            add(Provider::ConfigMap, map.name, map.items);
+        }
+    }
+    all
 }
 
 /// Returns the Secrets and ConfigMaps that etcd's container uses.
-pub(crate) fn references(set: &Value) -> BTreeSet<Reference> {
-    let list = |field: &str| items(&container(set)[field]).iter();
-    let single = list("env").filter_map(|it| reference(&it["valueFrom"], "KeyRef"));
-    let whole = list("envFrom").filter_map(|it| reference(it, "Ref"));
-    let files = list("volumeMounts").flat_map(|mount| behind(set, mount));
-    single.chain(whole).chain(files).map(|(reference, _)| reference).collect()
+pub(crate) fn references(set: &StatefulSet) -> BTreeSet<Reference> {
+    let Some(container) = container(set) else { return BTreeSet::new() };
+    let single = container.env.iter().flatten().filter_map(|it| Some(of_variable(it)?.0));
+    let whole = container.env_from.iter().flatten().filter_map(of_variables);
+    let files = container.volume_mounts.iter().flatten().flat_map(|mount| behind(set, mount));
+    single.chain(whole).chain(files.map(|(reference, _)| reference)).collect()
 }
 
 /// Returns the content of a file in etcd's container, if a Secret or ConfigMap provides it.
-pub(super) fn file<'a>(set: &Value, mounted: &'a Mounted, path: &str) -> Option<&'a str> {
-    items(&container(set)["volumeMounts"]).iter().find_map(|mount| {
-        let below = path.strip_prefix(text(&mount["mountPath"]).trim_end_matches('/'))?;
-        let inside = format!("{}{below}", text(&mount["subPath"]));
+pub(super) fn file<'a>(set: &StatefulSet, mounted: &'a Mounted, path: &str) -> Option<&'a str> {
+    container(set)?.volume_mounts.iter().flatten().find_map(|mount| {
+        let below = path.strip_prefix(mount.mount_path.trim_end_matches('/'))?;
+        let inside = format!("{}{below}", mount.sub_path.as_deref().unwrap_or_default());
         let inside = inside.trim_start_matches('/');
-        behind(set, mount).find_map(|(reference, field)| {
-            let key = match items(&field["items"]) {
+        behind(set, mount).into_iter().find_map(|(reference, items)| {
+            let key = match items.as_slice() {
                 [] => inside,
-                listed => text(&listed.iter().find(|it| it["path"] == inside)?["key"]),
+                listed => &listed.iter().find(|it| it.path == inside)?.key,
             };
             mounted.get(&reference)?.get(key).map(String::as_str)
         })
     })
 }
 
-fn variables(container: &Value, mounted: &Mounted) -> BTreeMap<String, String> {
+fn variables(container: &Container, mounted: &Mounted) -> BTreeMap<String, String> {
     let mut all = BTreeMap::new();
-    for from in items(&container["envFrom"]) {
-        let data = reference(from, "Ref").and_then(|(reference, _)| mounted.get(&reference));
+    for from in container.env_from.iter().flatten() {
+        let prefix = from.prefix.as_deref().unwrap_or_default();
+        let data = of_variables(from).and_then(|reference| mounted.get(&reference));
         for (key, value) in data.into_iter().flatten() {
-            all.insert(format!("{}{key}", text(&from["prefix"])), value.clone());
+            all.insert(format!("{prefix}{key}"), value.clone());
         }
     }
-    for variable in items(&container["env"]) {
-        let value = match reference(&variable["valueFrom"], "KeyRef") {
-            Some((from, at)) => mounted.get(&from).and_then(|it| it.get(text(&at["key"]))).cloned(),
-            None => variable["value"].as_str().map(|value| expanded(value, &all)),
+    for variable in container.env.iter().flatten() {
+        let value = match of_variable(variable) {
+            Some((from, key)) => mounted.get(&from).and_then(|data| data.get(key)).cloned(),
+            None => variable.value.as_ref().map(|value| expanded(value, &all)),
         };
-        all.extend(value.map(|value| (text(&variable["name"]).to_owned(), value)));
+        all.extend(value.map(|value| (variable.name.clone(), value)));
     }
     all
 }
@@ -90,16 +128,17 @@ fn expanded(text: &str, variables: &BTreeMap<String, String>) -> String {
 }
 
 /// Returns the settings by the names of their flags.
-pub(super) fn read(set: &Value, mounted: &Mounted) -> BTreeMap<String, String> {
-    let (container, mut all) = (container(set), BTreeMap::new());
+pub(super) fn read(set: &StatefulSet, mounted: &Mounted) -> BTreeMap<String, String> {
+    let mut all = BTreeMap::new();
+    let Some(container) = container(set) else { return all };
     let variables = variables(container, mounted);
     for (name, value) in &variables {
         let flag = name.strip_prefix("ETCD_").map(|it| it.to_lowercase().replace('_', "-"));
         all.extend(flag.map(|flag| (flag, value.clone())));
     }
     // An argument may be a whole script.
-    let line = items(&container["command"]).iter().chain(items(&container["args"]));
-    let line = expanded(&line.map(text).collect::<Vec<_>>().join(" "), &variables);
+    let line = container.command.iter().chain(&container.args).flatten();
+    let line = expanded(&line.cloned().collect::<Vec<_>>().join(" "), &variables);
     let mut words = line.split_whitespace().filter(|word| *word != "\\").peekable();
     while let Some(word) = words.next() {
         let Some(flag) = word.strip_prefix("--") else { continue };
@@ -111,7 +150,8 @@ pub(super) fn read(set: &Value, mounted: &Mounted) -> BTreeMap<String, String> {
     if let Some(config) = config.and_then(|text| serde_yaml::from_str::<Value>(text).ok()) {
         // With a file, etcd ignores flags and variables. The image's scripts read the password.
         all.retain(|flag, _| flag.starts_with("root-password"));
-        let fields = entries(&config).chain(entries(&config["client-transport-security"]));
+        let parts = [&config, &config["client-transport-security"]];
+        let fields = parts.into_iter().filter_map(Value::as_object).flatten();
         for (flag, value) in fields.filter(|(_, it)| !it.is_object() && !it.is_null()) {
             all.insert(flag.clone(), value.as_str().map_or(value.to_string(), str::to_owned));
         }

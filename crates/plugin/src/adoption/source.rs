@@ -3,26 +3,30 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_api::etcdserverpb::{Member, StatusResponse};
-use planner::adopt::Names;
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Service};
+use k8s_openapi::api::networking::v1::NetworkPolicy;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use planner::adopt::objects::{
+    Objects, Saved, annotation, client_ports, label, name_of, wanted_pods,
+};
+use planner::crd::AdoptionSpec;
 use serde::Deserialize;
-use serde_json::Value;
 
 use super::certificate::Certificate;
-use super::routes::{Record, adopter};
 use super::settings::{self, Mounted};
-use super::{entries, items, name_of, text};
 use crate::members::CLIENT_PORT;
 
 /// A StatefulSet, and all objects of some kinds in its namespace.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Source {
-    pub(crate) set: Value,
-    pub(crate) sets: Vec<Value>,
-    pub(crate) pods: Vec<Value>,
-    pub(crate) services: Vec<Value>,
-    pub(crate) claims: Vec<Value>,
-    pub(crate) policies: Vec<Value>,
+    pub(crate) set: StatefulSet,
+    pub(crate) sets: Vec<StatefulSet>,
+    pub(crate) pods: Vec<Pod>,
+    pub(crate) services: Vec<Service>,
+    pub(crate) claims: Vec<PersistentVolumeClaim>,
+    pub(crate) policies: Vec<NetworkPolicy>,
     #[serde(skip)]
     pub(crate) mounted: Mounted,
 }
@@ -41,25 +45,50 @@ pub(crate) struct Answers {
     pub(crate) stores_itself: bool,
 }
 
-/// Returns whether a pod belongs to the StatefulSet of this name.
-pub(crate) fn has_pod(set: &str, pod: &Value) -> bool {
-    let mut owners = items(&pod["metadata"]["ownerReferences"]).iter();
-    owners.any(|owner| owner["kind"] == "StatefulSet" && owner["name"] == set)
+/// Returns whether a Service selects a pod, or the template of one.
+pub(super) fn selects(service: &Service, pod: &ObjectMeta) -> bool {
+    let Some(wanted) = service.spec.as_ref().and_then(|it| it.selector.as_ref()) else {
+        return false;
+    };
+    !wanted.is_empty() && wanted.iter().all(|(key, value)| label(pod, key) == Some(value))
 }
 
-/// Returns whether a Service selects a pod, or the template of one.
-pub(super) fn selects(service: &Value, pod: &Value) -> bool {
-    let mut wanted = entries(&service["spec"]["selector"]).peekable();
-    wanted.peek().is_some() && wanted.all(|(key, value)| pod["metadata"]["labels"][key] == *value)
+pub(super) fn claim_templates(set: &StatefulSet) -> &[PersistentVolumeClaim] {
+    set.spec.as_ref().and_then(|it| it.volume_claim_templates.as_deref()).unwrap_or_default()
+}
+
+/// Returns whether all pods of an adopted etcd have the volume claims that were copied.
+pub(crate) fn has_old_volumes(objects: &Objects, claims: &[PersistentVolumeClaim]) -> bool {
+    let Some(set) = &objects.set else { return false };
+    let is_old = |template: &PersistentVolumeClaim, pod: &str| {
+        let name = format!("{}-{pod}", name_of(&template.metadata));
+        let claim = claims.iter().map(|it| &it.metadata).find(|it| name_of(it) == name);
+        claim.is_some_and(|it| {
+            it.creation_timestamp <= objects.spec.copied_at && it.deletion_timestamp.is_none()
+        })
+    };
+    let templates = claim_templates(set);
+    !templates.is_empty()
+        && objects.pod_names().all(|pod| templates.iter().all(|it| is_old(it, pod)))
 }
 
 impl Source {
     pub(crate) fn name(&self) -> &str {
-        name_of(&self.set)
+        name_of(&self.set.metadata)
     }
 
     pub(crate) fn namespace(&self) -> &str {
-        text(&self.set["metadata"]["namespace"])
+        self.set.metadata.namespace.as_deref().unwrap_or_default()
+    }
+
+    pub(super) fn has_pod(&self, pod: &Pod) -> bool {
+        let mut owners = pod.metadata.owner_references.iter().flatten();
+        owners.any(|owner| owner.kind == "StatefulSet" && owner.name == self.name())
+    }
+
+    /// Returns the labels and annotations in the template of its pods.
+    pub(super) fn pod_metadata(&self) -> Option<&ObjectMeta> {
+        self.set.spec.as_ref()?.template.metadata.as_ref()
     }
 
     pub(super) fn settings(&self) -> BTreeMap<String, String> {
@@ -107,44 +136,51 @@ impl Source {
     }
 
     /// Returns the Services that select a pod of the source, or did so before an adoption.
-    pub(super) fn own_services(&self) -> impl Iterator<Item = &Value> {
+    pub(super) fn own_services(&self) -> impl Iterator<Item = &Service> {
         self.services.iter().filter(|service| {
-            let pods = self.pods.iter().filter(|pod| has_pod(self.name(), pod));
-            pods.chain([&self.set["spec"]["template"]]).any(|pod| selects(service, pod))
-                || adopter(service).is_some_and(|saved| saved.source == self.name())
+            let pods = self.pods.iter().filter(|pod| self.has_pod(pod)).map(|pod| &pod.metadata);
+            pods.chain(self.pod_metadata()).any(|pod| selects(service, pod))
+                || Saved::of(service).is_some_and(|saved| saved.source == self.name())
         })
     }
 
-    pub(crate) fn record(&self) -> Record {
-        let (spec, port) = (&self.set["spec"], self.port());
-        let first = spec["ordinals"]["start"].as_u64().unwrap_or(0);
-        let ordinals = first..first + spec["replicas"].as_u64().unwrap_or(1);
-        let ports = items(&settings::container(&self.set)["ports"]).iter();
-        let named = ports.filter(|it| it["containerPort"] == port).filter_map(|it| it.get("name"));
-        let labels = entries(&spec["selector"]["matchLabels"]);
-        let labels: Vec<_> = labels.map(|(key, it)| format!("{key}={}", text(it))).collect();
-        let release = &self.set["metadata"]["annotations"]["meta.helm.sh/release-name"];
-        let mut record = Record {
-            source: self.name().to_owned(),
-            uid: text(&self.set["metadata"]["uid"]).to_owned(),
-            selector: labels.join(","),
-            targets: named.cloned().chain([port.into()]).collect(),
-            release: release.as_str().map(str::to_owned),
-            names: Names {
-                pods: ordinals.map(|ordinal| format!("{}-{ordinal}", self.name())).collect(),
-                headless: text(&spec["serviceName"]).to_owned(),
-                services: Vec::new(),
-            },
+    pub(crate) fn record(&self) -> AdoptionSpec {
+        let port = i32::from(self.port());
+        let ports =
+            settings::container(&self.set).and_then(|it| it.ports.as_ref()).into_iter().flatten();
+        let headless = self.set.spec.as_ref().and_then(|spec| spec.service_name.clone());
+        let mut record = AdoptionSpec {
+            stateful_set: self.name().to_owned(),
+            pods: wanted_pods(&self.set),
+            headless_service: headless.unwrap_or_default(),
+            port,
+            port_names: ports
+                .filter(|it| it.container_port == port)
+                .filter_map(|it| it.name.clone())
+                .collect(),
+            release: annotation(&self.set.metadata, "meta.helm.sh/release-name").map(str::to_owned),
+            ..AdoptionSpec::default()
         };
-        let serves = |it: &&Value| adopter(it).is_some() || record.client_ports(it).count() > 0;
-        let services = self.own_services().filter(serves).map(|it| name_of(it).to_owned());
-        record.names.services = services.filter(|it| *it != record.names.headless).collect();
+        for service in self.own_services() {
+            let name = name_of(&service.metadata);
+            let serves = Saved::of(service).is_some() || client_ports(&record, service).count() > 0;
+            if serves && name != record.headless_service {
+                record.services.push(name.to_owned());
+            }
+        }
+        record.domain = self.domain(&record);
         record
     }
 
-    /// Returns the names of the pods in DNS, in a form for which their certificate is valid.
+    /// Returns the names of the pods in DNS.
     pub(crate) fn hosts(&self) -> Vec<String> {
-        let (names, namespace) = (self.record().names, self.namespace());
+        let record = self.record();
+        record.followed(&record.domain)
+    }
+
+    /// Returns the end of those names, in a form for which the pods' certificate is valid.
+    pub(crate) fn domain(&self, record: &AdoptionSpec) -> String {
+        let namespace = self.namespace();
         let usual = format!(".{namespace}.svc");
         let urls = self.setting("advertise-client-urls").unwrap_or_default();
         let advertised = urls.split_once(&usual).and_then(|(_, rest)| rest.split(':').next());
@@ -153,17 +189,19 @@ impl Source {
         let domains =
             [&first, &usual, &format!("{usual}.cluster.local"), &format!(".{namespace}"), ""];
         let covered = self.certificate().and_then(|certificate| {
-            let mut forms = domains.iter().map(|domain| names.followed(domain));
-            forms.find(|hosts| hosts.iter().all(|host| certificate.covers(host)))
+            let is_covered =
+                |domain: &&str| record.followed(domain).iter().all(|it| certificate.covers(it));
+            domains.into_iter().find(is_covered)
         });
-        covered.unwrap_or_else(|| names.followed(&first))
+        covered.unwrap_or(&first).to_owned()
     }
 
     /// Describes the source in one line.
     pub(crate) fn summary(&self, answers: &Answers) -> String {
         let largest = answers.statuses.values().max_by_key(|status| status.db_size);
         let StatusResponse { version, db_size, .. } = largest.cloned().unwrap_or_default();
-        let (members, no) = (answers.members.len(), |has: bool| if has { "" } else { "no " });
+        let members = answers.members.len();
+        let no = |has: bool| if has { "" } else { "no " };
         format!(
             "{}: etcd {version}, {members} member{}, {}, {}users, {}TLS{}",
             self.name(),

@@ -2,7 +2,8 @@
 
 use clap::Parser as _;
 use etcd_api::etcdserverpb::{Member, ResponseHeader, StatusResponse};
-use serde_json::json;
+use planner::adopt::objects::Objects;
+use serde_json::{Value, json};
 
 use super::certificate::Certificate;
 use super::*;
@@ -83,6 +84,16 @@ fn policy_that_restricts_clients_needs_one_for_the_new_pods() {
     assert!(!is_refused(&(policy("", &team("")) + &old)));
     let own = |ports| policy("raft.holdfast.dev/cluster: store", ports) + &old;
     assert!(is_refused(&own("{ports: [{port: 2381}]}")));
+    let is_named = |rules| {
+        let all = remarks(
+            &source(&format!("policies: [{}]", own(rules))),
+            &Answers::default(),
+            "store",
+            None,
+        );
+        all.concat().contains("no policy admits")
+    };
+    assert!(is_named(some) && !is_named("{}"));
     assert!(!is_refused(&own("{ports: [{port: 2000, endPort: 3000}]}")));
 }
 
@@ -162,6 +173,7 @@ fn manifest_has_the_limits_of_the_source_and_the_rest_is_named() {
     let answers = Answers { takeover, has_password: true, keys: 4_000_000, ..Answers::default() };
     let expected = "
         replicas: 3
+        protectMembership: true
         storage: {size: 16Gi, storageClassName: fast}
         resources: {requests: {cpu: 250m, memory: 5Gi}, limits: {memory: 10Gi}}
         podTemplate: {nodeSelector: {disk: ssd}}
@@ -178,7 +190,7 @@ fn manifest_has_the_limits_of_the_source_and_the_rest_is_named() {
           forwardWrites: false
           login: {passwordSecretRef: {name: store-adopted-root}}";
     assert_eq!(manifest(&source, &answers, "store", None)["spec"], yaml::<Value>(expected));
-    let remarks = remarks(&source, &answers, "store");
+    let remarks = remarks(&source, &answers, "store", None);
     assert_eq!(remarks[1], "Not carried over: auth-token, max-request-bytes.");
     assert!(remarks[2].contains("etcd-metrics"), "{remarks:?}");
 }
@@ -197,7 +209,8 @@ fn settings_come_from_scripts_and_files() {
                     config: "client-transport-security: {client-cert-auth: true}"}}"#,
     );
     let mut with = |script: &str| {
-        source.set["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["-c", script]);
+        let pod = source.set.spec.as_mut().unwrap().template.spec.as_mut().unwrap();
+        pod.containers[0].args = Some(vec!["-c".to_owned(), script.to_owned()]);
         assert_eq!(source.password().as_deref(), Some("a b"));
         (source.setting("max-txn-ops"), source.is_on("client-cert-auth"))
     };
@@ -211,15 +224,57 @@ fn settings_come_from_scripts_and_files() {
 #[test]
 fn service_returns_to_what_it_was() {
     let source = source("{}");
-    let routes = Routes { record: source.record(), cluster: "store".into(), ..Routes::default() };
-    let mut service = source.services[0].clone();
-    for _ in 0..2 {
-        let patch = routes.redirect(&service);
+    let objects = Objects { spec: source.record(), cluster: "store".into(), ..Objects::default() };
+    let typed = |service: &Value| serde_json::from_value(service.clone()).unwrap();
+    for annotations in [
+        "{}",
+        "{argocd.argoproj.io/sync-options: Validate=false}",
+        "{argocd.argoproj.io/tracking-id: a}",
+    ] {
+        let mut service = json!(source.services[0]);
+        merge(
+            &mut service["metadata"],
+            &yaml(&format!("{{labels: {{a: b}}, annotations: {annotations}}}")),
+        );
+        let before = service.clone();
+        merge(&mut service, &objects.mark(&source.services[0].metadata));
+        for _ in 0..2 {
+            let patch = objects.redirect(&typed(&service));
+            merge(&mut service, &patch);
+            let route = objects.route(&typed(&service));
+            assert!(route.is_redirected && !route.is_settled);
+            assert_eq!(service["spec"]["ports"], json!([{"port": 80, "targetPort": "client"}]));
+            assert_eq!(service.to_string().contains("Prune=false"), annotations != "{}");
+        }
+        let patch = objects.restore(&typed(&service)).unwrap();
         merge(&mut service, &patch);
-        assert!(routes.route(&service).is_redirected && !routes.route(&service).is_settled);
-        assert_eq!(service["spec"]["ports"], json!([{"port": 80, "targetPort": "client"}]));
+        assert_eq!(service, before);
     }
-    let patch = Routes::restore(&service).unwrap();
-    merge(&mut service, &patch);
-    assert_eq!(service, source.services[0]);
+}
+
+#[test]
+fn record_of_version_0_3_0_is_read() {
+    let text = r#"{"source":"etcd","uid":"u1","selector":"app=etcd","targets":["grpc",2379],
+        "release":null,"pods":["etcd-0","etcd-1"],"headless":"etcd-headless","services":["etcd"]}"#;
+    let object = json!({"metadata": {"annotations": {"raft.holdfast.dev/adopted": text}}});
+    let found = record::of(&Cluster::read(object, "").unwrap()).unwrap().unwrap();
+    assert_eq!(found, AdoptionSpec { domain: String::new(), ..source("{}").record() });
+}
+
+#[test]
+fn only_claims_from_before_the_copy_are_old() {
+    let objects = Objects {
+        set: Some(source("{}").set),
+        ..yaml(
+            "{spec: {statefulSet: etcd, pods: [], headlessService: a, port: 1, \
+                copiedAt: '2030-01-02T00:00:00Z'}, pods: [{metadata: {name: etcd-0}}]}",
+        )
+    };
+    for (day, expected) in [(1, true), (3, false)] {
+        let claim = format!(
+            "metadata: {{name: data-etcd-0, creationTimestamp: '2030-01-0{day}T00:00:00Z'}}"
+        );
+        assert_eq!(has_old_volumes(&objects, &[yaml(&claim)]), expected);
+    }
+    assert!(!has_old_volumes(&objects, &[]));
 }

@@ -4,15 +4,19 @@ mod copy;
 mod driver;
 mod inspect;
 mod objects;
+mod questions;
+mod signals;
 
 use std::time::Duration;
 
 use anyhow::{Error, Result, anyhow, bail, ensure};
+use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Secret;
-use planner::adopt::Outcome;
-use planner::crd::{ConditionType, RaftCluster};
+use planner::adopt::command::{Outcome, Record};
+use planner::adopt::objects::Objects;
+use planner::crd::{AdoptionSpec, ConditionType, RaftCluster};
 
-use crate::adoption::{self, Record, Refusal, Routes};
+use crate::adoption::{self, Refusal};
 use crate::api::{Kubernetes, NotFound, selector};
 use crate::cluster::Cluster;
 use crate::flags::Adopt;
@@ -22,9 +26,10 @@ use crate::text::{GOOD, WARNING, paragraph};
 use driver::Driver;
 use inspect::{Wanted, refuse};
 
-pub(super) use objects::routes;
+pub(super) use objects::{find_record, read_objects};
 
-/// Time from the user's answer after which a promotion is called off.
+/// Time from the user's answer after which a promotion is called off. An etcd that has returned
+/// gets the same time to prove that it took no writes.
 const PROMOTION_LIMIT: Duration = Duration::from_secs(30);
 
 /// Annotation of a RaftCluster that this command has created, with the name of the source.
@@ -35,6 +40,11 @@ pub(super) async fn run(kubernetes: &Kubernetes, flags: &Adopt) -> Result<()> {
     let copy = find_cluster(kubernetes, name).await?;
     inspect::ensure_rights(kubernetes).await?;
     let (record, wanted) = prepare(kubernetes, flags, copy.as_ref()).await?;
+    if let Some(copy) = &copy
+        && !flags.cancel
+    {
+        kubernetes.try_change(copy, &serde_json::json!({"adoption": record})).await?;
+    }
     if flags.dry_run {
         let Some(manifest) = wanted.cluster else {
             note(&format!("The RaftCluster {name} exists, and would be used as it is."));
@@ -51,10 +61,11 @@ pub(super) async fn run(kubernetes: &Kubernetes, flags: &Adopt) -> Result<()> {
         note(&format!("There is no RaftCluster {name}, and no Service of {source} leads to it."));
         return Ok(());
     };
-    let adopt = copy.kubectl(&format!("raft adopt statefulset/{source} {name}"));
+    let adopt = adoption::command(copy, &driver.objects.spec);
     match outcome {
         Outcome::Copied => note(&format!("{name} is in step. Without --copy-only, it takes over.")),
-        Outcome::Adopted => conclude(copy, &driver.routes)?,
+        Outcome::Adopted => conclude(copy, &driver.objects)?,
+        Outcome::SourceRuns => bail!("{}", verdict(copy)),
         Outcome::Cancelled if flags.cancel => remove(kubernetes, copy, source).await?,
         Outcome::Cancelled => bail!(
             "{name} was not promoted within {} s, so {source} has its Services back and takes \
@@ -75,17 +86,24 @@ async fn prepare(
     kubernetes: &Kubernetes,
     flags: &Adopt,
     copy: Option<&Cluster>,
-) -> Result<(Record, Wanted)> {
-    if let Some(record) = copy.map(Record::of).transpose()?.flatten() {
-        let is_other = record.source != flags.source;
+) -> Result<(AdoptionSpec, Wanted)> {
+    if let Some(copy) = copy
+        && let Some(mut record) = find_record(kubernetes, copy).await?
+    {
+        let is_other = record.stateful_set != flags.source;
         refuse(is_other.then_some(Refusal::OtherCluster("it has adopted another StatefulSet")))?;
+        if adoption::record::place(copy) == Record::Annotation
+            && objects::find::<StatefulSet>(kubernetes, &flags.source).await?.is_some()
+        {
+            record.domain = inspect::source(kubernetes, &flags.source).await?.domain(&record);
+        }
         return Ok((record, Wanted::default()));
     }
     let source = inspect::source(kubernetes, &flags.source).await?;
     let record = source.record();
     if flags.cancel {
         refuse(copy.and_then(|copy| adoption::of_copy(&source, copy)))?;
-        ensure!(!record.names.pods.is_empty(), "{} is stopped: it is too late", flags.source);
+        ensure!(!record.pods.is_empty(), "{} is stopped: it is too late", flags.source);
         return Ok((record, Wanted::default()));
     }
     Ok((record, inspect::judge(kubernetes, flags, &source, copy).await?))
@@ -95,7 +113,7 @@ async fn prepare(
 async fn remove(kubernetes: &Kubernetes, copy: &Cluster, source: &str) -> Result<()> {
     let name = copy.name();
     note(&format!("The adoption is cancelled: the Services lead to {source}."));
-    let is_ours = copy.object["metadata"]["annotations"][CREATED_FOR] == source;
+    let is_ours = copy.annotation(CREATED_FOR) == Some(source);
     if !is_ours || copy.text("/storage/retention/whenDeleted") == Some("Delete") {
         let delete = copy.kubectl(&format!("delete raftcluster {name}"));
         note(&format!("{name} keeps following it. To remove it:\n  {delete}"));
@@ -111,30 +129,36 @@ async fn remove(kubernetes: &Kubernetes, copy: &Cluster, source: &str) -> Result
 }
 
 /// Prints the manifests of the old names, and what is left to do.
-fn conclude(copy: &Cluster, routes: &Routes) -> Result<()> {
-    for manifest in routes.manifests() {
+fn conclude(copy: &Cluster, objects: &Objects) -> Result<()> {
+    for manifest in objects.manifests() {
         output::write(format!("---\n{}", serde_yaml::to_string(&manifest)?).as_bytes())?;
     }
-    let (name, source) = (copy.name(), &routes.record.source);
+    let name = copy.name();
+    let source = &objects.spec.stateful_set;
     note(&format!("{GOOD} {name} has taken over from {source}. Left to do:"));
     let remind = |text: &str| note(&paragraph(&format!("{WARNING} "), text));
     let scheme = if secrets::for_clients(copy).is_some() { "https" } else { "http" };
     let url = format!("{scheme}://{name}.{}.svc:2379", copy.metadata.namespace);
-    remind(&match &routes.record.release {
+    for service in objects.missing_services() {
+        remind(&format!("The Service {service} is gone: apply its manifest from the first run."));
+    }
+    remind(&match &objects.spec.release {
         Some(release) => format!(
             "In the Helm release {release}, turn etcd off, and set the external endpoint to {url}. \
-             Until then, an upgrade or a rollback can cut the clients off, and the pre-upgrade Job \
-             of Bitnami's chart removes the members of {name}: give `helm upgrade` the flag \
-             --no-hooks. `helm uninstall` deletes the old Services: \
-             keep the manifests that this command has printed."
+             Until then, an upgrade or a rollback starts etcd again, and disturbs the clients \
+             until the operator has undone that. `helm uninstall` deletes the old Services: keep \
+             the manifests that this command has printed."
         ),
         None => format!(
             "In your manifests, replace {source} and its Services by those that this command has \
              printed. New clients can use {url}."
         ),
     });
-    if copy.object["metadata"]["annotations"][CREATED_FOR].is_null() {
+    if copy.annotation(CREATED_FOR).is_none() {
         remind(&format!("Remove spec.follow from your manifest of {name}."));
+    }
+    if let Some(ignored) = copy.condition(ConditionType::FieldsIgnored) {
+        remind(&ignored.message);
     }
     if copy.field("/backup").is_none() {
         remind(&format!("Set spec.backup of {name}. The old volumes are no reliable way back."));
@@ -146,6 +170,15 @@ async fn find_cluster(kubernetes: &Kubernetes, name: &str) -> Result<Option<Clus
     match kubernetes.cluster(name).await {
         Err(error) if error.is::<NotFound>() => Ok(None),
         found => found.map(Some),
+    }
+}
+
+/// Returns what the operator says of the adoption.
+fn verdict(copy: &Cluster) -> &str {
+    match copy.condition(ConditionType::Adopted) {
+        _ if copy.spec.paused => "spec.paused is true: the operator changes nothing",
+        Some(condition) if !condition.is_true() => &condition.message,
+        Some(_) | None => "waiting for the operator",
     }
 }
 

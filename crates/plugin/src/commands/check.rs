@@ -16,7 +16,6 @@ use kube::{Api, Resource, ResourceExt as _};
 use planner::crd::RaftCluster;
 use serde_json::json;
 
-use crate::adoption::Record;
 use crate::api::{self, Kubernetes, NotFound, UnknownKind, explain, has_code};
 use crate::cluster::Cluster;
 use crate::findings::{self, ClusterFacts, Findings, Operator, Platform, Read, Right};
@@ -196,8 +195,10 @@ async fn facts(kubernetes: &Kubernetes, cluster: &Cluster) -> ClusterFacts {
     let judged =
         async { Members::prepare(kubernetes, cluster, None, None).await?.findings().await };
     let adopted = async {
-        let Some(record) = Record::of(cluster)? else { return Ok(None) };
-        super::adopt::routes(kubernetes, cluster.name(), &record).await.map(Some)
+        let Some(record) = super::adopt::find_record(kubernetes, cluster).await? else {
+            return Ok(None);
+        };
+        super::adopt::read_objects(kubernetes, cluster.name(), &record).await.map(Some)
     };
     ClusterFacts {
         adopted: adopted.await.map_err(|error| format!("{error:#}")),

@@ -1,46 +1,47 @@
-//! The checks of a cluster that has adopted an etcd.
+//! The checks of a cluster that has adopted an etcd. They also work while no operator runs.
 
-use planner::adopt::SourceState;
+use planner::adopt::objects::{Objects, name_of};
+use planner::adopt::{Mark, SourceState};
+use planner::crd::ConditionType;
 
 use super::Section;
-use crate::adoption::{RECORD, Routes, name_of};
+use crate::adoption;
 use crate::cluster::Cluster;
-use crate::text::quoted;
 
-pub(super) fn check(section: &mut Section, cluster: &Cluster, routes: &Routes) {
-    let (name, old, names) = (cluster.name(), &routes.record.source, &routes.record.names);
-    let set = quoted(&format!("statefulset/{old}"));
-    let adopt = cluster.kubectl(&format!("raft adopt {set} {name}"));
-    if cluster.field("/follow").is_some() {
+pub(super) fn check(section: &mut Section, cluster: &Cluster, objects: &Objects) {
+    let name = cluster.name();
+    let old = &objects.spec.stateful_set;
+    let adopt = adoption::command(cluster, &objects.spec);
+    if cluster.field("/follow").is_some() && cluster.status.adopted_source.is_none() {
         return section.fail(format!("the adoption of {old} is not finished"), adopt);
     }
     let before = section.checks.len();
-    if routes.is_replaced() {
-        let scale = cluster.kubectl(&format!("scale {set} --replicas 0"));
-        section.fail(
-            format!("the adopted StatefulSet {old} was created again, and may take writes"),
-            format!("save what was written to it, and run {scale}"),
-        );
-    } else if routes.source() != SourceState::Stopped {
-        section.fail(format!("the adopted StatefulSet {old} has pods again"), &adopt);
+    let state = objects.state();
+    if state.source != SourceState::Stopped && state.set != Some(Mark::Removed) {
+        let verdict = cluster.condition(ConditionType::Adopted).filter(|it| it.is_false());
+        let remedy = verdict.map_or(&adopt, |it| &it.message);
+        section.fail(format!("the adopted StatefulSet {old} has pods again"), remedy);
     }
-    for service in routes.services.iter().filter(|it| !routes.route(it).is_redirected) {
-        section.fail(format!("the Service {} no longer leads to {name}", name_of(service)), &adopt);
-    }
-    if !routes.are_names_kept() {
-        section.fail(format!("the names of the pods of {old} no longer lead to {name}"), &adopt);
-    }
-    let found: Vec<&str> = routes.services.iter().chain(&routes.headless).map(name_of).collect();
-    let forget = cluster.kubectl(&format!("annotate raftcluster {name} {RECORD}-"));
-    for service in names.services.iter().chain([&names.headless]) {
-        if !found.contains(&service.as_str()) {
-            section.warn(
-                format!("the adopted Service {service} is gone"),
-                format!("apply the manifests that adopt printed; if no client needs it: {forget}"),
-            );
+    for service in &objects.services {
+        let route = objects.route(service);
+        let service = name_of(&service.metadata);
+        if route.is_redirected || route.mark == Mark::Removed {
+            continue;
         }
+        let text = match service == objects.spec.headless_service {
+            true => format!("the names of the pods of {old} no longer lead to {name}"),
+            false => format!("the Service {service} no longer leads to {name}"),
+        };
+        section.fail(text, &adopt);
     }
-    if section.checks.len() == before {
+    for service in objects.missing_services() {
+        section.warn(
+            format!("the adopted Service {service} is gone"),
+            "if a client needs it, apply the manifests that adopt printed",
+        );
+    }
+    if section.checks.len() == before && state.source == SourceState::Stopped && state.is_cut_off()
+    {
         section.pass(format!("the adopted {old} is stopped, and its names lead to {name}"));
     }
 }

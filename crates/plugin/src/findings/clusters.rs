@@ -4,12 +4,12 @@ use etcd_api::holdfast::Finding;
 use etcd_api::holdfast::finding::Severity;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt as _;
+use planner::adopt::objects::Objects;
 use planner::crd::ConditionType;
 use serde_json::json;
 
 use super::installation::{Platform, minor_version};
 use super::{Read, Section, Verdict, obstacle};
-use crate::adoption::Routes;
 use crate::cluster::Cluster;
 use crate::summary::Summary;
 
@@ -24,7 +24,7 @@ pub(crate) struct ClusterFacts {
     /// What the rules of `holdfast check` say.
     pub(crate) findings: Read<Vec<Finding>>,
     /// The objects of the etcd that the cluster has adopted.
-    pub(crate) adopted: Read<Option<Routes>>,
+    pub(crate) adopted: Read<Option<Objects>>,
 }
 
 pub(crate) fn cluster(cluster: &Cluster, facts: &ClusterFacts, platform: &Platform) -> Section {
@@ -53,8 +53,8 @@ pub(crate) fn cluster(cluster: &Cluster, facts: &ClusterFacts, platform: &Platfo
     if let Some(pods) = section.known("pods", &facts.pods) {
         self::pods(&mut section, cluster, pods);
     }
-    if let Some(Some(routes)) = section.known("the adopted etcd", &facts.adopted) {
-        super::adoption::check(&mut section, cluster, routes);
+    if let Some(Some(objects)) = section.known("the adopted etcd", &facts.adopted) {
+        super::adoption::check(&mut section, cluster, objects);
     }
     storage(&mut section, cluster, facts, platform);
     backups(&mut section, cluster, facts);

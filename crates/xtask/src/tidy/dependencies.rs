@@ -51,7 +51,7 @@ const ALLOWED: &[Allowed] = &[
     },
     Allowed {
         name: "follow-core",
-        workspace: &["mvcc", "replica", "store"],
+        workspace: &["mvcc", "replica", "store", "versions"],
         outside: Outside::Only(&[
             "async-trait",
             "bytes",
@@ -190,7 +190,7 @@ const ALLOWED: &[Allowed] = &[
         outside: Outside::Any,
     },
     Allowed { name: "client", workspace: &["etcd-api", "settings", "tls"], outside: Outside::Any },
-    Allowed { name: "versions", workspace: &[], outside: Outside::Only(&[]) },
+    Allowed { name: "versions", workspace: &[], outside: Outside::Only(&["sha2"]) },
     Allowed { name: "memory", workspace: &[], outside: Outside::Only(&[]) },
     Allowed { name: "ui", workspace: &[], outside: Outside::Only(&[]) },
     Allowed { name: "plugin", workspace: &["ctl", "planner", "etcd-api"], outside: Outside::Any },

@@ -1,5 +1,6 @@
 //! `kubectl raft adopt` takes over a real etcd, from the chart in `etcd-chart`.
 
+mod afterwards;
 mod clients;
 
 use std::process::Stdio;
@@ -15,6 +16,8 @@ use crate::e2e::behaviour::LIMIT;
 use crate::e2e::certified::TestRun;
 use crate::e2e::probe_client::Seen;
 use crate::e2e::target::{NAME, NAMESPACE, Target};
+
+pub(super) use afterwards::returned;
 
 const SOURCE: &str = "shop-etcd";
 const SET: &str = "statefulset/shop-etcd";
@@ -32,12 +35,10 @@ pub(super) fn plain(run: &TestRun<'_>) -> Result<Seen> {
     let seen = take_over(target, &[])?;
     plugin.refuses(&adopt(&["--cancel"]), "cannot be undone")?;
 
-    helm(run, "enabled=true")?;
-    let (found, _) = plugin.ends(&["check", NAME], 1)?;
-    for text in ["has pods again", "no longer leads to", "no longer lead to", "raft adopt"] {
-        ensure!(found.contains(text), "check does not say {text:?}:\n{found}");
-    }
-    plugin.must(&adopt(&["--yes"]))?;
+    ensure_hook_is_refused(run, "enabled=true")?;
+    helm(run, "preUpgradeJob.enabled=false")?;
+    // If the pods start before the operator has reacted, they prove nothing without their names.
+    eprint!("{}", plugin.ends(&adopt(&["--yes"]), 0)?.1);
     helm(run, "enabled=false")?;
     plugin.prints(&["check", NAME], "its names lead to")?;
 
@@ -58,7 +59,16 @@ pub(super) fn with_users(run: &TestRun<'_>) -> Result<Seen> {
     target.ask(&["create", "secret", "generic", "wrong", "--from-literal=a=b"])?;
     target.plugin.refuses(&adopt(&["--password-secret=wrong"]), "refuses the password")?;
     clients::start(target, "http", "second")?;
-    take_over(target, &[])
+    let seen = take_over(target, &[])?;
+    ensure_hook_is_refused(run, "rootPassword=first")?;
+    Ok(seen)
+}
+
+fn ensure_hook_is_refused(run: &TestRun<'_>, value: &str) -> Result<()> {
+    ensure!(helm(run, value).is_err(), "the hook has passed");
+    let log = run.target.ask(&["logs", &format!("job/{SOURCE}-pre-upgrade")])?;
+    ensure!(log.contains("only with the operator's token"), "the hook says: {log}");
+    Ok(())
 }
 
 pub(super) fn with_tls(run: &TestRun<'_>) -> Result<Seen> {
@@ -107,7 +117,7 @@ pub(super) fn cancelled(run: &TestRun<'_>) -> Result<Seen> {
         });
         command.kill().and_then(|()| command.wait())?;
         requested?;
-        ensure!(service()? != before, "the Service was not redirected");
+        ensure!(service()? != before, "the Service was not marked");
         plugin.refuses(&adopt(&["--yes"]), "was not promoted within 30 s")
     });
     operator(&["scale", "deployment", install::RELEASE, "--replicas=2"])?;
@@ -151,16 +161,19 @@ fn install(run: &TestRun<'_>, value: &str) -> Result<()> {
 }
 
 fn helm(run: &TestRun<'_>, value: &str) -> Result<()> {
-    let program = run.target.helm.program.to_string_lossy();
     let chart = run.workspace.root.join("tests/kubernetes/etcd-chart").display().to_string();
-    let config = format!("--kubeconfig={}", run.state.kubeconfig().display());
-    let mut words =
-        vec![&*program, &config, "-n", NAMESPACE, "upgrade", "--install", "shop", &chart];
+    let mut words = vec!["upgrade", "--install", "shop", &chart, "--set", value];
     // Helm 4 applies on the server, which would refuse to undo the adoption.
-    if !must(&[&program, "version", "--short"])?.starts_with("v3") {
+    if !run_helm(run, &["version", "--short"])?.starts_with("v3") {
         words.push("--server-side=false");
     }
-    must(&[&words[..], &["--set", value]].concat()).map(drop)
+    run_helm(run, &words).map(drop)
+}
+
+fn run_helm(run: &TestRun<'_>, words: &[&str]) -> Result<String> {
+    let program = run.target.helm.program.to_string_lossy();
+    let config = format!("--kubeconfig={}", run.state.kubeconfig().display());
+    must(&[&[&*program, &config, "-n", NAMESPACE], words].concat())
 }
 
 fn etcdctl(target: &Target, line: &str) -> Result<String> {

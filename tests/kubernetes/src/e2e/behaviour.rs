@@ -273,6 +273,12 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
     of("adopted", "an etcd is adopted under load", Cost::Minutes, Stage::Own(adopted::plain)),
     of("adopted-users", "the same with users", Cost::Minutes, Stage::Own(adopted::with_users)),
     of("adopted-tls", "the same with TLS", Cost::Minutes, Stage::Own(adopted::with_tls)),
+    of(
+        "etcd-returns",
+        "an adoption outlasts its chart",
+        Cost::Minutes,
+        Stage::Own(adopted::returned),
+    ),
     of("not-adopted", "an adoption is cancelled", Cost::Minutes, Stage::Own(adopted::cancelled)),
     of(
         "undone",

@@ -1,6 +1,7 @@
 // The clients of an etcd that is adopted: a writer, a watcher, JSON clients and two rivals for a
 // lock. They call the URLs in the arguments until the key "end" exists, and then print a line of
 // JSON. PASSWORD is that of the user "app", and /tls has the certificate for https.
+// With HOOK, the program is the chart's upgrade hook instead.
 package main
 
 import (
@@ -159,8 +160,25 @@ func configure() {
 	}
 }
 
+// Like Bitnami's hook, this removes the members that are not named after the chart's pods.
+func removeUnknownMembers() {
+	if config.Username != "" {
+		config.Username = "root"
+	}
+	client := must(clientv3.New(config))
+	for _, member := range must(client.MemberList(forever)).Members {
+		if !strings.Contains(strings.Join(config.Endpoints, ","), "//"+member.Name+".") {
+			must(client.MemberRemove(forever, member.ID))
+		}
+	}
+}
+
 func main() {
 	configure()
+	if os.Getenv("HOOK") != "" {
+		removeUnknownMembers()
+		return
+	}
 	client := must(clientv3.New(config))
 	holder := must(concurrency.NewSession(client, concurrency.WithTTL(10)))
 	must(0, concurrency.NewMutex(holder, prefix+"lock").Lock(forever))

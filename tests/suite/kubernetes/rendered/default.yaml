@@ -78,6 +78,13 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
+  # To point the pod names of an adopted etcd to its successor.
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list, create, patch, delete]
+  - apiGroups: [""]
+    resources: [endpoints]
+    verbs: [delete]
   # To restore backups on trial, and to put keys back to an earlier moment.
   - apiGroups: [batch]
     resources: [cronjobs, jobs]

@@ -30,6 +30,12 @@ spec:
           podSelector:
             matchExpressions: [{key: raft.holdfast.dev/cluster, operator: Exists}]
       ports: [{port: 2379}, {port: 2381}]
+    # An adopted etcd that has returned.
+    - to:
+        - namespaceSelector: {}
+          podSelector:
+            matchExpressions: [{key: statefulset.kubernetes.io/pod-name, operator: Exists}]
+      ports: [{port: 2379}]
     # The usual ports of API servers, and DNS for those that are reached by name.
     - ports: [{port: 443}, {port: 6443}, {port: 8443}, {port: 53}, {port: 53, protocol: UDP}]
 ---
@@ -112,6 +118,13 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
+  # To point the pod names of an adopted etcd to its successor.
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list, create, patch, delete]
+  - apiGroups: [""]
+    resources: [endpoints]
+    verbs: [delete]
   # To restore backups on trial, and to put keys back to an earlier moment.
   - apiGroups: [batch]
     resources: [cronjobs, jobs]

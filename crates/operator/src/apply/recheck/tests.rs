@@ -43,6 +43,7 @@ pub(in crate::apply) fn view() -> View {
         platform: Default::default(),
         auth: ObservedAuth::default(),
         follow: None,
+        adoption: None,
         backup: None,
         rehearsal: Default::default(),
         revert: Default::default(),
@@ -59,6 +60,7 @@ pub(in crate::apply) fn view() -> View {
         outdated_metadata: Vec::new(),
         members: BTreeMap::new(),
         answers: None,
+        unfenced: Vec::new(),
     }
 }
 

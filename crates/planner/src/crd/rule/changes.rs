@@ -103,6 +103,14 @@ const CHANGES: &[(&str, &str, &str)] = &[
          set follow.promote to true, wait for the condition Promoted, and remove follow then; or \
          delete the RaftCluster",
     ),
+    (
+        ".spec.follow",
+        "!has(old.follow) || has(new.follow) || !has(new.adoption) || \
+         (has(oldSelf.status.adoptedSource) && \
+         oldSelf.status.adoptedSource in ['Stopped', 'Released'])",
+        "follow is removed while the adopted etcd runs, and a lock could get two holders: wait for \
+         the condition Adopted",
+    ),
     // `restore: {}` says what happens when the cluster is created again, so it can come any time.
     (
         ".spec.restore",

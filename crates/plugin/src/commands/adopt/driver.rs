@@ -1,28 +1,32 @@
-//! Looks, lets `planner::adopt` decide, and executes, until the adoption ends.
+//! Observes, lets `planner::adopt::command` decide, and executes, until the adoption ends.
 
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use etcd_api::holdfast::FollowState;
-use futures_util::FutureExt as _;
-use k8s_openapi::api::core::v1::Pod;
-use planner::adopt::{self, Awaited, CopyState, Facts, Goal, Next, Outcome, Request, Run, Step};
-use planner::crd::{ConditionType, RaftCluster};
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use planner::adopt::command::{
+    self, Awaited, CopyState, Facts, Goal, Next, Outcome, Record, Request, Run, Step,
+};
+use planner::adopt::objects::{MARK, Objects, label, name_of};
+use planner::crd::{AdoptedSource, AdoptionSpec, ConditionType, RaftCluster};
 use serde_json::{Value, json};
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::{Instant, sleep};
 
 use super::copy::Caller;
-use super::{CREATED_FOR, PROMOTION_LIMIT, find_cluster, is_healthy, objects};
-use crate::adoption::{RECORD, Record, Routes};
-use crate::api::{Kubernetes, POLL_INTERVAL, selector};
+use super::inspect::refuse;
+use super::signals::Signals;
+use super::{CREATED_FOR, PROMOTION_LIMIT, find_cluster, is_healthy, objects, questions, verdict};
+use crate::adoption::{Refusal, has_old_volumes, record};
+use crate::api::{Kubernetes, POLL_INTERVAL};
 use crate::cluster::Cluster;
 use crate::flags::Adopt;
-use crate::output::{confirm, note};
+use crate::output::note;
 use crate::text::paragraph;
 
-/// Pause between two looks while clients may be unable to write.
-const URGENT_INTERVAL: Duration = Duration::from_millis(50);
+/// Pause between two observations while clients may be unable to write.
+const URGENT_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Time after which an operator that has not read a withdrawal counts as stopped. A running one
 /// reads the specification again just before it promotes.
@@ -35,30 +39,47 @@ pub(super) struct Driver<'a> {
     manifest: Option<Value>,
     caller: Caller<'a>,
     run: Run,
-    /// The objects at the last look.
+    /// The objects at the last observation.
     pub(super) copy: Option<Cluster>,
-    pub(super) routes: Routes,
+    pub(super) objects: Objects,
     is_promoted: bool,
     /// Why the copy is not in step, or not promoted.
     obstacle: String,
-    taking_over_since: Option<Instant>,
+    /// Since when the operator should have promoted the copy, or afterwards stopped the source.
+    due_since: Option<Instant>,
     withdrawn_since: Option<Instant>,
-    /// The signals that end the command, from the first urgent step on, and how many have come.
-    interrupts: Option<(Vec<Signal>, u32)>,
+    /// The last line about the progress.
+    shown: String,
+}
+
+/// Returns for how long something has held without a break.
+fn lasting(since: &mut Option<Instant>, holds: bool) -> Duration {
+    *since = holds.then(|| since.unwrap_or_else(Instant::now));
+    since.map_or(Duration::ZERO, |since| since.elapsed())
+}
+
+fn request(copy: &Cluster) -> Request {
+    match copy.field("/follow") {
+        Some(follow) if follow["promote"] == true => Request::Promote,
+        Some(_) => Request::Follow,
+        None => Request::Nothing,
+    }
 }
 
 impl<'a> Driver<'a> {
     pub(super) fn new(
         kubernetes: &'a Kubernetes,
         flags: &'a Adopt,
-        record: Record,
+        spec: AdoptionSpec,
         copy: Option<Cluster>,
         manifest: Option<Value>,
     ) -> Driver<'a> {
-        let goal = match (flags.cancel, flags.copy_only) {
-            (true, _) => Goal::Cancel,
-            (_, true) => Goal::CopyOnly,
-            _ => Goal::TakeOver,
+        let goal = if flags.cancel {
+            Goal::Cancel
+        } else if flags.copy_only {
+            Goal::CopyOnly
+        } else {
+            Goal::TakeOver
         };
         Driver {
             kubernetes,
@@ -67,52 +88,48 @@ impl<'a> Driver<'a> {
             caller: Caller { kubernetes, link: None },
             run: Run { goal, ..Run::default() },
             copy,
-            routes: Routes { record, ..Routes::default() },
+            objects: Objects { spec, ..Objects::default() },
             is_promoted: false,
             obstacle: String::new(),
-            taking_over_since: None,
+            due_since: None,
             withdrawn_since: None,
-            interrupts: None,
+            shown: String::new(),
         }
     }
 
-    /// Repeats what fails, because giving up halfway leaves clients without a store.
+    /// Repeats what fails, because giving up halfway can leave clients without a store.
     pub(super) async fn drive(&mut self) -> Result<Outcome> {
-        let (mut last, mut since, mut shown) = (None, Instant::now(), String::new());
-        let mut show = |text: &str| {
-            if text != shown && !text.is_empty() {
-                note(&paragraph("… ", text));
-                shown = text.to_owned();
-            }
-        };
+        let mut last = None;
+        let mut since = Instant::now();
+        let mut signals = Signals::default();
         loop {
             let uid = self.copy.as_ref().map(|copy| copy.metadata.uid.clone());
-            let next = self.look().await.map(|facts| adopt::next(&self.run, &facts));
-            self.ensure_same_objects(uid.as_deref())?;
+            let next = self.observe().await.map(|facts| command::next(&self.run, &facts));
+            self.ensure_own_objects(uid.as_deref())?;
             let is_new = next.as_ref().is_ok_and(|next| last.replace(*next) != Some(*next));
-            let is_urgent = last.is_some_and(is_urgent);
-            self.heed_interrupts(last)?;
-            let (text, pause) = match next {
+            let is_urgent = last.is_some_and(is_urgent) && !self.is_promoted;
+            signals.handle(is_urgent)?;
+            let mut failure = None;
+            match next {
+                Ok(Next::End(outcome)) => return Ok(outcome),
+                Ok(Next::WaitFor(awaited)) => self.show(self.waiting(awaited)),
                 Ok(Next::Step(step)) => {
                     if is_new {
-                        show(&self.announcement(step));
+                        self.show(self.announcement(step));
                     }
                     match self.execute(step).await {
-                        Ok(()) if is_new => (String::new(), Duration::ZERO),
-                        Ok(()) => (String::new(), URGENT_INTERVAL),
-                        Err(error) if matches!(step, Step::Create | Step::Ask) => {
-                            return Err(error);
-                        }
-                        Err(error) => (format!("trying again: {error:#}"), POLL_INTERVAL),
+                        Err(error) if !is_urgent && step != Step::Finish => return Err(error),
+                        result => failure = result.err(),
                     }
                 }
-                Ok(Next::WaitFor(awaited)) if is_urgent => (self.waiting(awaited), URGENT_INTERVAL),
-                Ok(Next::WaitFor(awaited)) => (self.waiting(awaited), POLL_INTERVAL),
-                Ok(Next::End(outcome)) => return Ok(outcome),
                 Err(error) if last.is_none() => return Err(error),
-                Err(error) => (format!("trying again: {error:#}"), POLL_INTERVAL),
-            };
-            show(&text);
+                Err(error) => failure = Some(error),
+            }
+            let mut pause = if is_urgent || is_new { URGENT_INTERVAL } else { POLL_INTERVAL };
+            if let Some(error) = failure {
+                self.show(format!("trying again: {error:#}"));
+                pause = POLL_INTERVAL;
+            }
             if is_new {
                 since = Instant::now();
             }
@@ -124,61 +141,58 @@ impl<'a> Driver<'a> {
         }
     }
 
-    fn ensure_same_objects(&self, uid: Option<&str>) -> Result<()> {
-        let Adopt { source, name, .. } = self.flags;
+    fn show(&mut self, text: String) {
+        if text != self.shown && !text.is_empty() {
+            note(&paragraph("… ", &text));
+            self.shown = text;
+        }
+    }
+
+    fn ensure_own_objects(&self, uid: Option<&str>) -> Result<()> {
+        let name = &self.flags.name;
         let found = self.copy.as_ref().map(|copy| &*copy.metadata.uid);
         ensure!(
             uid.is_none() || uid == found,
             "{name} was deleted: --cancel restores the Services"
         );
-        ensure!(
-            self.flags.cancel || !self.routes.is_replaced(),
-            "{source} was created again, and may have data that {name} lacks: save that, and scale \
-             it to 0"
-        );
-        Ok(())
-    }
-
-    fn heed_interrupts(&mut self, next: Option<Next>) -> Result<()> {
-        let is_urgent = next.is_some_and(is_urgent);
-        if is_urgent && self.interrupts.is_none() && (self.run.is_approved || self.flags.cancel) {
-            let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
-            self.interrupts = Some((kinds.into_iter().map(signal).collect::<Result<_, _>>()?, 0));
-        }
-        let Some((signals, count)) = &mut self.interrupts else { return Ok(()) };
-        if signals.iter_mut().any(|signal| signal.recv().now_or_never().is_some()) {
-            *count += 1;
-            if is_urgent && *count == 1 {
-                note("Ending as soon as clients have a store. Another Ctrl-C ends now.");
+        for service in &self.objects.services {
+            if let Some(other) = label(&service.metadata, MARK)
+                && other != name
+                && !self.flags.cancel
+            {
+                refuse([Refusal::Taken(name_of(&service.metadata).to_owned(), other.to_owned())])?;
             }
         }
-        ensure!(*count <= u32::from(is_urgent), "interrupted: the same command continues");
         Ok(())
     }
 
-    async fn look(&mut self) -> Result<Facts> {
-        let (kubernetes, name) = (self.kubernetes, &self.flags.name);
-        let routes = objects::routes(kubernetes, name, &self.routes.record);
-        (self.copy, self.routes) = tokio::try_join!(find_cluster(kubernetes, name), routes)?;
+    async fn observe(&mut self) -> Result<Facts> {
+        let name = &self.flags.name;
+        self.copy = find_cluster(self.kubernetes, name).await?;
+        self.objects = objects::read_objects(self.kubernetes, name, &self.objects.spec).await?;
         let copy = self.copy.clone().unwrap_or_default();
-        let request = match copy.field("/follow") {
-            Some(follow) if follow["promote"] == true => Request::Promote,
-            Some(_) => Request::Follow,
-            None => Request::Nothing,
-        };
-        let is_recorded = Record::of(&copy)?.is_some();
+        if self.objects.spec.copied_at.is_none() {
+            self.objects.spec.copied_at = copy.metadata.creation_timestamp.map(Time);
+        }
+        let request = request(&copy);
+        let record = record::place(&copy);
         if self.copy.is_some() && !self.is_promoted {
             let asked = self.ask_members(&copy, request).await;
             self.obstacle = asked.err().map(|error| format!(": {error:#}")).unwrap_or_default();
         }
-        if is_recorded && self.run.is_approved {
-            let since = self.taking_over_since.get_or_insert_with(Instant::now);
-            self.run.is_overdue = since.elapsed() >= PROMOTION_LIMIT;
-        }
+        let verdict = serde_json::from_value(json!(copy.status.adopted_source)).ok();
+        let state = self.objects.state();
+        let is_due = match self.is_promoted {
+            true => verdict == Some(AdoptedSource::Unproven) && state.is_marked(),
+            false => self.run.is_overdue || (record != Record::Absent && self.run.is_approved),
+        };
+        self.run.is_overdue = PROMOTION_LIMIT <= lasting(&mut self.due_since, is_due);
         let is_withdrawn = request == Request::Follow && (self.run.is_overdue || self.flags.cancel);
-        self.withdrawn_since = is_withdrawn.then(|| self.withdrawn_since.unwrap_or(Instant::now()));
         self.run.is_called_off &= is_withdrawn;
-        let is_silent = self.withdrawn_since.is_some_and(|it| it.elapsed() >= OPERATOR_LIMIT);
+        let is_silent = OPERATOR_LIMIT <= lasting(&mut self.withdrawn_since, is_withdrawn);
+        let has_old_volumes = self.is_promoted
+            && self.run.is_overdue
+            && has_old_volumes(&self.objects, &objects::list(self.kubernetes, "").await?);
         Ok(Facts {
             copy: match self.copy {
                 None => CopyState::Absent,
@@ -186,20 +200,20 @@ impl<'a> Driver<'a> {
                 Some(_) => CopyState::Unconfirmed,
             },
             request,
-            is_recorded,
-            forwards: copy.object["spec"]["follow"]["forwardWrites"] == true,
+            record,
             is_operator_behind: !copy.is_observed() && !is_silent,
             is_healthy: is_healthy(&copy),
-            routes: self.routes.services.iter().map(|it| self.routes.route(it)).collect(),
-            source: self.routes.source(),
-            are_names_kept: self.routes.are_names_kept(),
+            state,
+            verdict,
+            has_old_volumes,
         })
     }
 
     /// Fails with what is missing.
     async fn ask_members(&mut self, copy: &Cluster, request: Request) -> Result<()> {
-        self.is_promoted = copy.is(ConditionType::Promoted);
-        let may_be_promoted = request != Request::Follow || Record::of(copy)?.is_some();
+        // Kubernetes accepts the removal of `spec.follow` only after a promotion.
+        self.is_promoted = request == Request::Nothing || copy.is(ConditionType::Promoted);
+        let may_be_promoted = request == Request::Promote || record::place(copy) != Record::Absent;
         if may_be_promoted && !self.is_promoted && !self.run.is_called_off {
             self.is_promoted = self.caller.state(copy).await? == FollowState::Promoted;
         }
@@ -210,98 +224,76 @@ impl<'a> Driver<'a> {
             self.caller.ensure_in_step(copy).await?;
             self.run.is_in_step = true;
         }
-        match copy.condition(ConditionType::Promoted).filter(|_| copy.is_observed()) {
-            Some(condition) => bail!("{}", condition.message),
-            None => Ok(()),
+        match copy.condition(ConditionType::Promoted) {
+            Some(condition) if copy.is_observed() => bail!("{}", condition.message),
+            Some(_) | None => Ok(()),
         }
     }
 
     async fn execute(&mut self, step: Step) -> Result<()> {
-        let (kubernetes, routes, name) = (self.kubernetes, &self.routes, &self.flags.name);
+        let kubernetes = self.kubernetes;
+        let Adopt { source, name, .. } = self.flags;
         let copy = self.copy.clone().unwrap_or_default();
-        let change = async |mut patch: Value| {
-            patch["metadata"]["uid"] = json!(copy.metadata.uid);
+        let change = async |spec: Value| {
+            let metadata =
+                json!({"uid": copy.metadata.uid, "annotations": {record::ANNOTATION: null}});
+            let patch = json!({"metadata": metadata, "spec": spec});
             objects::merge::<RaftCluster>(kubernetes, name, &patch).await
         };
-        let record = |text: Option<String>| json!({"metadata": {"annotations": {RECORD: text}}});
+        let adoption = &self.objects.spec;
         match step {
             Step::Create => {
                 let mut manifest = self.manifest.take().context("the RaftCluster was deleted")?;
-                manifest["metadata"]["annotations"] = json!({CREATED_FOR: self.flags.source});
+                manifest["metadata"]["annotations"] = json!({CREATED_FOR: source});
                 kubernetes.create::<RaftCluster>(&manifest).await.map(drop)
             }
             Step::Ask => self.ask_user(&copy).await,
-            Step::Record => change(record(Some(json!(routes.record).to_string()))).await,
-            // A Service that cannot be changed must not keep the source running.
-            Step::Redirect if self.is_promoted => {
-                let redirected = objects::redirect(kubernetes, routes).await;
-                objects::stop(kubernetes, routes).await.and(redirected)
+            Step::Mark => objects::mark(kubernetes, &self.objects).await,
+            Step::Consent => {
+                if self.is_promoted {
+                    questions::stop_without_proof(self.flags).await?;
+                    self.due_since = None;
+                }
+                objects::merge::<StatefulSet>(kubernetes, source, &self.objects.consent()).await
             }
-            Step::Redirect => objects::redirect(kubernetes, routes).await,
-            Step::Promote => {
-                objects::try_redirect(kubernetes, routes).await?;
-                change(json!({"spec": {"follow": {"promote": true, "sourceLost": false}}})).await
+            Step::HandOver if self.is_promoted => change(json!({"adoption": adoption})).await,
+            Step::HandOver => {
+                let follow = json!({"promote": true, "sourceLost": false});
+                change(json!({"adoption": adoption, "follow": follow})).await
             }
-            Step::Stop => objects::stop(kubernetes, routes).await,
-            Step::KeepNames => objects::keep_names(kubernetes, routes).await,
-            Step::Finish => {
-                ensure!(
-                    copy.is(ConditionType::Promoted),
-                    "the operator has not seen the promotion"
-                );
-                change(json!({"spec": {"follow": null}})).await
+            Step::Finish => change(json!({"follow": null})).await,
+            Step::Withdraw => {
+                let spec = json!({"adoption": adoption, "follow": {"promote": false}});
+                kubernetes.try_change(&copy, &spec).await?;
+                change(spec).await
             }
-            Step::Withdraw => change(json!({"spec": {"follow": {"promote": false}}})).await,
             Step::CallOff => {
-                let remedy = |cause| {
-                    anyhow::anyhow!(
-                        "{cause:#}; if {name} is lost for good, delete it, and use --cancel"
-                    )
-                };
-                self.caller
-                    .call_off(&copy)
-                    .await
-                    .map(|()| self.run.is_called_off = true)
-                    .map_err(remedy)
+                if let Err(cause) = self.caller.call_off(&copy).await {
+                    bail!("{cause:#}; if {name} is lost for good, delete it, and use --cancel");
+                }
+                self.run.is_called_off = true;
+                Ok(())
             }
-            Step::Restore => objects::restore(kubernetes, routes).await,
+            Step::Restore => objects::restore(kubernetes, &self.objects).await,
             Step::Release => {
-                let pods = objects::list::<Pod>(kubernetes, &selector(name)).await?;
-                objects::delete_pods(kubernetes, &pods).await?;
-                change(record(None)).await
+                objects::restart_members(kubernetes, name).await?;
+                change(json!({"adoption": null})).await
             }
         }
     }
 
     async fn ask_user(&mut self, copy: &Cluster) -> Result<()> {
-        let Adopt { source, name, yes, .. } = self.flags;
-        note(&match (self.is_promoted, Record::of(copy)?) {
-            (true, _) => format!("{name} is promoted, but has not taken over completely."),
-            (_, Some(_)) => format!("{name} has begun to take over."),
-            (_, None) => format!("{name} is in step. {}", self.caller.leases(copy).await),
+        let name = &self.flags.name;
+        note(&if self.is_promoted {
+            format!("{name} is promoted, but has not taken over completely.")
+        } else if record::place(copy) == Record::Absent {
+            format!("{name} is in step. {}", self.caller.leases(copy).await)
+        } else {
+            format!("{name} has begun to take over.")
         });
-        let services = self.routes.record.names.services.iter();
-        let steps = services.map(|it| format!("The Service {it} will lead to {name}."));
-        let ending = (!self.is_promoted).then(|| format!("Writes at {source} end for good."));
-        let steps = steps.chain(ending).chain([
-            format!("{source} is scaled to 0. Its volume claims stay."),
-            format!(
-                "The names of its pods will lead to {name}. Clients that use them wait for DNS \
-                 caches, often 30 s, so their leases can expire."
-            ),
-        ]);
-        (1..).zip(steps).for_each(|(at, step)| note(&paragraph(&format!("  {at}. "), &step)));
-        if !yes {
-            let answer = confirm("Take over?", "yes").await?;
-            let is_agreed =
-                answer.context("there is no terminal to ask: add --yes to take over")?;
-            ensure!(
-                is_agreed,
-                "not confirmed: {name} stays as it is, and the same command continues"
-            );
-            // The answer may have taken hours.
-            self.run.is_in_step = false;
-        }
+        questions::take_over(self.flags, copy, &self.objects.spec, self.is_promoted).await?;
+        // The answer may have taken hours.
+        self.run.is_in_step &= self.flags.yes;
         self.run.is_approved = true;
         Ok(())
     }
@@ -309,12 +301,11 @@ impl<'a> Driver<'a> {
     fn announcement(&self, step: Step) -> String {
         let Adopt { source, name, .. } = self.flags;
         match step {
-            Step::Ask | Step::Record => String::new(),
+            Step::Ask | Step::Consent => String::new(),
             Step::Create => format!("creating the RaftCluster {name}"),
-            Step::Redirect => format!("pointing the Services to {name}"),
-            Step::Promote => format!("promoting {name}"),
-            Step::Stop => format!("stopping {source}"),
-            Step::KeepNames => format!("pointing the names of the old pods to {name}"),
+            Step::Mark => format!("marking {source} and its Services for the operator"),
+            Step::HandOver if self.is_promoted => "handing over to the operator".to_owned(),
+            Step::HandOver => format!("promoting {name}"),
             Step::Finish => "removing spec.follow, which restarts the members in turn".to_owned(),
             Step::Withdraw | Step::CallOff => "calling the promotion off".to_owned(),
             Step::Restore => format!("pointing the Services to {source}"),
@@ -323,26 +314,24 @@ impl<'a> Driver<'a> {
     }
 
     fn waiting(&self, awaited: Awaited) -> String {
-        let (Adopt { source, name, .. }, obstacle) = (self.flags, &self.obstacle);
+        let name = &self.flags.name;
+        let obstacle = &self.obstacle;
         match awaited {
             Awaited::Copy => format!("{name} is not in step yet{obstacle}"),
             Awaited::Endpoints => "waiting for the endpoints of the Services".to_owned(),
             Awaited::Promotion => format!("waiting for {name} to report its promotion{obstacle}"),
             Awaited::Operator => "waiting for the operator".to_owned(),
-            Awaited::SourceGone => format!("waiting for the pods of {source} to end"),
+            Awaited::Takeover => self.copy.as_ref().map(verdict).unwrap_or_default().to_owned(),
             Awaited::Health => self.copy.as_ref().map(Cluster::activity).unwrap_or_default(),
         }
     }
 }
 
-/// Returns whether clients may be unable to write if the command ends before this.
+/// Returns whether a promotion that is under way may have to be called off.
 fn is_urgent(next: Next) -> bool {
     !matches!(
         next,
-        Next::Step(Step::Create | Step::Ask | Step::Finish)
-            | Next::WaitFor(Awaited::Copy | Awaited::SourceGone | Awaited::Health)
+        Next::Step(Step::Create | Step::Ask | Step::Mark | Step::Consent)
+            | Next::WaitFor(Awaited::Copy)
     )
 }
-
-#[cfg(test)]
-mod tests;

@@ -17,7 +17,7 @@ use planner::crd::RaftCluster;
 use serde_json::{Value, json};
 
 use super::objects::{find, list};
-use crate::adoption::{self, Answers, Mounted, Refusal, Source};
+use crate::adoption::{self, Answers, Mounted, Provider, Refusal, Source};
 use crate::api::{Kubernetes, explain, valid_name};
 use crate::cluster::Cluster;
 use crate::commands::check::denied;
@@ -28,7 +28,7 @@ use crate::secrets;
 use crate::text::{BAD, WARNING, paragraph};
 
 /// Verbs, API group and resource of what the steps need.
-const RIGHTS: [(&str, &str, &str); 11] = [
+const RIGHTS: [(&str, &str, &str); 10] = [
     ("get create patch delete", planner::crd::GROUP, "raftclusters"),
     ("get list patch", "apps", "statefulsets"),
     ("get list patch", "", "services"),
@@ -38,8 +38,7 @@ const RIGHTS: [(&str, &str, &str); 11] = [
     ("get", "", "configmaps"),
     ("list", "", "persistentvolumeclaims"),
     ("list", "networking.k8s.io", "networkpolicies"),
-    ("list create patch delete", "discovery.k8s.io", "endpointslices"),
-    ("delete", "", "endpoints"),
+    ("list", "discovery.k8s.io", "endpointslices"),
 ];
 
 /// The objects to create.
@@ -80,11 +79,13 @@ async fn secret(kubernetes: &Kubernetes, name: &str) -> Result<Option<BTreeMap<S
 pub(super) async fn source(kubernetes: &Kubernetes, name: &str) -> Result<Source> {
     let absent = || format!("there is no StatefulSet {name} in namespace {}", kubernetes.namespace);
     let set = find::<StatefulSet>(kubernetes, name).await?.with_context(absent)?;
-    let (mut mounted, maps) = (Mounted::new(), kubernetes.api::<ConfigMap>());
+    let mut mounted = Mounted::new();
     for (kind, name) in adoption::references(&set) {
         let data = match kind {
-            "secret" => secret(kubernetes, &name).await?,
-            _ => maps.get_opt(valid_name(&name)?).await.map_err(explain)?.and_then(|it| it.data),
+            Provider::Secret => secret(kubernetes, &name).await?,
+            Provider::ConfigMap => {
+                find::<ConfigMap>(kubernetes, &name).await?.and_then(|it| it.data)
+            }
         };
         mounted.insert((kind, name), data.unwrap_or_default());
     }
@@ -133,7 +134,7 @@ pub(super) async fn judge(
     if copy.is_none() {
         kubernetes.try_create::<RaftCluster>(&manifest).await?;
     }
-    for remark in adoption::remarks(source, &answers, &flags.name) {
+    for remark in adoption::remarks(source, &answers, &flags.name, copy) {
         note(&paragraph(&format!("{WARNING} "), &remark));
     }
     let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name},
@@ -157,7 +158,7 @@ async fn ask(
     password: Option<&str>,
 ) -> Result<Answers> {
     let mut answers = Answers::default();
-    for (pod, host) in source.record().names.pods.into_iter().zip(source.hosts()) {
+    for (pod, host) in source.record().pods.into_iter().zip(source.hosts()) {
         let forward = Forward::to(kubernetes, &pod, source.port(), host).await?;
         let asked = in_time(async {
             let mut preset = Preset { tls: tls.clone(), ..Preset::default() };
@@ -231,7 +232,7 @@ async fn read_store((channel, origin): Link, source: &Source, answers: &mut Answ
     // The value may be encrypted, but an object's version is the revision of its key.
     let key = format!("/registry/statefulsets/{}/{}", source.namespace(), source.name()).into();
     let own = kv.range(RangeRequest { key, keys_only: true, ..Default::default() }).await?;
-    let version = source.set["metadata"]["resourceVersion"].as_str().and_then(|it| it.parse().ok());
+    let version = source.set.metadata.resource_version.as_ref().and_then(|it| it.parse().ok());
     answers.stores_itself = own.get_ref().kvs.iter().any(|it| Some(it.mod_revision) >= version);
     Ok(())
 }

@@ -1,30 +1,47 @@
 //! Reads and writes the objects of an adoption.
 
+use std::fmt::Debug;
+
 use anyhow::{Context as _, Result};
 use futures_util::future::try_join_all;
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{Endpoints, Pod, Service};
+use k8s_openapi::api::core::v1::{Pod, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::Resource;
 use kube::api::{DeleteParams, Patch, PatchParams};
-use serde_json::{Value, json};
+use kube::core::NamespaceResourceScope;
+use planner::adopt::Mark;
+use planner::adopt::objects::{
+    ADOPTION, MARK, Objects, annotation, name_of, pod_selector, slice_selector,
+};
+use planner::crd::AdoptionSpec;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
-use crate::adoption::{Record, Routes, SERVICE_NAME, has_pod, name_of};
-use crate::api::{self, Kubernetes, MANAGER, explain, has_code, valid_name};
+use crate::adoption::record;
+use crate::api::{self, Kubernetes, MANAGER, explain, has_code, selector, valid_name};
+use crate::cluster::Cluster;
 
 /// A kind of object.
-pub(super) trait Kind: Resource<DynamicType = ()> {}
-
-impl<K: Resource<DynamicType = ()>> Kind for K {}
-
-pub(super) async fn find<K: Kind>(kubernetes: &Kubernetes, name: &str) -> Result<Option<Value>> {
-    let found = kubernetes.untyped::<K>().get_opt(valid_name(name)?).await.map_err(explain)?;
-    Ok(found.map(|object| json!(object)))
+pub(super) trait Kind:
+    Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned
+{
 }
 
-pub(super) async fn list<K: Kind>(kubernetes: &Kubernetes, labels: &str) -> Result<Vec<Value>> {
-    let found = api::list(&kubernetes.untyped::<K>(), labels).await.map_err(explain)?;
-    Ok(found.iter().map(|object| json!(object)).collect())
+impl<K> Kind for K where
+    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
+        + Clone
+        + Debug
+        + DeserializeOwned
+{
+}
+
+pub(super) async fn find<K: Kind>(kubernetes: &Kubernetes, name: &str) -> Result<Option<K>> {
+    kubernetes.api().get_opt(valid_name(name)?).await.map_err(explain)
+}
+
+pub(super) async fn list<K: Kind>(kubernetes: &Kubernetes, labels: &str) -> Result<Vec<K>> {
+    api::list(&kubernetes.api(), labels).await.map_err(explain)
 }
 
 pub(super) async fn merge<K: Kind>(
@@ -37,7 +54,7 @@ pub(super) async fn merge<K: Kind>(
     patched.map(drop).map_err(explain)
 }
 
-/// Deletes an object if it exists. A pod gets one second: etcd would wait for its watchers.
+/// Deletes an object if it exists. A pod gets one second.
 pub(super) async fn delete<K: Kind>(kubernetes: &Kubernetes, name: &str) -> Result<()> {
     match kubernetes.untyped::<K>().delete(name, &DeleteParams::default().grace_period(1)).await {
         Err(error) if !has_code(&error, 404) => Err(explain(error)),
@@ -45,89 +62,80 @@ pub(super) async fn delete<K: Kind>(kubernetes: &Kubernetes, name: &str) -> Resu
     }
 }
 
-pub(super) async fn delete_pods(kubernetes: &Kubernetes, pods: &[Value]) -> Result<()> {
-    try_join_all(pods.iter().map(|pod| delete::<Pod>(kubernetes, name_of(pod)))).await.map(drop)
+pub(super) async fn restart_members(kubernetes: &Kubernetes, cluster: &str) -> Result<()> {
+    let pods = list::<Pod>(kubernetes, &selector(cluster)).await?;
+    let deletions = pods.iter().map(|pod| delete::<Pod>(kubernetes, name_of(&pod.metadata)));
+    try_join_all(deletions).await.map(drop)
 }
 
-/// Reads the objects that the record of a cluster names.
-pub(crate) async fn routes(
+/// Returns the adoption of a cluster. One that was created again has it only on its Services.
+pub(crate) async fn find_record(
+    kubernetes: &Kubernetes,
+    cluster: &Cluster,
+) -> Result<Option<AdoptionSpec>> {
+    let own = record::of(cluster)?;
+    if own.is_some() || cluster.condition(planner::crd::ConditionType::Adopted).is_none() {
+        return Ok(own);
+    }
+    let marked = list::<Service>(kubernetes, &format!("{MARK}={}", cluster.name())).await?;
+    Ok(marked.iter().find_map(|it| AdoptionSpec::parse(annotation(&it.metadata, ADOPTION)?)))
+}
+
+/// Reads the objects that an adoption names.
+pub(crate) async fn read_objects(
     kubernetes: &Kubernetes,
     cluster: &str,
-    record: &Record,
-) -> Result<Routes> {
-    let names = &record.names;
-    let all: Vec<&str> = names.services.iter().chain([&names.headless]).map(|it| &**it).collect();
-    let of_services = format!("{SERVICE_NAME} in ({})", all.join(","));
-    let (own, set, mut pods, services, headless, slices) = tokio::try_join!(
-        find::<Service>(kubernetes, cluster),
-        find::<StatefulSet>(kubernetes, &record.source),
-        list::<Pod>(kubernetes, &record.selector),
-        try_join_all(names.services.iter().map(|name| find::<Service>(kubernetes, name))),
-        find::<Service>(kubernetes, &names.headless),
-        list::<EndpointSlice>(kubernetes, &of_services),
+    spec: &AdoptionSpec,
+) -> Result<Objects> {
+    let of_services = slice_selector(spec);
+    let (own, set, services, slices) = tokio::try_join!(
+        find(kubernetes, cluster),
+        find(kubernetes, &spec.stateful_set),
+        try_join_all(spec.all_services().map(|name| find::<Service>(kubernetes, name))),
+        list(kubernetes, &of_services),
     )?;
-    pods.retain(|pod| has_pod(&record.source, pod));
-    let (record, cluster) = (record.clone(), cluster.to_owned());
+    let pods = list(kubernetes, &pod_selector(spec, set.as_ref())).await?;
     let services = services.into_iter().flatten().collect();
-    Ok(Routes { record, cluster, own, set, pods, services, headless, slices })
+    Ok(Objects {
+        spec: spec.clone(),
+        cluster: cluster.to_owned(),
+        own,
+        set,
+        pods,
+        services,
+        slices,
+    })
 }
 
-pub(super) async fn redirect(kubernetes: &Kubernetes, routes: &Routes) -> Result<()> {
-    for service in routes.services.iter().filter(|it| !routes.route(it).is_redirected) {
-        merge::<Service>(kubernetes, name_of(service), &routes.redirect(service)).await?;
+pub(super) async fn mark(kubernetes: &Kubernetes, objects: &Objects) -> Result<()> {
+    for Service { metadata, .. } in &objects.services {
+        merge::<Service>(kubernetes, name_of(metadata), &objects.mark(metadata)).await?;
     }
-    Ok(())
+    let Some(StatefulSet { metadata, .. }) = &objects.set else { return Ok(()) };
+    merge::<StatefulSet>(kubernetes, name_of(metadata), &objects.mark(metadata)).await
 }
 
-/// Fails if a policy would refuse a redirection that is still to come.
-pub(super) async fn try_redirect(kubernetes: &Kubernetes, routes: &Routes) -> Result<()> {
-    let (api, parameters) = (kubernetes.untyped::<Service>(), PatchParams::default().dry_run());
-    for service in routes.services.iter().filter(|it| !routes.route(it).is_redirected) {
-        let patch = Patch::Merge(routes.redirect(service));
-        api.patch(name_of(service), &parameters, &patch).await.map_err(explain)?;
-    }
-    Ok(())
-}
-
-pub(super) async fn restore(kubernetes: &Kubernetes, routes: &Routes) -> Result<()> {
-    for service in routes.services.iter().filter(|it| routes.route(it).is_redirected) {
-        merge::<Service>(kubernetes, name_of(service), &Routes::restore(service)?).await?;
-    }
-    Ok(())
-}
-
-pub(super) async fn stop(kubernetes: &Kubernetes, routes: &Routes) -> Result<()> {
-    // The pods come first, so that the kubelet never begins with their own, long grace period.
-    let deleted = delete_pods(kubernetes, &routes.pods).await;
-    if let Some(set) = &routes.set {
-        let mut patch =
-            json!({"metadata": {"uid": set["metadata"]["uid"]}, "spec": {"replicas": 0}});
-        // An upgrade of its chart may have brought back what the inspection has refused.
-        let policy = "persistentVolumeClaimRetentionPolicy";
-        if set["spec"][policy]["whenScaled"] == "Delete" {
-            patch["spec"][policy]["whenScaled"] = json!("Retain");
+pub(super) async fn restore(kubernetes: &Kubernetes, objects: &Objects) -> Result<()> {
+    for service in &objects.services {
+        let route = objects.route(service);
+        if route.mark != Mark::Present && !route.is_redirected {
+            continue;
         }
-        merge::<StatefulSet>(kubernetes, name_of(set), &patch).await?;
+        let name = name_of(&service.metadata);
+        let patch = objects.restore(service).with_context(|| {
+            format!("the Service {name} has lost its earlier selector: set that by hand")
+        })?;
+        if let Some(slice) = objects.found_slice()
+            && name == objects.spec.headless_service
+        {
+            delete::<EndpointSlice>(kubernetes, name_of(&slice.metadata)).await?;
+        }
+        merge::<Service>(kubernetes, name, &patch).await?;
     }
-    deleted
-}
-
-pub(super) async fn keep_names(kubernetes: &Kubernetes, routes: &Routes) -> Result<()> {
-    let Some(headless) = &routes.headless else { return Ok(()) };
-    let (name, uid) = (name_of(headless), &headless["metadata"]["uid"]);
-    let missing = || format!("the Service {} has no address", routes.cluster);
-    let mut slice = routes.slice().with_context(missing)?;
-    slice["metadata"]["ownerReferences"] =
-        json!([{"apiVersion": "v1", "kind": "Service", "name": name, "uid": uid}]);
-    let (api, parameters) = (kubernetes.untyped::<EndpointSlice>(), PatchParams::apply(MANAGER));
-    api.patch(name_of(&slice), &parameters.force(), &Patch::Apply(&slice))
-        .await
-        .map_err(explain)?;
-    merge::<Service>(kubernetes, name, &routes.redirect(headless)).await?;
-    // Kubernetes would mirror the old addresses from here into a new slice.
-    delete::<Endpoints>(kubernetes, name).await?;
-    for stale in routes.stale_slices() {
-        delete::<EndpointSlice>(kubernetes, stale).await?;
+    match &objects.set {
+        Some(StatefulSet { metadata, .. }) if objects.mark_of(metadata) == Mark::Present => {
+            merge::<StatefulSet>(kubernetes, name_of(metadata), &Objects::unmark(metadata)).await
+        }
+        Some(_) | None => Ok(()),
     }
-    Ok(())
 }

@@ -1,0 +1,291 @@
+//! Where the source's Services lead, and the patches that move them.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::{Service, ServicePort};
+use k8s_openapi::api::discovery::v1::{Endpoint, EndpointConditions, EndpointPort, EndpointSlice};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{MARK, Objects, annotation, label, name_of};
+use crate::adopt::Route;
+use crate::crd::{AdoptionSpec, GROUP, ours};
+
+/// Annotation of a Service with [`Saved`].
+const SAVED: &str = "raft.holdfast.dev/before-adoption";
+
+/// Annotation with which `helm upgrade` keeps an object that has left the chart.
+const HELM_POLICY: &str = "helm.sh/resource-policy";
+
+/// The same for Argo CD, which prunes such an object despite Helm's annotation.
+const ARGO_OPTIONS: &str = "argocd.argoproj.io/sync-options";
+
+/// Label of an EndpointSlice with the name of its Service.
+pub(super) const SERVICE_NAME: &str = "kubernetes.io/service-name";
+
+/// Label of an EndpointSlice with the name of its controller.
+const MANAGED_BY: &str = "endpointslice.kubernetes.io/managed-by";
+
+/// The port of a cluster's own Service.
+const CLIENT_PORT: i32 = 2379;
+
+type Selector = BTreeMap<String, String>;
+
+/// A Service as it was before the adoption.
+#[derive(Debug, Deserialize, Serialize)]
+pub struct Saved {
+    /// Name of the StatefulSet that it selected.
+    pub source: String,
+    /// Name of the RaftCluster that has taken it.
+    pub cluster: String,
+    selector: Option<Selector>,
+    ports: Option<Vec<ServicePort>>,
+    policy: Option<String>,
+    /// The value of [`ARGO_OPTIONS`], or an empty text. Absent if that was left alone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    options: Option<String>,
+}
+
+impl Saved {
+    /// Returns what an adoption has saved in a Service.
+    #[must_use]
+    pub fn of(service: &Service) -> Option<Saved> {
+        serde_json::from_str(annotation(&service.metadata, SAVED)?).ok()
+    }
+}
+
+fn selector_of(service: &Service) -> Selector {
+    service.spec.as_ref().and_then(|spec| spec.selector.clone()).unwrap_or_default()
+}
+
+fn ports_of(service: &Service) -> &[ServicePort] {
+    service.spec.as_ref().and_then(|spec| spec.ports.as_deref()).unwrap_or_default()
+}
+
+fn is_for_clients(spec: &AdoptionSpec, port: &ServicePort) -> bool {
+    match &port.target_port {
+        Some(IntOrString::String(name)) => spec.port_names.contains(name),
+        Some(IntOrString::Int(number)) => *number == spec.port,
+        None => port.port == spec.port,
+    }
+}
+
+/// Returns the ports of a Service that lead to the source's port for clients.
+pub fn client_ports<'a>(
+    spec: &AdoptionSpec,
+    service: &'a Service,
+) -> impl Iterator<Item = &'a ServicePort> {
+    ports_of(service).iter().filter(|port| is_for_clients(spec, port))
+}
+
+/// Returns the options of a Service that Argo CD manages.
+fn argo_options(metadata: &ObjectMeta) -> Option<String> {
+    let writers = metadata.managed_fields.iter().flatten().filter_map(|it| it.manager.as_ref());
+    let keys = metadata.annotations.iter().chain(&metadata.labels).flat_map(BTreeMap::keys);
+    let is_managed = writers.chain(keys).any(|name| name.contains("argocd"));
+    is_managed.then(|| annotation(metadata, ARGO_OPTIONS).unwrap_or_default().to_owned())
+}
+
+/// Returns the part of a merge patch that replaces the whole selector and the ports.
+fn spec_patch(service: &Service, selector: Selector, ports: &[ServicePort]) -> Value {
+    let old = selector_of(service).into_keys().map(|key| (key, Value::Null));
+    let new = selector.into_iter().map(|(key, value)| (key, value.into()));
+    json!({"selector": Value::from_iter(old.chain(new)), "ports": ports})
+}
+
+impl Objects {
+    fn is_headless(&self, service: &Service) -> bool {
+        name_of(&service.metadata) == self.spec.headless_service
+    }
+
+    /// Returns the Service that gives each pod its name.
+    #[must_use]
+    pub fn headless(&self) -> Option<&Service> {
+        self.services.iter().find(|service| self.is_headless(service))
+    }
+
+    /// Returns the other Services.
+    pub fn client_services(&self) -> impl Iterator<Item = &Service> {
+        self.services.iter().filter(|service| !self.is_headless(service))
+    }
+
+    /// Returns the names of the Services that are gone.
+    #[must_use]
+    pub fn missing_services(&self) -> Vec<&str> {
+        let exists = |name: &str| self.services.iter().any(|it| name_of(&it.metadata) == name);
+        self.spec.all_services().map(String::as_str).filter(|name| !exists(name)).collect()
+    }
+
+    fn wanted_selector(&self, service: &Service) -> Selector {
+        match self.is_headless(service) {
+            true => Selector::new(),
+            false => [(ours("cluster"), self.cluster.clone())].into(),
+        }
+    }
+
+    fn wanted_ports(&self, service: &Service) -> Vec<ServicePort> {
+        let mut ports = ports_of(service).to_vec();
+        for port in &mut ports {
+            if is_for_clients(&self.spec, port) && !self.is_headless(service) {
+                port.target_port = Some(IntOrString::String("client".to_owned()));
+            }
+        }
+        ports
+    }
+
+    /// Returns whether a Service has the selector and the ports of [`Objects::redirect`].
+    #[must_use]
+    pub fn is_patched(&self, service: &Service) -> bool {
+        selector_of(service) == self.wanted_selector(service)
+            && ports_of(service) == self.wanted_ports(service)
+    }
+
+    fn slices_of(&self, service: &str) -> impl Iterator<Item = &EndpointSlice> {
+        self.slices.iter().filter(move |it| label(&it.metadata, SERVICE_NAME) == Some(service))
+    }
+
+    /// Returns where a Service leads.
+    #[must_use]
+    pub fn route(&self, service: &Service) -> Route {
+        let mark = self.mark_of(&service.metadata);
+        let is_redirected = self.is_patched(service);
+        if self.is_headless(service) {
+            let has_slice = self
+                .found_slice()
+                .zip(self.slice())
+                .is_some_and(|(found, wanted)| found.endpoints == wanted.endpoints);
+            let is_redirected = is_redirected && has_slice && self.stale_slices().is_empty();
+            return Route { mark, is_redirected, is_settled: true };
+        }
+        let endpoints = self.slices_of(name_of(&service.metadata)).flat_map(|it| &it.endpoints);
+        let ready =
+            endpoints.filter(|it| it.conditions.as_ref().is_none_or(|it| it.ready != Some(false)));
+        let (new, old): (Vec<_>, Vec<_>) = ready.partition(|endpoint| {
+            let pod = endpoint.target_ref.as_ref().and_then(|it| it.name.as_deref());
+            pod.and_then(|pod| pod.rsplit_once('-')).is_some_and(|(set, _)| set == self.cluster)
+        });
+        let is_settled =
+            if is_redirected { old.is_empty() && !new.is_empty() } else { new.is_empty() };
+        Route { mark, is_redirected, is_settled }
+    }
+
+    /// Returns the patch that takes this version of a Service from the source.
+    #[must_use]
+    pub fn redirect(&self, service: &Service) -> Value {
+        let metadata = &service.metadata;
+        let saved = Saved::of(service).unwrap_or_else(|| Saved {
+            source: self.spec.stateful_set.clone(),
+            cluster: self.cluster.clone(),
+            selector: Some(selector_of(service)),
+            ports: Some(ports_of(service).to_vec()),
+            policy: annotation(metadata, HELM_POLICY).map(str::to_owned),
+            options: argo_options(metadata),
+        });
+        let mut annotations = json!({SAVED: json!(saved).to_string(), HELM_POLICY: "keep"});
+        if let Some(options) = &saved.options {
+            annotations[ARGO_OPTIONS] =
+                format!("Prune=false,Delete=false,{options}").trim_end_matches(',').into();
+        }
+        json!({
+            "metadata": {"resourceVersion": metadata.resource_version, "annotations": annotations},
+            "spec": spec_patch(service, self.wanted_selector(service), &self.wanted_ports(service)),
+        })
+    }
+
+    /// Returns the patch that gives this version of a Service back, and removes its mark. `None`
+    /// if it has lost what was saved.
+    #[must_use]
+    pub fn restore(&self, service: &Service) -> Option<Value> {
+        let mut patch = Objects::unmark(&service.metadata);
+        let Some(saved) = Saved::of(service) else {
+            return (!self.is_patched(service)).then_some(patch);
+        };
+        let annotations = &mut patch["metadata"]["annotations"];
+        annotations[SAVED] = Value::Null;
+        annotations[HELM_POLICY] = saved.policy.into();
+        if saved.options.is_some() {
+            annotations[ARGO_OPTIONS] = saved.options.filter(|it| !it.is_empty()).into();
+        }
+        let selector = saved.selector.unwrap_or_default();
+        patch["spec"] = spec_patch(service, selector, &saved.ports.unwrap_or_default());
+        Some(patch)
+    }
+
+    /// Returns the EndpointSlice in which each old pod has the address of the cluster's Service.
+    #[must_use]
+    pub fn slice(&self) -> Option<EndpointSlice> {
+        let headless = self.headless()?;
+        let address = self.own.as_ref()?.spec.as_ref()?.cluster_ip.as_ref()?;
+        let endpoint = |pod: &String| Endpoint {
+            addresses: vec![address.clone()],
+            hostname: Some(pod.clone()),
+            conditions: Some(EndpointConditions { ready: Some(true), ..Default::default() }),
+            ..Endpoint::default()
+        };
+        let name = client_ports(&self.spec, headless).next().and_then(|port| port.name.clone());
+        let name = Some(name.unwrap_or_default());
+        let labels = [(SERVICE_NAME, &*self.spec.headless_service), (MANAGED_BY, GROUP)];
+        Some(EndpointSlice {
+            metadata: ObjectMeta {
+                name: Some(self.slice_name()),
+                namespace: headless.metadata.namespace.clone(),
+                labels: Some(labels.map(|(key, value)| (key.to_owned(), value.to_owned())).into()),
+                ..ObjectMeta::default()
+            },
+            address_type: if address.contains(':') { "IPv6" } else { "IPv4" }.to_owned(),
+            endpoints: self.spec.pods.iter().map(endpoint).collect(),
+            ports: Some(vec![EndpointPort { name, port: Some(CLIENT_PORT), ..Default::default() }]),
+        })
+    }
+
+    fn slice_name(&self) -> String {
+        format!("{}-adopted", self.spec.headless_service)
+    }
+
+    /// Returns that slice as it is now.
+    #[must_use]
+    pub fn found_slice(&self) -> Option<&EndpointSlice> {
+        self.slices_of(&self.spec.headless_service)
+            .find(|it| name_of(&it.metadata) == self.slice_name())
+    }
+
+    /// Returns Kubernetes' own slices of the headless Service. It leaves them, with the old
+    /// addresses, when the selector is removed.
+    #[must_use]
+    pub fn stale_slices(&self) -> Vec<&str> {
+        let all = self.slices_of(&self.spec.headless_service).map(|slice| &slice.metadata);
+        let is_built_in = |it: &&ObjectMeta| {
+            label(it, MANAGED_BY).is_some_and(|it| it.ends_with("-controller.k8s.io"))
+        };
+        all.filter(is_built_in).map(name_of).collect()
+    }
+
+    /// Returns the manifests that bring the old names back if they are deleted.
+    #[must_use]
+    pub fn manifests(&self) -> Vec<Value> {
+        let manifest = |service: &Service| {
+            let mut spec = service.spec.clone().unwrap_or_default();
+            spec.cluster_ip.take_if(|address| address != "None");
+            spec.cluster_ips = None;
+            let dropped = [
+                SAVED,
+                "meta.helm.sh/",
+                "kubectl.kubernetes.io/",
+                "argocd.argoproj.io/tracking-id",
+            ];
+            let mut annotations = service.metadata.annotations.clone().unwrap_or_default();
+            annotations.retain(|key, _| !dropped.iter().any(|it| key.starts_with(it)));
+            let metadata = ObjectMeta {
+                name: service.metadata.name.clone(),
+                namespace: service.metadata.namespace.clone(),
+                labels: Some([(MARK.to_owned(), self.cluster.clone())].into()),
+                annotations: Some(annotations),
+                ..ObjectMeta::default()
+            };
+            json!(Service { metadata, spec: Some(spec), status: None })
+        };
+        self.services.iter().map(manifest).chain(self.slice().map(|slice| json!(slice))).collect()
+    }
+}

@@ -1,0 +1,136 @@
+//! Computes `status.adoptedSource` and the condition `Adopted`.
+
+use crate::adopt::objects::{MARK, Objects};
+use crate::adopt::upkeep::{self, AdoptionStep, Answer, Evidence};
+use crate::crd::{AdoptedSource, ConditionStatus, Reason};
+use crate::decide::adoption::observed;
+use crate::decide::follow::is_promotion_wanted;
+use crate::observed::View;
+use crate::step::{EventReason, Step};
+
+/// Returns the new `status.adoptedSource`.
+pub(super) fn source(view: &View<'_>) -> Option<AdoptedSource> {
+    match view.observed.adoption.as_ref()? {
+        Ok(it) => Some(upkeep::verdict(&it.objects.state(), it.evidence.as_ref()?)),
+        Err(_) => view.observed.cluster.status.adopted_source,
+    }
+}
+
+/// Returns status, reason and message of the condition `Adopted`.
+pub(super) fn condition(view: &View<'_>) -> Option<(ConditionStatus, Reason, String)> {
+    let adoption = match view.observed.adoption.as_ref()? {
+        Ok(adoption) => adoption,
+        Err(cause) => {
+            let text = format!("the objects of the adopted etcd cannot be read: {cause}");
+            return Some((ConditionStatus::Unknown, Reason::Unreachable, text));
+        }
+    };
+    let objects = &adoption.objects;
+    let state = objects.state();
+    let reason = match &adoption.evidence {
+        Some(evidence) => upkeep::reason(&state, evidence),
+        None if !is_promotion_wanted(view) => Reason::NotRequested,
+        None if !state.is_marked() => Reason::NotMarked,
+        None => Reason::Adopting,
+    };
+    let mut text = message(view, objects, adoption.evidence.as_ref(), reason);
+    if reason == Reason::TakenOver {
+        return Some((ConditionStatus::True, reason, text));
+    }
+    let pending = match &adoption.evidence {
+        Some(evidence) => upkeep::after_promotion(&state, evidence),
+        None => vec![AdoptionStep::Redirect],
+    };
+    for step in pending {
+        let error = view.error_of(&Step::Adoption(step));
+        text.extend(error.map(|error| format!("; cannot {step}: {error}")));
+    }
+    Some((ConditionStatus::False, reason, text))
+}
+
+fn message(
+    view: &View<'_>,
+    objects: &Objects,
+    evidence: Option<&Evidence>,
+    reason: Reason,
+) -> String {
+    let set = &objects.spec.stateful_set;
+    let adopt = view.kubectl(&format!("raft adopt statefulset/{set} {}", objects.cluster));
+    let scale = view.kubectl(&format!("scale statefulset/{set} --replicas 0"));
+    let unmarked = objects.unmarked().join(", ");
+    if reason == Reason::TakenOver {
+        format!("{set} is stopped, and its names lead to this cluster")
+    } else if reason == Reason::NotRequested && view.spec.follow.is_some() {
+        format!("the promotion is not requested: run {adopt} to continue, or add --cancel")
+    } else if reason == Reason::NotRequested {
+        format!(
+            "no member has confirmed that this cluster has the data of {set}, so that is left alone"
+        )
+    } else if reason == Reason::SourceWrites {
+        format!(
+            "{set} runs, and may have taken writes that this cluster lacks. Clients that are \
+             connected to it stay there: save its keys, and then run {scale}"
+        )
+    } else if reason == Reason::SourceReturned {
+        let mut pods = objects.pod_names().zip(evidence.iter().flat_map(|it| &it.answers));
+        let silent = pods.find_map(|(pod, answer)| {
+            let Answer::Silent(cause) = answer else { return None };
+            Some(format!(" ({pod}: {cause})"))
+        });
+        format!(
+            "{set} runs again, and has not proven that it took no writes{}. If it has no data \
+             that you need, run {scale}",
+            silent.unwrap_or_default()
+        )
+    } else if reason == Reason::NotMarked {
+        format!(
+            "clients may reach {set} or nothing, and the operator may not change {unmarked} \
+             without the label {MARK}: run {adopt}"
+        )
+    } else if reason == Reason::Released {
+        format!("the operator leaves {unmarked} alone without the label {MARK}: {adopt} sets it")
+    } else if reason == Reason::ServiceDeleted {
+        let missing = objects.missing_services().join(", ");
+        format!(
+            "these Services of {set} are gone: {missing}. Apply the manifests that adopt printed, \
+             or remove spec.adoption and the labels {MARK} if no client needs the old names"
+        )
+    } else if evidence.is_none() {
+        format!("taking over from {set}: see the condition Promoted")
+    } else {
+        format!("pointing the names of {set} to this cluster, and stopping it")
+    }
+}
+
+/// Returns reason and message if clients of the adopted etcd may not reach this cluster.
+pub(super) fn shortfall(view: &View<'_>) -> Option<(Reason, String)> {
+    let (_, reason, text) = condition(view)?;
+    if reason == Reason::Unreachable {
+        return Some((Reason::Adopting, text));
+    }
+    let urgent =
+        [Reason::Adopting, Reason::SourceReturned, Reason::SourceWrites, Reason::NotMarked];
+    urgent.contains(&reason).then_some((reason, text))
+}
+
+/// Returns whether a new reason of the false condition deserves a warning.
+pub(super) fn is_setback(before: Reason, after: Reason) -> bool {
+    let is_usual = matches!(after, Reason::Adopting | Reason::NotRequested);
+    before != after && (before == Reason::TakenOver || !is_usual)
+}
+
+/// Returns reason and text of the event for a step.
+pub(super) fn step_event(view: &View<'_>, step: AdoptionStep) -> Option<(EventReason, String)> {
+    let set = &observed(view)?.objects.spec.stateful_set;
+    Some(match step {
+        AdoptionStep::Redirect => {
+            (EventReason::NamesRedirected, format!("pointed the Services of {set} to this cluster"))
+        }
+        AdoptionStep::KeepNames => (
+            EventReason::NamesRedirected,
+            format!("pointed the pod names of {set} to this cluster"),
+        ),
+        AdoptionStep::Fence => (EventReason::SourceFenced, format!("ended the writes at {set}")),
+        AdoptionStep::Stop => (EventReason::SourceStopped, format!("scaled {set} to 0")),
+    })
+}
