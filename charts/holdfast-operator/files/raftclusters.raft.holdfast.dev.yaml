@@ -113,6 +113,13 @@ spec:
                     release:
                       description: "The Helm release that it belongs to."
                       type: "string"
+                    servicePorts:
+                      additionalProperties:
+                        format: "int32"
+                        type: "integer"
+                      default: {}
+                      description: "The port for clients of each Service, from which a deleted one is made again."
+                      type: "object"
                     services:
                       default: []
                       description: "The other Services that lead to its port for clients."
@@ -2774,7 +2781,7 @@ spec:
                   minimum: 30.0
                   type: "integer"
                 protectMembership:
-                  description: "Whether members are added and removed only with the operator's token, which `kubectl raft ctl` has. If absent, that holds after an adoption. A change restarts the members, one at a time. Needs version 0.4.0."
+                  description: "Whether members are added and removed only with the operator's token, which `kubectl raft ctl` has. Defaults to true after an adoption. A change restarts the members, one at a time. Needs version 0.4.0."
                   type: "boolean"
                 repair:
                   default:

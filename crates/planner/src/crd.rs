@@ -240,7 +240,7 @@ pub struct RaftClusterSpec {
     pub adoption: Option<AdoptionSpec>,
 
     /// Whether members are added and removed only with the operator's token, which `kubectl raft
-    /// ctl` has. If absent, that holds after an adoption. A change restarts the members, one at a
+    /// ctl` has. Defaults to true after an adoption. A change restarts the members, one at a
     /// time. Needs version 0.4.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protect_membership: Option<bool>,

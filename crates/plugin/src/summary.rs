@@ -266,6 +266,7 @@ fn next(cluster: &Cluster, kind: ConditionType, condition: &Condition) -> Option
         Reason::SourceReturned,
         Reason::SourceWrites,
         Reason::NotMarked,
+        Reason::ServiceDeleted,
     ]) {
         // The message has the remedy.
         return None;
@@ -347,8 +348,8 @@ fn warnings(cluster: &Cluster) -> Vec<Problem> {
     let restored = cluster.condition(ConditionType::Restored);
     let risks = [ConditionType::MajorityAtRisk, ConditionType::NewerBackups];
     let others = restored.filter(|it| it.has_reason(Reason::OtherBackups));
-    // The other reasons are problems, which the condition `Ready` has too.
-    let lesser = [Reason::NotRequested, Reason::Released, Reason::ServiceDeleted];
+    // The other reasons are problems, which other conditions have too.
+    let lesser = [Reason::NotRequested, Reason::Released];
     let adopted = cluster.condition(ConditionType::Adopted);
     let adopted = adopted.filter(|it| lesser.iter().any(|reason| it.has_reason(*reason)));
     let conditions = ignored

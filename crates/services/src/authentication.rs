@@ -43,7 +43,7 @@ use ring::rand::SystemRandom;
 use settings::{AuthConfig, TokenKind};
 use store::{Auth, Caller};
 use tokens::Tokens;
-use tonic::Request;
+use tonic::{Request, Status};
 use transport::{Peer, Remote, UnaryRequest};
 
 /// The headers with a token, in the order in which they count.

@@ -14,7 +14,7 @@ use planner::adopt::upkeep::{self, Answer, Evidence};
 use planner::adopt::{Mark, SourceState};
 use planner::crd::{AdoptionSpec, RaftClusterStatus};
 use planner::observed::{ClusterId, FollowReport, ObservedAdoption, may_be_following};
-use planner::texts::tells_of_two_stores;
+use planner::texts::{tells_of_running_source, tells_of_two_stores};
 
 use super::survey::Survey;
 use super::{Observer, credentials};
@@ -46,11 +46,16 @@ pub(super) async fn observe(
         }
         None => false,
     };
+    // The last report stands in while the members elect a leader.
+    let last = status.follow.as_ref().map_or("", |follow| &follow.explanation);
+    let explanation = follow.map_or(last, |report| &report.explanation);
+    let is_suspected = tells_of_two_stores(explanation);
     let mut evidence = Evidence {
         answers: Vec::new(),
         before: status.adopted_source,
         is_unused,
-        is_suspected: follow.is_some_and(|report| tells_of_two_stores(&report.explanation)),
+        is_suspected,
+        is_mirrored: tells_of_running_source(explanation) && !is_suspected,
     };
     let mut unfenced = Vec::new();
     if has_taken_over && state.source == SourceState::Running && state.set == Some(Mark::Present) {

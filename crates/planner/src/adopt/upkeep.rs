@@ -83,6 +83,8 @@ pub struct Evidence {
     pub is_unused: bool,
     /// Whether the copy's members say that the source takes writes.
     pub is_suspected: bool,
+    /// Whether they reach the source, and mirror the leases that clients renew there.
+    pub is_mirrored: bool,
 }
 
 /// Returns whether a cluster in this state may take the names of the source. One that was restored
@@ -130,9 +132,13 @@ pub fn after_promotion(state: &State, evidence: &Evidence) -> Vec<AdoptionStep> 
     if may_touch && verdict(state, evidence) == AdoptedSource::Stopping {
         steps.push(AdoptionStep::Stop);
     }
-    // After a stop, because the copy mirrors leases through these names. Before the pods are gone,
-    // or DNS caches would learn that the names do not exist.
-    if state.names.iter().any(needs_change) {
+    // The copy mirrors leases through these names. They move before the pods are gone, or DNS
+    // caches would learn that they do not exist.
+    let renews_leases = state.source == SourceState::Running
+        && may_touch
+        && evidence.is_mirrored
+        && verdict(state, evidence) != AdoptedSource::Written;
+    if state.names.iter().any(needs_change) && !renews_leases {
         steps.push(AdoptionStep::KeepNames);
     }
     if may_touch && evidence.answers.contains(&Answer::Open) {
@@ -174,11 +180,13 @@ pub fn reason(state: &State, evidence: &Evidence) -> Reason {
     let verdict = verdict(state, evidence);
     let is_astray = |route: &Route| route.mark == Mark::Absent && !route.is_redirected;
     let runs_unmarked = state.set == Some(Mark::Absent) && state.source == SourceState::Running;
+    let is_redirecting =
+        after_promotion(state, evidence).iter().any(|it| *it != AdoptionStep::Fence);
     if runs_unmarked || state.all_routes().any(is_astray) {
         Reason::NotMarked
     } else if verdict == AdoptedSource::Written && state.set != Some(Mark::Removed) {
         Reason::SourceWrites
-    } else if verdict == AdoptedSource::Stopping || state.all_routes().any(needs_change) {
+    } else if verdict == AdoptedSource::Stopping || is_redirecting {
         Reason::Adopting
     } else if verdict == AdoptedSource::Unproven {
         Reason::SourceReturned

@@ -1,5 +1,7 @@
 //! An etcd StatefulSet whose names a cluster has taken over.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -33,6 +35,9 @@ pub struct AdoptionSpec {
     /// Names of that port.
     #[serde(default)]
     pub port_names: Vec<String>,
+    /// The port for clients of each Service, from which a deleted one is made again.
+    #[serde(default)]
+    pub service_ports: BTreeMap<String, i32>,
     /// The Helm release that it belongs to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub release: Option<String>,

@@ -4,8 +4,9 @@
 //! only after the one before it has a replacement.
 
 use super::relocate;
-use crate::crd::{MemberPhase, OperationType};
+use crate::crd::{MemberPhase, OperationType, RemedyAction};
 use crate::observed::{Ordinal, View, has_former_data};
+use crate::step::Next;
 
 /// Returns the pods that still need a new member, in the order of their replacement.
 pub(crate) fn by_others(view: &View<'_>) -> Vec<Ordinal> {
@@ -48,6 +49,17 @@ pub(crate) fn just_removed(view: &View<'_>) -> Vec<Ordinal> {
         status.members.iter().filter(|it| it.member_id.is_some() && !is_announced(it.phase));
     let gone = listed.map(|member| Ordinal(member.ordinal)).filter(|at| view.member(*at).is_none());
     gone.filter(|at| !has_former_data(view, *at) && !relocate::is_due(view, *at)).collect()
+}
+
+/// Says why a volume stays, and how to give it up if the pod `first` cannot start.
+pub(super) fn wait(view: &View<'_>, ordinal: Ordinal, first: Ordinal) -> Next {
+    let name = view.pod_name(ordinal);
+    let text =
+        format!("keeping the volume of {name} until {} has a new member", view.pod_name(first));
+    let Some(problem) = view.problem(first) else { return Next::WaitFor(text) };
+    Next::Suggest(view.advise(RemedyAction::DeleteVolumes, &[ordinal], |delete| {
+        format!("{text} ({problem}); to replace {name} first, {delete}")
+    }))
 }
 
 /// Returns the pod that needs its new member before the volume at `ordinal` is given up.

@@ -265,11 +265,7 @@ pub(super) fn leftover_volume(view: &View<'_>) -> Next {
             && is_sound(view, ordinal, volume)
         {
             if matches!(wait, Next::Nothing) {
-                wait = Next::WaitFor(format!(
-                    "keeping the volume of {} until {} has a new member",
-                    view.pod_name(ordinal),
-                    view.pod_name(first)
-                ));
+                wait = removed::wait(view, ordinal, first);
             }
         } else if !volume.is_deleting {
             steps.push(Step::DeleteVolume(ordinal, volume.uid.clone()));

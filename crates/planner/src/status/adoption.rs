@@ -1,5 +1,6 @@
 //! Computes `status.adoptedSource` and the condition `Adopted`.
 
+use crate::adopt::SourceState;
 use crate::adopt::objects::{MARK, Objects};
 use crate::adopt::upkeep::{self, AdoptionStep, Answer, Evidence};
 use crate::crd::{AdoptedSource, ConditionStatus, Reason};
@@ -29,6 +30,9 @@ pub(super) fn condition(view: &View<'_>) -> Option<(ConditionStatus, Reason, Str
     let state = objects.state();
     let reason = match &adoption.evidence {
         Some(evidence) => upkeep::reason(&state, evidence),
+        None if view.spec.follow.is_none() && state.source == SourceState::Running => {
+            Reason::SourceReturned
+        }
         None if !is_promotion_wanted(view) => Reason::NotRequested,
         None if !state.is_marked() => Reason::NotMarked,
         None => Reason::Adopting,
@@ -63,13 +67,17 @@ fn message(
     } else if reason == Reason::NotRequested && view.spec.follow.is_some() {
         format!("the promotion is not requested: run {adopt} to continue, or add --cancel")
     } else if reason == Reason::NotRequested {
+        format!("waiting until a member reports whether this cluster has replaced {set}")
+    } else if reason == Reason::SourceReturned && evidence.is_none() {
         format!(
-            "no member has confirmed that this cluster has the data of {set}, so that is left alone"
+            "{set} runs, and no member reports that this cluster has replaced it, as after a \
+             restore. If this cluster is to get its names, save its keys, and run {scale}"
         )
     } else if reason == Reason::SourceWrites {
         format!(
             "{set} runs, and may have taken writes that this cluster lacks. Clients that are \
-             connected to it stay there: save its keys, and then run {scale}"
+             connected to it stay there: save its keys before its probes restart it, and then \
+             run {scale}"
         )
     } else if reason == Reason::SourceReturned {
         let mut pods = objects.pod_names().zip(evidence.iter().flat_map(|it| &it.answers));
@@ -84,15 +92,15 @@ fn message(
         )
     } else if reason == Reason::NotMarked {
         format!(
-            "clients may reach {set} or nothing, and the operator may not change {unmarked} \
-             without the label {MARK}: run {adopt}"
+            "the names of {set} may not lead to this cluster, and the operator cannot change \
+             {unmarked} without the label {MARK}: run {adopt}"
         )
     } else if reason == Reason::Released {
         format!("the operator leaves {unmarked} alone without the label {MARK}: {adopt} sets it")
     } else if reason == Reason::ServiceDeleted {
         let missing = objects.missing_services().join(", ");
         format!(
-            "these Services of {set} are gone: {missing}. Apply the manifests that adopt printed, \
+            "these Services of {set} are gone: {missing}. Apply the manifests that {adopt} prints, \
              or remove spec.adoption and the labels {MARK} if no client needs the old names"
         )
     } else if evidence.is_none() {
@@ -111,6 +119,13 @@ pub(super) fn shortfall(view: &View<'_>) -> Option<(Reason, String)> {
     let urgent =
         [Reason::Adopting, Reason::SourceReturned, Reason::SourceWrites, Reason::NotMarked];
     urgent.contains(&reason).then_some((reason, text))
+}
+
+/// Returns reason and message if the adoption needs the user.
+pub(super) fn degradation(view: &View<'_>) -> Option<(Reason, String)> {
+    let (_, reason, text) = condition(view)?;
+    let is_lasting = shortfall(view).is_some_and(|(reason, _)| reason != Reason::Adopting);
+    (is_lasting || reason == Reason::ServiceDeleted).then_some((reason, text))
 }
 
 /// Returns whether a new reason of the false condition deserves a warning.

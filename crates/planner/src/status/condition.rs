@@ -286,7 +286,7 @@ fn degraded(view: &View<'_>, status: &RaftClusterStatus) -> State {
     {
         return yes(reason, &text);
     }
-    if let Some((reason, text)) = adoption::shortfall(view).filter(|it| it.0 != Reason::Adopting) {
+    if let Some((reason, text)) = adoption::degradation(view) {
         return yes(reason, &text);
     }
     match spread::violation(view) {

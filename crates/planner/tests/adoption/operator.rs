@@ -33,6 +33,14 @@ impl World {
         Answer::of(&Vec::from_iter(alarms.into_iter().flatten()), revision, &copy)
     }
 
+    fn is_mirrored(&self) -> bool {
+        let source = &self.source;
+        let renews = source.state == SourceState::Running
+            && source.has_started
+            && source.data == Data::Frozen;
+        renews && self.request != Some(Request::Nothing) && self.reaches_source()
+    }
+
     /// Observes, writes the status, and picks the step after those that have `failed`.
     pub(super) fn plan(&mut self, source_answers: bool, failed: usize) {
         let has_marks = self.services.iter().flatten().any(|route| route.mark == Mark::Present);
@@ -60,11 +68,14 @@ impl World {
             before: self.verdict,
             is_unused: self.is_unused,
             is_suspected: false,
+            is_mirrored: self.is_mirrored(),
         };
         self.verdict = Some(upkeep::verdict(&state, &evidence));
         let steps = upkeep::after_promotion(&state, &evidence);
         let runs = self.source.state == SourceState::Running;
         assert!(!(runs && is_open && steps.contains(&AdoptionStep::Stop)), "{self:#?}");
+        let cuts_mirror = self.is_mirrored() && steps.contains(&AdoptionStep::KeepNames);
+        assert!(!cuts_mirror || self.source.mark != Some(Mark::Present), "two holders: {self:#?}");
         self.planned = steps.get(failed).copied().map(Planned::Change);
         self.assert_is_reported(upkeep::reason(&state, &evidence));
     }

@@ -80,7 +80,7 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
         ],
         ConditionType::Degraded => [
             &[AlarmRaised, MemberDown, CannotStore, LearnerStuck, SpreadViolated, CutOff, Parted,
-              SourceWrites, SourceReturned, NotMarked],
+              SourceWrites, SourceReturned, NotMarked, ServiceDeleted],
             &[AllMembersServe, NoLeader],
             &[OperatorDenied],
         ],

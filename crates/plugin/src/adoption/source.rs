@@ -163,7 +163,9 @@ impl Source {
         };
         for service in self.own_services() {
             let name = name_of(&service.metadata);
-            let serves = Saved::of(service).is_some() || client_ports(&record, service).count() > 0;
+            let port = client_ports(&record, service).next().map(|it| it.port);
+            record.service_ports.extend(port.map(|port| (name.to_owned(), port)));
+            let serves = Saved::of(service).is_some() || port.is_some();
             if serves && name != record.headless_service {
                 record.services.push(name.to_owned());
             }

@@ -258,7 +258,10 @@ fn record_of_version_0_3_0_is_read() {
         "release":null,"pods":["etcd-0","etcd-1"],"headless":"etcd-headless","services":["etcd"]}"#;
     let object = json!({"metadata": {"annotations": {"raft.holdfast.dev/adopted": text}}});
     let found = record::of(&Cluster::read(object, "").unwrap()).unwrap().unwrap();
-    assert_eq!(found, AdoptionSpec { domain: String::new(), ..source("{}").record() });
+    assert_eq!(
+        found,
+        AdoptionSpec { domain: String::new(), service_ports: [].into(), ..source("{}").record() }
+    );
 }
 
 #[test]

@@ -95,7 +95,9 @@ async fn prepare(
         if adoption::record::place(copy) == Record::Annotation
             && objects::find::<StatefulSet>(kubernetes, &flags.source).await?.is_some()
         {
-            record.domain = inspect::source(kubernetes, &flags.source).await?.domain(&record);
+            let source = inspect::source(kubernetes, &flags.source).await?;
+            record.domain = source.domain(&record);
+            record.service_ports = source.record().service_ports;
         }
         return Ok((record, Wanted::default()));
     }
@@ -140,7 +142,10 @@ fn conclude(copy: &Cluster, objects: &Objects) -> Result<()> {
     let scheme = if secrets::for_clients(copy).is_some() { "https" } else { "http" };
     let url = format!("{scheme}://{name}.{}.svc:2379", copy.metadata.namespace);
     for service in objects.missing_services() {
-        remind(&format!("The Service {service} is gone: apply its manifest from the first run."));
+        remind(&match objects.spec.service_ports.contains_key(service) {
+            true => format!("The Service {service} is gone: apply the printed manifests."),
+            false => format!("The Service {service} is gone: apply your earlier manifest of it."),
+        });
     }
     remind(&match &objects.spec.release {
         Some(release) => format!(

@@ -37,7 +37,7 @@ pub(super) fn check(section: &mut Section, cluster: &Cluster, objects: &Objects)
     for service in objects.missing_services() {
         section.warn(
             format!("the adopted Service {service} is gone"),
-            "if a client needs it, apply the manifests that adopt printed",
+            format!("if a client needs it, apply the manifests that this prints: {adopt}"),
         );
     }
     if section.checks.len() == before && state.source == SourceState::Stopped && state.is_cut_off()

@@ -9,7 +9,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{MARK, Objects, annotation, label, name_of};
+use super::{ADOPTION, MARK, Objects, annotation, label, name_of};
 use crate::adopt::Route;
 use crate::crd::{AdoptionSpec, GROUP, ours};
 
@@ -262,6 +262,24 @@ impl Objects {
         all.filter(is_built_in).map(name_of).collect()
     }
 
+    /// Returns the manifest of a Service that is gone. It has the default type, and one port.
+    fn substitute(&self, name: &str) -> Option<Value> {
+        let port = self.spec.service_ports.get(name)?;
+        let spec = if name == self.spec.headless_service {
+            json!({"clusterIP": "None", "ports": [{"port": port, "targetPort": self.spec.port}]})
+        } else {
+            let selector = json!({ours("cluster"): self.cluster});
+            json!({"selector": selector, "ports": [{"port": port, "targetPort": "client"}]})
+        };
+        let metadata = json!({
+            "name": name,
+            "namespace": self.own.as_ref()?.metadata.namespace,
+            "labels": {MARK: self.cluster},
+            "annotations": {ADOPTION: json!(self.spec).to_string()},
+        });
+        Some(json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}))
+    }
+
     /// Returns the manifests that bring the old names back if they are deleted.
     #[must_use]
     pub fn manifests(&self) -> Vec<Value> {
@@ -286,6 +304,12 @@ impl Objects {
             };
             json!(Service { metadata, spec: Some(spec), status: None })
         };
-        self.services.iter().map(manifest).chain(self.slice().map(|slice| json!(slice))).collect()
+        let missing = self.missing_services().into_iter().filter_map(|name| self.substitute(name));
+        self.services
+            .iter()
+            .map(manifest)
+            .chain(missing)
+            .chain(self.slice().map(|slice| json!(slice)))
+            .collect()
     }
 }

@@ -10,7 +10,7 @@ use planner::adopt::command::{
     self, Awaited, CopyState, Facts, Goal, Next, Outcome, Record, Request, Run, Step,
 };
 use planner::adopt::objects::{MARK, Objects, label, name_of};
-use planner::crd::{AdoptedSource, AdoptionSpec, ConditionType, RaftCluster};
+use planner::crd::{AdoptedSource, AdoptionSpec, ConditionType, RaftCluster, Reason};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -180,7 +180,14 @@ impl<'a> Driver<'a> {
             let asked = self.ask_members(&copy, request).await;
             self.obstacle = asked.err().map(|error| format!(": {error:#}")).unwrap_or_default();
         }
-        let verdict = serde_json::from_value(json!(copy.status.adopted_source)).ok();
+        let mut verdict = serde_json::from_value(json!(copy.status.adopted_source)).ok();
+        // A restored cluster has only the condition.
+        if copy
+            .condition(ConditionType::Adopted)
+            .is_some_and(|it| it.has_reason(Reason::SourceReturned))
+        {
+            verdict = Some(AdoptedSource::Unproven);
+        }
         let state = self.objects.state();
         let is_due = match self.is_promoted {
             true => verdict == Some(AdoptedSource::Unproven) && state.is_marked(),
@@ -191,6 +198,7 @@ impl<'a> Driver<'a> {
         self.run.is_called_off &= is_withdrawn;
         let is_silent = OPERATOR_LIMIT <= lasting(&mut self.withdrawn_since, is_withdrawn);
         let has_old_volumes = self.is_promoted
+            && copy.status.adopted_source.is_some()
             && self.run.is_overdue
             && has_old_volumes(&self.objects, &objects::list(self.kubernetes, "").await?);
         Ok(Facts {

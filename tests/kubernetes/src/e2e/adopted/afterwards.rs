@@ -42,10 +42,14 @@ pub(in crate::e2e) fn returned(run: &TestRun<'_>) -> Result<Seen> {
     run_helm(run, &["rollback", "shop"])?;
     await_reason(target, "NotMarked")?;
     let (_, said) = plugin.ends(&adopt(&["--yes"]), 0)?;
-    ensure!(!said.contains("old volumes"), "the alarm was no proof: {said}");
+    ensure!(!said.contains("disarmed"), "the alarm was no proof: {said}");
 
     return_empty(run)?;
     run_helm(run, &["uninstall", "shop"])?;
+    await_reason(target, "ServiceDeleted")?;
+    target.kubectl.apply(&plugin.must(&adopt(&["--yes"]))?)?;
+    await_reason(target, "TakenOver")?;
+    target.ask(&["delete", "service", SOURCE])?;
     await_reason(target, "ServiceDeleted")?;
     target.kubectl.apply(&manifests)?;
     await_reason(target, "TakenOver")?;
@@ -81,7 +85,7 @@ fn recreate(target: &Target) -> Result<()> {
     let mut object: Value =
         serde_json::from_str(&target.ask(&["get", "raftcluster", NAME, "-o=json"])?)?;
     object["metadata"] = json!({"name": NAME, "namespace": object["metadata"]["namespace"]});
-    object["spec"]["adoption"] = Value::Null;
+    object["spec"].as_object_mut().and_then(|spec| spec.remove("adoption"));
     target.ask(&["delete", "raftcluster", NAME, "--cascade=foreground"])?;
     target.kubectl.apply(&object.to_string())
 }
